@@ -1,16 +1,33 @@
 #!/usr/bin/env bash
 # cargo as the tests use it: our own crates have their debug assertions, and are optimised less, which
 # halves their build. Dependencies stay as they are.
-# usage: cargo.sh COMMAND [FLAGS…]
+# usage: cargo.sh [--dev] COMMAND [-p PACKAGE] [FLAGS…]
+#   --dev        our own crates are unoptimised and incremental: the quickest way from an edit to a result
+#   -p PACKAGE   with --lib or --test NAME: builds only that package and its dependencies
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
 settings=$("$top/deploy/cargo-env.sh")
 eval "$settings"
-export CARGO_INCREMENTAL=0
-# Optimising across a crate's own units costs as much again as all the rest of its build.
-profile=(--config 'profile.release.lto="off"')
-for manifest in "$top"/{proto,services/*,services/lib/*,tests}/Cargo.toml; do
-    own=profile.release.package.$(sed -n 's/^name = "\(.*\)"$/\1/p' "$manifest" | head -n 1)
-    profile+=(--config "$own.opt-level=1" --config "$own.debug-assertions=true")
-done
-exec cargo "$1" "${profile[@]}" --release --locked --workspace --manifest-path "$top/Cargo.toml" "${@:2}"
+unset CARGO_INCREMENTAL
+ours=(opt-level=1 codegen-units=16 debug-assertions=true)
+if [ "$1" = --dev ]; then
+    ours=(opt-level=0 codegen-units=256 debug-assertions=true incremental=true)
+    # Unoptimised futures need more stack.
+    export RUST_MIN_STACK=${RUST_MIN_STACK:-16777216}
+    shift
+fi
+command=$1
+shift
+packages=(--workspace)
+if [ "${1:-}" = -p ]; then
+    # With the binary's package selected too, dependencies keep the features that they were built with.
+    packages=(-p "$2" -p postino)
+    shift 2
+fi
+profile=()
+while read -r name; do
+    for setting in "${ours[@]}"; do
+        profile+=(--config "profile.release.package.$name.$setting")
+    done
+done < <(sed -n 's/^name = "\(postino[a-z0-9-]*\)"$/\1/p' "$top/Cargo.lock")
+exec cargo "$command" "${profile[@]}" --release --locked "${packages[@]}" --manifest-path "$top/Cargo.toml" "$@"
