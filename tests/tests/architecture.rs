@@ -8,12 +8,13 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 5] = [
+const PURE: [&str; 6] = [
     "postino-types",
     "postino-smtp",
     "postino-imap",
     "postino-pop3",
     "postino-message",
+    "postino-archive",
 ];
 const SERVICES: [&str; 5] = [
     "postino-store",
@@ -163,7 +164,7 @@ fn dependencies_point_one_way() -> Result<()> {
         "postino-types" | "postino-clock" => 0,
         "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" => 1,
         "postino-config" | "postino-telemetry" | "postino-tls" | "postino-proto"
-        | "postino-net" | "postino-client" => 2,
+        | "postino-net" | "postino-client" | "postino-archive" => 2,
         "postino" | "postino-tests" => 4,
         _ => 3,
     };

@@ -5,14 +5,15 @@ use std::io;
 use std::path::Path;
 
 use futures::{Stream, StreamExt, stream};
+use postino_archive::{Attributes, folder, maildir, mbox};
 use postino_proto::convert;
 use postino_proto::store::v1::{BodyChunk, MailboxState, MessageRow};
 use postino_types::{MailboxName, Uid};
 use serde::Serialize;
 use tonic::Status;
 
+use super::Format;
 use super::account::{MailAccount, unless_gone};
-use super::{Attributes, Format, folder, maildir, mbox};
 use crate::admin::progress::{Progress, Unit};
 use crate::admin::{AdminError, output};
 use crate::cli::Target;

@@ -10,6 +10,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use futures::stream;
+use postino_archive::lines::{ToCrlf, convert_all};
+use postino_archive::{Attributes, folder, maildir, mbox};
 use postino_client::CallError;
 use postino_message::{Limits, Scanner, keep};
 use postino_proto::convert;
@@ -23,8 +25,6 @@ use tokio::sync::mpsc;
 use super::account::MailAccount;
 use super::export::at;
 use super::held::Held;
-use super::lines::{ToCrlf, convert_all};
-use super::{Attributes, folder, maildir, mbox};
 use crate::admin::progress::{Progress, Unit};
 use crate::admin::target::{ANSWER, patiently};
 use crate::admin::{AdminError, is_new, output};

@@ -25,7 +25,7 @@ const ZONED: [&str; 2] = ["%a %b %e %H:%M:%S %Y %z", "%a %b %e %H:%M:%S %z %Y"];
 const PIECE: u64 = 64 << 10;
 
 /// A file that is being written.
-pub(super) struct Writer {
+pub struct Writer {
     file: BufWriter<File>,
     /// Of the message under way; its `From ` line waits for the first octets, which tell its sender.
     started: bool,
@@ -39,7 +39,7 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Makes the file, which must not be there, and the folders above it.
-    pub(super) fn create(path: &Path) -> io::Result<Self> {
+    pub fn create(path: &Path) -> io::Result<Self> {
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder)?;
         }
@@ -57,7 +57,7 @@ impl Writer {
     }
 
     /// Begins a message.
-    pub(super) fn begin(&mut self, attributes: Attributes) {
+    pub fn begin(&mut self, attributes: Attributes) {
         self.attributes = attributes;
         self.started = false;
         self.lines = ToLf::default();
@@ -66,7 +66,7 @@ impl Writer {
     }
 
     /// Adds octets of the message.
-    pub(super) fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
+    pub fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
         if !self.started {
             self.start(chunk)?;
         }
@@ -95,7 +95,7 @@ impl Writer {
 
     /// Ends the message. Returns whether it can be read back as it was: a message whose lines do
     /// not all end with CRLF cannot.
-    pub(super) fn finish(&mut self) -> io::Result<bool> {
+    pub fn finish(&mut self) -> io::Result<bool> {
         if !self.started {
             self.start(b"")?;
         }
@@ -114,7 +114,7 @@ impl Writer {
     }
 
     /// Takes back what was written of the message.
-    pub(super) fn discard(&mut self) -> io::Result<()> {
+    pub fn discard(&mut self) -> io::Result<()> {
         if !self.started {
             return Ok(());
         }
@@ -123,7 +123,7 @@ impl Writer {
     }
 
     /// Ends the file: all of it is on disk.
-    pub(super) fn close(self) -> io::Result<()> {
+    pub fn close(self) -> io::Result<()> {
         let file = self.file.into_inner();
         file.map_err(io::IntoInnerError::into_error)?.sync_all()
     }
@@ -271,7 +271,7 @@ fn read_flag_field(line: &[u8], flags: &mut FlagSet) -> bool {
 }
 
 /// A file that is being read.
-pub(super) struct Reader<R> {
+pub struct Reader<R> {
     source: R,
     /// A line, or a part of a long one.
     piece: Vec<u8>,
@@ -294,7 +294,8 @@ enum Place {
 }
 
 impl<R: BufRead> Reader<R> {
-    pub(super) fn new(source: R) -> Self {
+    /// Reads messages from `source`, which starts with a `From ` line or is empty.
+    pub fn new(source: R) -> Self {
         Self {
             source,
             piece: Vec::new(),
@@ -307,7 +308,7 @@ impl<R: BufRead> Reader<R> {
 
     /// Reads the next message and writes its octets, with CRLF, into `out`. Returns what its
     /// `From ` line and its flag fields tell, `arrived_ms` 0 if there is no time; `None` at the end.
-    pub(super) fn next(&mut self, out: &mut impl Write) -> io::Result<Option<Attributes>> {
+    pub fn next(&mut self, out: &mut impl Write) -> io::Result<Option<Attributes>> {
         if !self.started {
             self.started = true;
             if self.advance()? {

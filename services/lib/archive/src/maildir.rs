@@ -13,7 +13,7 @@ use super::Attributes;
 use super::lines::{ToLf, convert_all};
 
 /// The folders that a Maildir consists of.
-pub(super) const PARTS: [&str; 3] = ["cur", "new", "tmp"];
+pub const PARTS: [&str; 3] = ["cur", "new", "tmp"];
 /// The system flags and their letters, in the order in which letters must stand.
 const LETTERS: [(char, Flag); 5] = [
     ('D', Flag::Draft),
@@ -105,14 +105,14 @@ pub(super) fn flags_of(file_name: &str, keywords: &Keywords) -> FlagSet {
 
 /// Whether a file is its message octet for octet: it has the size that its name tells, behind `W=`, of
 /// the message with CRLF. In any other, lines end with LF; that one has a CR, too, says nothing of them.
-pub(super) fn is_exact(file_name: &str, size: u64) -> bool {
+pub fn is_exact(file_name: &str, size: u64) -> bool {
     let mut parts = file_name.split([',', ':']);
     let told = parts.find_map(|part| part.strip_prefix("W="));
     told.is_some_and(|told| told.parse::<u64>() == Ok(size))
 }
 
 /// A folder that is being written.
-pub(super) struct Folder {
+pub struct Folder {
     path: PathBuf,
     keywords: Keywords,
     /// Keywords that found no letter: one for each message that had one.
@@ -120,7 +120,7 @@ pub(super) struct Folder {
 }
 
 /// A message that is being written, into `tmp` first.
-pub(super) struct Draft {
+pub struct Draft {
     path: PathBuf,
     /// As the store has it; line ends are converted once all of them are known.
     raw: BufWriter<File>,
@@ -131,7 +131,7 @@ pub(super) struct Draft {
 
 impl Folder {
     /// Makes a folder, which must not be there.
-    pub(super) fn create(path: PathBuf) -> io::Result<Self> {
+    pub fn create(path: PathBuf) -> io::Result<Self> {
         let mut builder = DirBuilder::new();
         builder.recursive(true).mode(0o700);
         for part in PARTS {
@@ -145,12 +145,12 @@ impl Folder {
     }
 
     /// Marks the folder as one below the top of a Maildir++.
-    pub(super) fn mark_subfolder(&self) -> io::Result<()> {
+    pub fn mark_subfolder(&self) -> io::Result<()> {
         File::create(self.path.join("maildirfolder")).map(drop)
     }
 
     /// Begins a message.
-    pub(super) fn begin(&self, uid: Uid) -> io::Result<Draft> {
+    pub fn begin(&self, uid: Uid) -> io::Result<Draft> {
         let path = self.path.join("tmp").join(format!("raw.{uid}"));
         Ok(Draft {
             raw: BufWriter::new(create(&path)?),
@@ -161,12 +161,7 @@ impl Folder {
     }
 
     /// Ends a message: from now on it is there, with all its octets on disk.
-    pub(super) fn finish(
-        &mut self,
-        uid: Uid,
-        draft: Draft,
-        attributes: &Attributes,
-    ) -> io::Result<()> {
+    pub fn finish(&mut self, uid: Uid, draft: Draft, attributes: &Attributes) -> io::Result<()> {
         let Draft {
             path: raw_path,
             raw,
@@ -216,7 +211,7 @@ impl Folder {
     }
 
     /// Ends the folder. Returns how many keywords were lost because all letters were taken.
-    pub(super) fn close(self) -> io::Result<u64> {
+    pub fn close(self) -> io::Result<u64> {
         self.keywords.write(&self.path)?;
         for part in ["cur", "."] {
             File::open(self.path.join(part))?.sync_all()?;
@@ -227,7 +222,7 @@ impl Folder {
 
 impl Draft {
     /// Adds octets.
-    pub(super) fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
+    pub fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
         // Only to know whether it can be undone.
         self.converted.clear();
         self.lines.convert(chunk, &mut self.converted);
@@ -235,7 +230,7 @@ impl Draft {
     }
 
     /// Takes the message back.
-    pub(super) fn discard(self) -> io::Result<()> {
+    pub fn discard(self) -> io::Result<()> {
         fs::remove_file(&self.path)
     }
 }
@@ -256,15 +251,15 @@ fn convert(source: &mut impl Read, sink: &mut impl Write) -> io::Result<()> {
 
 /// A message in a folder.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Found {
+pub struct Found {
     /// Its file.
-    pub(super) path: PathBuf,
+    pub path: PathBuf,
     /// What its name and its time tell.
-    pub(super) attributes: Attributes,
+    pub attributes: Attributes,
 }
 
 /// The messages of a folder, in the order of their names: the oldest first.
-pub(super) fn messages(folder: &Path) -> io::Result<Vec<Found>> {
+pub fn messages(folder: &Path) -> io::Result<Vec<Found>> {
     let keywords = Keywords::read(folder)?;
     let mut found = Vec::new();
     // In this order, since a program that reads the mail meanwhile moves it so: then it is not missed.

@@ -19,7 +19,7 @@ const MBOX: &str = ".mbox";
 
 /// The folder of a mailbox in a Maildir++, relative to the top: levels joined by full stops, in
 /// modified UTF-7. Where that is too long for a name, the rest is a folder inside.
-pub(super) fn maildir_folder(mailbox: &MailboxName) -> String {
+pub fn maildir_folder(mailbox: &MailboxName) -> String {
     if mailbox.is_inbox() {
         return String::new();
     }
@@ -54,7 +54,7 @@ fn fitting(level: &str, longest: usize, write: impl Fn(&str) -> String) -> Strin
 
 /// The mailbox of a folder, from its path below the top. Reads Maildir++ (`.Archive.2026`) and
 /// plain trees of folders (`Archive/2026`) alike.
-pub(super) fn mailbox_of(path: &Path) -> Result<MailboxName, MailboxNameError> {
+pub fn mailbox_of(path: &Path) -> Result<MailboxName, MailboxNameError> {
     let mut levels = Vec::new();
     for component in path.components() {
         let Component::Normal(name) = component else {
@@ -89,7 +89,7 @@ fn is_taken(level: &str) -> bool {
 
 /// The file of a mailbox in a tree of mbox files, relative to the top. A level that may not be a name
 /// gets an underscore in front, and so does one that looks as if it had got one.
-pub(super) fn mbox_file(mailbox: &MailboxName) -> PathBuf {
+pub fn mbox_file(mailbox: &MailboxName) -> PathBuf {
     let level = |level: &str| match is_taken(level.trim_start_matches('_')) {
         true => format!("_{level}"),
         false => level.to_owned(),
@@ -102,7 +102,7 @@ pub(super) fn mbox_file(mailbox: &MailboxName) -> PathBuf {
 }
 
 /// The mailbox of an mbox file, from its path below the top.
-pub(super) fn mailbox_of_file(path: &Path) -> Result<MailboxName, MailboxNameError> {
+pub fn mailbox_of_file(path: &Path) -> Result<MailboxName, MailboxNameError> {
     let path = path.with_extension("");
     let level = |component: Component<'_>| {
         let name = component.as_os_str().to_string_lossy().into_owned();
