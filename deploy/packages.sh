@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs Debian packages that are missing, and starts none of the daemons in them.
-# usage: packages.sh build|test|pods|jaeger     "build": what compiling and trying needs; the others: that, and
+# usage: packages.sh build|test|pods|jaeger|lint     "build": what compiling and trying needs; the others: that, and
 # "test": the mail programs that the end-to-end tests talk to; "pods": what runs containers; "jaeger": what
-# tests/jaeger.sh needs. Does nothing, at once, where all are there.
+# tests/jaeger.sh needs. "lint": only what tests/lint.sh needs. Does nothing, at once, where all are there.
 # Exim and OpenSMTPD cannot be installed beside Postfix: their packages are unpacked, not installed,
 # into $POSTINO_SERVERS (~/.cache/postino-servers).
 set -euo pipefail
@@ -38,7 +38,8 @@ case ${1:-} in
     test) wanted=("${build[@]}" "${test[@]}") ;;
     pods) wanted=("${build[@]}" "${pods[@]}") unpacked=(prometheus) ;;
     jaeger) wanted=("${build[@]}" protobuf-compiler chromium) unpacked=() ;;
-    *) echo "usage: packages.sh build|test|pods|jaeger" >&2; exit 2 ;;
+    lint) wanted=(shellcheck python3 python3-venv ca-certificates) unpacked=() ;;
+    *) echo "usage: packages.sh build|test|pods|jaeger|lint" >&2; exit 2 ;;
 esac
 
 unpack() {

@@ -70,6 +70,7 @@ mapfile -t e2e < <(targets tests/tests/{*.rs,*/main.rs})
 [ -z "$quick" ] || e2e=(--test architecture --test licences --test first_letter --test refusals)
 
 stage setup deploy/packages.sh test
+stage lint tests/lint.sh
 # RocksDB, where it was never compiled.
 stage rocksdb deploy/cargo-env.sh
 # All targets: the binary, which the end-to-end tests start, and every test program.
