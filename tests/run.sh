@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Everything that CI checks, stage by stage; stops at the first stage that fails.
-# usage: run.sh [--quick]      --quick leaves out the slow end-to-end tests
+# usage: run.sh [--quick]      --quick skips the slow end-to-end tests
+# The closing line adds up the "test result:" lines of all stages; "ignored" there is "skipped" here. To skip
+# a test, use #[ignore = "reason"] in Rust and unittest's skips in Python. A test that returns early counts as
+# passed, so a Rust test must fail when a program or privilege that it needs is missing.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
@@ -17,6 +20,7 @@ log=$(mktemp -d)
 trap 'rm -rf "$log"' EXIT
 passed=0
 failed=0
+skipped=0
 times=()
 
 # Adds up what the test runners of a stage said, and prints the closing line.
@@ -25,13 +29,14 @@ count() {
     while read -r result; do
         passed=$((passed + $(sed -E 's/.* ([0-9]+) passed.*/\1/' <<<"$result")))
         failed=$((failed + $(sed -E 's/.* ([0-9]+) failed.*/\1/' <<<"$result")))
+        skipped=$((skipped + $(sed -E 's/.* ([0-9]+) ignored.*/\1/' <<<"$result")))
     done < <(grep -aE '^test result: ' "$1")
 }
 close() {
     printf '\nseconds by stage:\n'
     printf '  %s\n' "${times[@]}"
     echo
-    echo "$passed passed, $failed failed"
+    echo "$passed passed, $failed failed, $skipped skipped"
 }
 # stage NAME COMMAND…: prints the stage's seconds; ends the run if it fails.
 stage() {
@@ -54,20 +59,34 @@ stage() {
     echo "== $name: $((SECONDS - start)) s"
 }
 
-# --test NAME for each integration test in the folders. Packages are never selected by -p or
-# --exclude: that would change the features of dependencies, and compile them once more.
+# The names of the integration tests of all packages in these directories, at any depth.
 targets() {
-    local file
-    for file in "$@"; do
-        [ -e "$file" ] || continue
-        # tests/NAME.rs or tests/NAME/main.rs
-        file=${file%/main.rs}
-        printf -- '--test\n%s\n' "$(basename "$file" .rs)"
-    done
+    local manifest file
+    while read -r manifest; do
+        for file in "${manifest%/*}"/tests/{*.rs,*/main.rs}; do
+            [ ! -e "$file" ] || basename "${file%/main.rs}" .rs
+        done
+    done < <(find "$@" -name Cargo.toml) | sort -u
 }
-mapfile -t unit < <(targets {proto,services/*,services/lib/*}/tests/{*.rs,*/main.rs})
-mapfile -t e2e < <(targets tests/tests/{*.rs,*/main.rs})
-[ -z "$quick" ] || e2e=(--test architecture --test licences --test first_letter --test refusals)
+# Reports the tests of these targets as skipped.
+skip() {
+    local list
+    list=$(tests/cargo.sh test "$@" -- --list) || return
+    echo "test result: ok. 0 passed; 0 failed; $(grep -c ': test$' <<<"$list") ignored"
+}
+# Tests are selected by --test. Packages are never selected by -p or --exclude: that would change the features
+# of dependencies, and compile them once more. --test selects a name in every package, so a name that an
+# end-to-end test has too runs in that stage only.
+unit=() e2e=() slow=()
+for name in $(comm -23 <(targets proto services) <(targets tests/Cargo.toml)); do
+    unit+=(--test "$name")
+done
+for name in $(targets tests/Cargo.toml); do
+    case $quick:$name in
+        :* | *:architecture | *:licences | *:first_letter | *:refusals) e2e+=(--test "$name") ;;
+        *) slow+=(--test "$name") ;;
+    esac
+done
 
 stage setup deploy/packages.sh test
 stage lint tests/lint.sh
@@ -82,4 +101,5 @@ stage doc tests/cargo.sh test --doc
 stage chart tests/chart.sh
 # One at a time: each has processes of its own, and two cores.
 stage e2e tests/cargo.sh test "${e2e[@]}" -- --test-threads=1
+[ -z "$quick" ] || stage slow skip "${slow[@]}"
 close

@@ -8,17 +8,33 @@ import golden
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
+class Result(unittest.TextTestResult):
+    """Counts passed tests. `testsRun` cannot give that number: it omits classes that skip or fail in their setup."""
+
+    passed = 0
+
+    def addSuccess(self, test):
+        super().addSuccess(test)
+        self.passed += 1
+
+
+def whole(outcomes):
+    """The ids of the tests with these outcomes. Subtests count as their test."""
+    return {getattr(test, "test_case", test).id() for test, _ in outcomes}
+
+
 def main():
     if os.environ.get("UPDATE"):
         golden.update()
     suite = unittest.defaultTestLoader.discover(HERE, pattern="test_*.py")
-    result = unittest.TextTestRunner(stream=sys.stdout, verbosity=1).run(suite)
-    # Of a test with parts, several may have failed.
-    failed = len({getattr(test, "test_case", test).id() for test, _ in result.failures + result.errors})
+    result = unittest.TextTestRunner(stream=sys.stdout, verbosity=1, resultclass=Result).run(suite)
+    failed = whole(result.failures + result.errors)
+    skipped = whole(result.skipped + result.expectedFailures) - failed
     for test, why in result.skipped:
         print(f"NOT CHECKED: {test}: {why}")
-    passed = result.testsRun - failed - len(result.skipped)
-    print(f"test result: {'FAILED' if failed else 'ok'}. {passed} passed; {failed} failed")
+    # The format of Rust's test runner, which tests/run.sh reads.
+    verdict = "FAILED" if failed else "ok"
+    print(f"test result: {verdict}. {result.passed} passed; {len(failed)} failed; {len(skipped)} ignored")
     return 1 if failed else 0
 
 

@@ -44,9 +44,7 @@ def unknown(settings):
 
 def longest_stop():
     """Seconds that a process with all roles may take: each of its tiers has the drain time (run/tiers.rs)."""
-    drain = 20
-    if binary.PATH:
-        drain = int(re.search(r'(?m)^drain = "(\d+)s"', binary.run("config", "default"))[1])
+    drain = int(re.search(r'(?m)^drain = "(\d+)s"', binary.run("config", "default"))[1])
     return 4 * drain + 10
 
 
@@ -71,6 +69,7 @@ class Unit(unittest.TestCase):
             code, said = run(ANALYZE, "security", "--offline=yes", "--no-pager", "--threshold=16", path)
             self.assertEqual(code, 0, said)
 
+    @unittest.skipUnless(binary.PATH, binary.MISSING)
     def test_it_has_time_to_stop(self):
         self.assertGreaterEqual(int(re.search(r"(?m)^TimeoutStopSec=(\d+)$", self.text)[1]), longest_stop())
 
@@ -158,6 +157,7 @@ class Compose(unittest.TestCase):
             self.assertEqual(set(config), {"file"}, name)
             self.assertTrue(os.path.exists(self.file(name)), name)
 
+    @unittest.skipUnless(binary.PATH, binary.MISSING)
     def test_the_nodes_have_time_to_stop(self):
         for name in ("node-1", "node-2", "node-3"):
             grace = self.compose["services"][name]["stop_grace_period"]

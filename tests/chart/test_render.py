@@ -48,6 +48,8 @@ class Render(unittest.TestCase):
     def test_the_schema_follows_the_values_and_the_binary(self):
         with open(golden.SCHEMA) as file:
             self.assertEqual(file.read(), golden.wanted_schema(), "tests/chart.sh --update")
+        if not binary.PATH:
+            self.skipTest(f"compared with the values only: {binary.MISSING}")
 
     def test_the_golden_files_are_what_is_rendered(self):
         self.assertEqual(sorted(os.listdir(f"{chart.HERE}/golden")), sorted(self.rendered))
