@@ -11,8 +11,27 @@ set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
 cache=${POSTINO_ROCKSDB:-${HOME:-/tmp}/.cache/postino-rocksdb}
 
+# What the crate's own build says, with the features of Cargo.toml: lz4 and zstd.
+flags=(-std=c++20 -O2 -fPIC -w -ffunction-sections -fdata-sections -include cstdint
+    -DLZ4=1 -DZSTD=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION
+    -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT
+    -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT)
+# Hardware CRC32C, for the two files that compute it. On x86-64 this needs SSE4.2 (x86-64-v2); on
+# aarch64 RocksDB asks the kernel at run time.
+case $(uname -m) in
+    x86_64) crc=(-msse4.2) ;;
+    aarch64) crc=(-march=armv8-a+crc+crypto) ;;
+    *) crc=() ;;
+esac
+# Parts that Postino never calls. If it starts to, the link fails and names the symbol.
+unused='^(tools/|test_util/transaction|table/sst_file_dumper|db/repair|db/db_impl/db_impl_follower'
+unused+='|utilities/(agg_merge|backup|blob_db|cache_dump|checkpoint|copy_engine|env_mirror'
+unused+='|fault_injection|option_change|persistent_cache|secondary_index|simulator_cache'
+unused+='|sorted_run_builder|transactions/(lock|optimistic|pessimistic|transaction|write)))'
+
 version=$(sed -n '/^name = "librocksdb-sys"$/{n;s/^version = "\(.*\)"$/\1/p}' "$top/Cargo.lock")
-place=$cache/$version
+key=$(echo "$(uname -m) ${flags[*]} ${crc[*]} $unused" | sha256sum | cut -c 1-12)
+place=$cache/$version-$key
 if [ ! -e "$place/librocksdb.a" ]; then
     mkdir -p "$cache"
     scratch=$(mktemp -d "$cache/partial.XXXXXX")
@@ -24,19 +43,16 @@ if [ ! -e "$place/librocksdb.a" ]; then
             head -n 1 | sed 's/^"manifest_path":"\(.*\)\/Cargo.toml"$/\1/'
     }
     crate=$(package librocksdb-sys)
-    # What the crate's own build says, with the features of Cargo.toml: lz4 and zstd.
-    flags=(-std=c++20 -O2 -fPIC -w -ffunction-sections -fdata-sections -include cstdint
-        -I"$crate/rocksdb/include" -I"$crate/rocksdb" -I"$crate"
-        -I"$(package lz4-sys)/liblz4/lib" -I"$(package zstd-sys)/zstd/lib"
-        -DLZ4=1 -DZSTD=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION
-        -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT
-        -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT)
+    flags+=(-I"$crate/rocksdb/include" -I"$crate/rocksdb" -I"$crate"
+        -I"$(package lz4-sys)/liblz4/lib" -I"$(package zstd-sys)/zstd/lib")
     echo "compiling RocksDB $version; this takes a while" >&2
-    grep -v '^util/build_version.cc$' "$crate/rocksdb_lib_sources.txt" |
+    grep -vE "$unused|^util/(build_version|crc32c)" "$crate/rocksdb_lib_sources.txt" |
         sed 's/.*/#include "&"/' | split -l 26 --additional-suffix=.cc - "$scratch/part-"
     cp "$crate/build_version.cc" "$scratch/"
-    find "$scratch" -name '*.cc' -print0 |
-        xargs -0 -P "$(nproc)" -I{} g++ "${flags[@]}" -c {} -o {}.o
+    printf '%s\0' "$scratch"/*.cc | xargs -0 -P "$(nproc)" -I{} g++ "${flags[@]}" -c {} -o {}.o
+    for file in crc32c crc32c_arm64; do
+        g++ "${flags[@]}" "${crc[@]}" -c "$crate/rocksdb/util/$file.cc" -o "$scratch/$file.o"
+    done
     ar crs "$scratch/librocksdb.a" "$scratch"/*.o
     rm "$scratch"/*.cc "$scratch"/*.o
     # In one step: what is there is whole.
