@@ -1,0 +1,78 @@
+"""Writes the first corpus of each fuzz target from the protocol transcripts and a few small messages.
+
+usage: seed.py DIRECTORY
+"""
+
+import hashlib
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+SERVICES = Path(__file__).resolve().parents[2] / "services"
+# The control octets of src/lib.rs: chunk sizes, then default or small limits.
+CONTROLS = (b"\x00\x00", b"\x32\x28")
+
+HEADER = b"""Return-Path: <alice@example.org>
+Received: by mx.example.org; Tue, 14 Nov 2023 22:13:20 +0000
+From: "Alice" (home) <alice@example.org>
+To: team: bob@example.org, <@relay.test:carol@example.org>;
+Date: Tue, 14 Nov 2023 22:13:20 +0100
+Subject: Re: [list] =?utf-8?q?caf=C3=A9?=
+ =?iso-8859-1?b?6Q==?=
+Message-ID: <2@example.org>
+References: <1@example.org>
+"""
+PARTS = (
+    b"\nFrom here\n>From there\n.dot\n\xe9\n",
+    b"Content-Type: text/plain; charset=utf-16\nContent-Transfer-Encoding: base64\n\n//5hAA==\n",
+    b"Content-Type: text/html; charset=iso-2022-jp\nContent-Transfer-Encoding: quoted-printable\n\na=3D=\nb \n",
+    b"Content-Type: image/png\nContent-Disposition: attachment; filename*0*=utf-8''%C3%A9; filename*1=x\n\n\x89\n",
+    b"Content-Type: message/rfc822\nContent-Transfer-Encoding: 8bit\n\nSubject: inner\nContent-Language: en\n\n\xe9\n",
+)
+
+
+def crlf(text: bytes) -> bytes:
+    return text.replace(b"\n", b"\r\n")
+
+
+def messages() -> Iterator[bytes]:
+    """Messages with LF line ends."""
+    for part in PARTS:
+        yield HEADER + part
+        for subtype in (b"mixed", b"digest", b"signed"):
+            yield b"Content-Type: multipart/%b; boundary=b\n\n--b\n%b--b\n\nlast\n--b--\n" % (subtype, part)
+
+
+def transcripts(pattern: str, side: bytes) -> Iterator[bytes]:
+    """The lines that one side sends in each transcript."""
+    for path in sorted(SERVICES.glob(pattern)):
+        lines = [line[3:] + b"\r\n" for line in path.read_bytes().splitlines() if line.startswith(side)]
+        if lines:
+            yield b"".join(lines)
+
+
+def main(corpus: Path) -> None:
+    imap = list(transcripts("access/**/*.txt", b"C:"))
+    separator = b"From alice@example.org Tue Nov 14 22:13:20 2023 +0100\nX-Status: F\nX-Keywords: work\nStatus: RO\n"
+    seeds = {
+        # Single lines too: a short input is mutated in the right place more often.
+        "imap_command": imap + [line for transcript in imap for line in transcript.splitlines(keepends=True)],
+        "mbox": [(separator + message + b"\n") * 2 for message in messages()],
+        "mime": [crlf(message) for message in messages()],
+        "pop3_command": list(transcripts("lib/pop3/tests/transcripts/*.txt", b"C:")),
+        "smtp_command": list(transcripts("lib/smtp/tests/server/*.txt", b"C:")),
+        "smtp_data": [crlf(message + b".\nQUIT\n") for message in messages()],
+        "smtp_reply": list(transcripts("lib/smtp/tests/*/*.txt", b"S:")),
+    }
+    for target, inputs in seeds.items():
+        if not inputs:
+            sys.exit(f"no transcripts found for {target}")
+        (corpus / target).mkdir(parents=True, exist_ok=True)
+        for seed in (control + data for data in inputs for control in CONTROLS):
+            (corpus / target / hashlib.sha1(seed).hexdigest()).write_bytes(seed)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit("usage: seed.py DIRECTORY")
+    main(Path(sys.argv[1]))
