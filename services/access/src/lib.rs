@@ -6,13 +6,13 @@
 
 mod account;
 mod config;
-#[cfg(test)]
-mod fake_store;
 mod imap;
 mod login;
 mod page;
 mod pop3;
 mod store_error;
+#[cfg(test)]
+mod test_store;
 #[cfg(test)]
 mod tests;
 mod watch;

@@ -8,11 +8,11 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpStream;
 
 use super::*;
-use crate::fake_store::FakeStore;
+use crate::test_store::TestStore;
 
 #[tokio::test]
 async fn a_network_has_so_many_connections_a_minute_to_all_ports() {
-    let store = FakeStore::new().start().await;
+    let store = TestStore::start().await.client;
     let directory = DirectoryCache::new(store.clone());
     let authenticator = Authenticator::new(directory, &AuthConfig::default());
     let clients = Clients {

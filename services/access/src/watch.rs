@@ -205,15 +205,15 @@ fn remember(traces: &mut Traces, event: &WatchEvent) -> u64 {
 #[cfg(test)]
 mod tests {
     use postino_proto::mail::v1::TraceContext;
-    use postino_types::ShardId;
 
     use super::*;
-    use crate::fake_store::FakeStore;
+    use crate::test_store::TestStore;
 
     #[tokio::test]
     async fn who_gets_no_stream_looks_now_and_then() {
-        let store = FakeStore::new().without_watches().start().await;
-        let account = MailAccount::new(store, AccountId::new(7), ShardId::new(1));
+        let store = TestStore::start_with(|config| config.watch_limit = 1).await;
+        let account = store.account;
+        let _only_stream = account.watch(None).await.expect("a stream");
         let pause = follow_once(&account, &watch::Sender::default(), &Mutex::default()).await;
         assert_eq!(pause, POLL);
         // Each try is a reason to look, also for who is idle.

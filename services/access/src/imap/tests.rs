@@ -1,8 +1,9 @@
-//! Conversations: each file below `tests/` is played against a server with a store behind it.
+//! Conversations: each file below `tests/` is played against a server with a real store behind it.
 //!
 //! `C:` lines are sent, `S:` lines have to come; `C2:` and `S2:` are a second connection. `…` in
 //! an expected line stands for any text, and `<closed>` for the end of the connection. `X:` lines are
-//! what happens to the server; see [`Stage::happens`].
+//! what happens to the server; see [`Stage::happens`]. `<INBOX>` and `<Trash>` stand for the
+//! UIDVALIDITY that the store gave that mailbox when it created the account.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -13,7 +14,7 @@ use std::time::Duration;
 use postino_config::{ByteSize, Duration as Setting, PlaintextPolicy, loopback};
 use postino_net::{LetterMemory, NetConfig, NetworkRate, Shutdown, TlsAcceptor};
 use postino_telemetry::Registry;
-use postino_types::{AccountId, Secret, ShardId};
+use postino_types::Secret;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -21,8 +22,8 @@ use tokio::time::timeout;
 use super::session::Session;
 use super::{ImapConfig, Server};
 use crate::account::MailAccount;
-use crate::fake_store::{FakeStore, Trouble};
 use crate::login::{LoginError, Logins};
+use crate::test_store::{TestStore, Trouble};
 
 /// Every wait of a conversation ends after this time.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -57,7 +58,9 @@ impl Logins for OneUser {
 struct Stage {
     address: std::net::SocketAddr,
     shutdown: Shutdown,
-    store: FakeStore,
+    store: TestStore,
+    /// Placeholders of transcripts, and their values.
+    uid_validities: Vec<(String, String)>,
     memory: LetterMemory,
 }
 
@@ -71,20 +74,19 @@ fn config() -> ImapConfig {
     }
 }
 
-async fn server(
-    store: &FakeStore,
+fn server(
+    store: &TestStore,
     config: ImapConfig,
     plaintext: PlaintextPolicy,
     tls: Option<TlsAcceptor>,
     shutdown: Shutdown,
 ) -> Arc<Server> {
-    let account = MailAccount::new(store.start().await, AccountId::new(7), ShardId::new(1));
     Server::new(
         config,
         LetterMemory::new(ByteSize::mib(128), &loopback()),
         plaintext,
         tls,
-        Arc::new(OneUser(account)),
+        Arc::new(OneUser(store.account.clone())),
         shutdown,
         &Registry::new(),
     )
@@ -92,7 +94,7 @@ async fn server(
 
 /// A session that has not been run, and its client.
 pub(super) async fn session() -> (Session, TcpStream) {
-    let store = FakeStore::new();
+    let store = TestStore::start().await;
     let server = server(
         &store,
         config(),
@@ -105,7 +107,7 @@ pub(super) async fn session() -> (Session, TcpStream) {
     let client = TcpStream::connect(address).await.expect("connected");
     let (accepted, _) = listener.accept().await.expect("accepted");
     let connection = postino_net::Connection::plain(accepted).expect("addresses");
-    (Session::new(server.await, connection), client)
+    (Session::new(server, connection), client)
 }
 
 impl Stage {
@@ -118,9 +120,27 @@ impl Stage {
         plaintext: PlaintextPolicy,
         tls: Option<TlsAcceptor>,
     ) -> Self {
+        Self::start_on(TestStore::start().await, config, plaintext, tls).await
+    }
+
+    async fn start_on(
+        store: TestStore,
+        config: ImapConfig,
+        plaintext: PlaintextPolicy,
+        tls: Option<TlsAcceptor>,
+    ) -> Self {
+        let listed = store.account.list_mailboxes(false).await.expect("listed");
+        let mailboxes = listed.mailboxes.iter();
+        let uid_validities = mailboxes
+            .map(|mailbox| {
+                (
+                    format!("<{}>", mailbox.name),
+                    mailbox.uid_validity.to_string(),
+                )
+            })
+            .collect();
         let shutdown = Shutdown::new(Duration::from_secs(5));
-        let store = FakeStore::new();
-        let server = server(&store, config, plaintext, tls, shutdown.clone()).await;
+        let server = server(&store, config, plaintext, tls, shutdown.clone());
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("bound");
         let address = listener.local_addr().expect("an address");
         let rate = NetworkRate::per_minute(0, &[]);
@@ -130,24 +150,35 @@ impl Stage {
             address,
             shutdown,
             store,
+            uid_validities,
             memory,
         }
     }
 
     /// What an `X:` line says.
     fn happens(&self, what: &str) {
+        let faults = &self.store.faults;
         if let Some(expected) = what.strip_prefix("the store was asked for ") {
-            return assert_eq!(self.store.reads(), expected);
+            return assert_eq!(faults.reads(), expected);
         }
         match what {
             "shutdown" => self.shutdown.begin(),
-            "changes cannot be read" => self.store.trouble(Some(Trouble::Changes)),
-            "octets cannot be read" => self.store.trouble(Some(Trouble::Octets)),
-            "others expunge what is read" => self.store.trouble(Some(Trouble::Keep)),
-            "the disk is full" => self.store.trouble(Some(Trouble::Disk)),
-            "all is well" => self.store.trouble(None),
+            "changes cannot be read" => faults.inject(Some(Trouble::Changes)),
+            "octets cannot be read" => faults.inject(Some(Trouble::Octets)),
+            "others expunge what is read" => faults.inject(Some(Trouble::Expunged)),
+            "the last change is listed twice" => faults.inject(Some(Trouble::Repeated)),
+            "the disk is full" => faults.inject(Some(Trouble::Disk)),
+            "all is well" => faults.inject(None),
             _ => panic!("nobody knows how {what:?} happens"),
         }
+    }
+
+    /// An expected line with its placeholders replaced.
+    fn expand(&self, line: &str) -> String {
+        let values = self.uid_validities.iter();
+        values.fold(line.to_owned(), |line, (name, value)| {
+            line.replace(name, value)
+        })
     }
 
     async fn connect(&self) -> BufReader<TcpStream> {
@@ -210,9 +241,10 @@ async fn play(script: &str, stage: &Stage) {
                 connection.write_all(line.as_bytes()).await.expect("sent");
             }
             "S" => {
+                let text = stage.expand(text);
                 let line = read_line(connection).await;
                 assert!(
-                    agrees(text, &line),
+                    agrees(&text, &line),
                     "line {number}: expected {text:?}, got {line:?}"
                 );
             }
@@ -226,7 +258,8 @@ macro_rules! conversations {
         $(
             #[tokio::test]
             async fn $name() {
-                let stage = Stage::start(PlaintextPolicy::Loopback, None).await;
+                let store = TestStore::with_chunks_of(100).await;
+                let stage = Stage::start_on(store, config(), PlaintextPolicy::Loopback, None).await;
                 play(include_str!(concat!("tests/", stringify!($name), ".txt")), &stage).await;
             }
         )*
@@ -243,11 +276,10 @@ conversations! {
     done_but_not_read_back
     searching
     two_sessions
-    many_changes
     silent_changes
     recent_messages
     reading_from_a_full_disk
-    many_keywords
+    keyword_case
     idling
     broken_commands
     shutting_down
@@ -275,6 +307,23 @@ fn inbox_of(letters: impl IntoIterator<Item = String>) -> String {
     lines + "S: a OK …\n"
 }
 
+/// Lines that copy the only message of the selected INBOX until there are `count`, a power of two.
+fn copied_up_to(count: u32) -> String {
+    let double = |step: u32| {
+        let exists = 1 << step;
+        format!("C: a COPY 1:* INBOX\nS: * {exists} EXISTS\nS: * {exists} RECENT\nS: a OK …\n")
+    };
+    (1..=count.ilog2()).map(double).collect()
+}
+
+/// As many keywords as a mailbox can have, each of `length` octets, in the order of FLAGS.
+fn all_keywords(length: usize) -> String {
+    let keywords: Vec<String> = (0..256)
+        .map(|n| format!("{:x<length$}", format!("k{n:03}")))
+        .collect();
+    keywords.join(" ")
+}
+
 /// Lines that tell one item of a message, whatever stands before it.
 fn fetched(number: usize, item: &str, value: &[&str]) -> String {
     let size: usize = value.iter().map(|line| line.len() + 2).sum();
@@ -283,6 +332,26 @@ fn fetched(number: usize, item: &str, value: &[&str]) -> String {
         lines += &format!("S: {line}\n");
     }
     lines
+}
+
+/// The store lists changes in pages of 1,000 messages.
+#[tokio::test]
+async fn many_changes() {
+    let stage = Stage::start(PlaintextPolicy::Loopback, None).await;
+    let flagged = |n| format!("S: * {n} FETCH (UID {n} FLAGS (\\Flagged \\Recent))\n");
+    let flagged: String = (1..=1024).map(flagged).collect();
+    let mut script = inbox_of([append("", &["Subject: a", "", "some text"])]);
+    script += &copied_up_to(1024);
+    script += &include_str!("tests/many_changes.txt").replace("S: <1:1024 flagged>\n", &flagged);
+    play(&script, &stage).await;
+}
+
+#[tokio::test]
+async fn many_keywords() {
+    let stage = Stage::start(PlaintextPolicy::Loopback, None).await;
+    stage.store.highest_level().await;
+    let script = include_str!("tests/many_keywords.txt").replace("<keywords>", &all_keywords(4));
+    play(&script, &stage).await;
 }
 
 /// Mail programs list folders of thousands of letters like this.
@@ -366,7 +435,7 @@ async fn large_messages_are_refused_while_others_have_the_memory() {
         script += &format!("{letter}S: a NO [UNAVAILABLE] too much to do, try again later\n");
     }
     script += &append("", &["Subject: small", "", "some text"]);
-    script += "S: a OK [APPENDUID 1001 1] appended\n";
+    script += "S: a OK [APPENDUID <INBOX> 1] appended\n";
     play(&script, &stage).await;
     drop(others);
     play(&inbox_of([large, addresses]), &stage).await;
@@ -376,12 +445,13 @@ async fn large_messages_are_refused_while_others_have_the_memory() {
 #[tokio::test]
 async fn rows_with_many_keywords_are_not_all_held_at_once() {
     let stage = Stage::start(PlaintextPolicy::Loopback, None).await;
-    let keywords: Vec<String> = (1..=600).map(|n| format!("{n:x<100}")).collect();
-    let letter = append(&keywords.join(" "), &["Subject: a", "", "some text"]);
-    let mut script = inbox_of(vec![letter; 30]);
+    stage.store.highest_level().await;
+    let keywords = all_keywords(100);
+    let mut script = inbox_of([append(&keywords, &["Subject: a", "", "some text"])]);
+    script += &copied_up_to(128);
     script += "C: a FETCH 1:* FLAGS\n";
-    for number in 1..=30 {
-        script += &format!("S: * {number} FETCH (FLAGS (100x…))\n");
+    for number in 1..=128 {
+        script += &format!("S: * {number} FETCH (FLAGS ({keywords} \\Recent))\n");
     }
     script += "S: a OK fetched\nX: the store was asked for ListMessages 2\n";
     play(&script, &stage).await;

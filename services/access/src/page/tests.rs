@@ -8,14 +8,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{HEADER, Metrics, Page, PageConfig};
-use crate::fake_store::FakeStore;
+use crate::test_store::TestStore;
 
 /// A page for so many requests a minute.
 async fn page(requests: u32, registry: &Registry) -> Arc<Page> {
     Arc::new(Page {
         config: PageConfig::default(),
         hostname: "mail.example.org".to_owned(),
-        store: FakeStore::new().start().await,
+        store: TestStore::start().await.client,
         requests: NetworkRate::per_minute(requests, &[]),
         metrics: Metrics::new(registry),
     })

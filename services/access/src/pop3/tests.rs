@@ -1,20 +1,21 @@
-//! Sessions over real sockets, against the crate's test store.
+//! Sessions over real sockets, against a real store.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use postino_config::{Duration, PlaintextPolicy};
+use postino_message::{Limits, Scanner, keep};
 use postino_net::{Connection, Shutdown};
-use postino_proto::store::v1::{AppendBegin, AppendFinish};
+use postino_proto::store::v1::{AppendBegin, AppendFinish, MailboxState};
 use postino_telemetry::Registry;
-use postino_types::{AccountId, Secret, ShardId};
+use postino_types::{MailboxName, Secret};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{Pop3Config, Server};
-use crate::account::MailAccount;
-use crate::fake_store::FakeStore;
+use crate::account::{MailAccount, Purpose};
 use crate::login::{LoginError, Logins};
+use crate::test_store::TestStore;
 
 /// One user, whose password is "secret".
 struct OneUser(MailAccount);
@@ -53,8 +54,8 @@ impl House {
     }
 
     async fn with(config: Pop3Config) -> Self {
-        let store = FakeStore::new().start().await;
-        let account = MailAccount::new(store, AccountId::new(1), ShardId::new(1));
+        // A prime, so that chunk boundaries fall on every position of a repeated line.
+        let account = TestStore::with_chunks_of(997).await.account;
         let shutdown = Shutdown::new(std::time::Duration::from_secs(5));
         let server = Server::new(
             config,
@@ -74,16 +75,28 @@ impl House {
         }
     }
 
+    async fn inbox(&self) -> MailboxState {
+        let name = MailboxName::inbox();
+        let state = self.account.open_mailbox(&name, Purpose::Status).await;
+        state.expect("INBOX")
+    }
+
     async fn append(&self, message: &[u8]) {
         let begin = AppendBegin {
             account: Some(self.account.account()),
             mailbox: "INBOX".to_owned(),
             size: message.len() as u64,
-            upload_id: "u".to_owned(),
+            upload_id: format!("upload-{}", self.inbox().await.uid_next),
         };
         let mut upload = self.account.append(begin);
         upload.send(message.to_vec().into()).await;
-        upload.finish(AppendFinish::default()).await.expect("filed");
+        let mut scanner = Scanner::new(Limits::default());
+        scanner.feed(message);
+        let finish = AppendFinish {
+            email: Some(keep(scanner.finish()).into()),
+            ..AppendFinish::default()
+        };
+        upload.finish(finish).await.expect("filed");
     }
 
     async fn client(&self) -> Client {
@@ -167,7 +180,8 @@ async fn messages_come_as_they_are_and_go_at_quit() {
     let (mut client, answer) = house.logged_in().await;
     let size = 13 + long.len() + 15;
     assert_eq!(answer, format!("+OK 3 messages, {size} octets"));
-    assert_eq!(client.ask("UIDL 2").await, "+OK 2 1001.2");
+    let validity = house.inbox().await.uid_validity;
+    assert_eq!(client.ask("UIDL 2").await, format!("+OK 2 {validity}.2"));
     assert_eq!(
         client.ask("RETR 2").await,
         format!("+OK {} octets", long.len())
@@ -186,7 +200,10 @@ async fn messages_come_as_they_are_and_go_at_quit() {
     client.closed().await;
     let (mut client, _) = house.logged_in().await;
     assert_eq!(client.ask("UIDL").await, "+OK 2 messages");
-    assert_eq!(client.lines().await, ["1 1001.1", "2 1001.3"]);
+    assert_eq!(
+        client.lines().await,
+        [format!("1 {validity}.1"), format!("2 {validity}.3")]
+    );
 }
 
 #[tokio::test]
@@ -284,10 +301,7 @@ async fn a_shutdown_is_told_and_deletes_nothing() {
     let told = "-ERR [SYS/TEMP] server is shutting down, try again later";
     assert_eq!(client.line().await, told);
     client.closed().await;
-    assert_eq!(
-        house.account.list_uids(1).await.expect("listed").uids.len(),
-        1
-    );
+    assert_eq!(house.inbox().await.exists, 1);
 }
 
 /// Logs in again and again until nobody else has the maildrop.

@@ -1,0 +1,175 @@
+//! A layer in front of the store that injects faults and counts reads. It holds no mail state.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::future::ready;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use bytes::{Buf, BufMut, Bytes};
+use http_body_util::{BodyExt, Full};
+use hyper::{Request, Response};
+use postino_client::StoreClient;
+use postino_proto::store::v1::{ChangePage, ExpungeRequest, ReadMessageRequest, UidRange};
+use postino_proto::{Fault, FaultKind};
+use prost::Message;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::service::Routes;
+use tower::ServiceExt;
+
+/// The calls that are counted.
+const READS: [&str; 3] = ["GetEmails", "ListMessages", "ReadMessage"];
+
+/// The calls that a full disk refuses.
+const WRITES: [&str; 9] = [
+    "Append",
+    "CopyMessages",
+    "CreateMailbox",
+    "DeleteMailbox",
+    "Expunge",
+    "MoveMessages",
+    "RenameMailbox",
+    "SetSubscription",
+    "StoreFlags",
+];
+
+/// A fault to inject.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trouble {
+    /// `ListChanges` fails.
+    Changes,
+    /// Writes fail, as on a full disk.
+    Disk,
+    /// `ReadMessage` fails.
+    Octets,
+    /// Another client expunges each message just before `ReadMessage` reads it.
+    Expunged,
+    /// `ListChanges` lists its last message again, as if it had changed between two pages.
+    Repeated,
+}
+
+#[derive(Default)]
+struct State {
+    trouble: Option<Trouble>,
+    reads: BTreeMap<String, usize>,
+}
+
+/// The layer; clones share its state.
+#[derive(Clone)]
+pub(crate) struct Faults {
+    state: Arc<Mutex<State>>,
+    client: StoreClient,
+}
+
+impl Faults {
+    pub(super) fn new(client: StoreClient) -> Self {
+        let state = Arc::default();
+        Self { state, client }
+    }
+
+    /// Injects this fault from now on, or none.
+    pub(crate) fn inject(&self, trouble: Option<Trouble>) {
+        self.lock().trouble = trouble;
+    }
+
+    /// Returns and resets the counts of reads: "GetEmails 1, ListMessages 2".
+    pub(crate) fn reads(&self) -> String {
+        let reads = std::mem::take(&mut self.lock().reads);
+        let reads = reads.iter().map(|(call, count)| format!("{call} {count}"));
+        reads.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Passes one gRPC call to `store`, unless the injected fault refuses it.
+    pub(super) async fn call(
+        self,
+        store: Routes,
+        request: Request<Body>,
+    ) -> Result<Response<Body>, Infallible> {
+        let path = request.uri().path().to_owned();
+        let Some(method) = path.strip_prefix("/postino.store.v1.MailStore/") else {
+            return store.oneshot(request).await;
+        };
+        if READS.contains(&method) {
+            *self.lock().reads.entry(method.to_owned()).or_default() += 1;
+        }
+        let trouble = self.lock().trouble;
+        match (trouble, method) {
+            (Some(Trouble::Changes), "ListChanges") | (Some(Trouble::Octets), "ReadMessage") => {
+                Ok(overloaded())
+            }
+            (Some(Trouble::Disk), _) if WRITES.contains(&method) => Ok(overloaded()),
+            (Some(Trouble::Expunged), "ReadMessage") => {
+                store.oneshot(self.expunge(request).await).await
+            }
+            (Some(Trouble::Repeated), "ListChanges") => {
+                Ok(repeat_last_change(store.oneshot(request).await?).await)
+            }
+            _ => store.oneshot(request).await,
+        }
+    }
+
+    /// Expunges the message that a `ReadMessage` call names, and returns the call.
+    async fn expunge(&self, request: Request<Body>) -> Request<Body> {
+        let (head, body) = request.into_parts();
+        let body = body.collect().await.expect("a request").to_bytes();
+        for read in decode::<ReadMessageRequest>(body.clone()) {
+            let expunge = ExpungeRequest {
+                account: read.account,
+                mailbox: read.mailbox,
+                uids: vec![UidRange {
+                    first: read.uid,
+                    last: read.uid,
+                }],
+                ignore_deleted_flag: true,
+            };
+            self.client.expunge(expunge).await.expect("expunged");
+        }
+        Request::from_parts(head, Body::new(Full::new(body)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no panic while it is locked")
+    }
+}
+
+fn overloaded() -> Response<Body> {
+    Status::from(Fault::new(FaultKind::Overloaded, "injected")).into_http()
+}
+
+/// Adds a page with the last changed message to a `ListChanges` response of several pages.
+async fn repeat_last_change(response: Response<Body>) -> Response<Body> {
+    let (head, body) = response.into_parts();
+    let body = body.collect().await.expect("a response");
+    let trailers = body.trailers().cloned();
+    let mut pages = decode::<ChangePage>(body.to_bytes());
+    assert!(pages.len() > 1, "the changes fit into one page");
+    let last = pages.iter().rev().find_map(|page| page.changed.last());
+    let again = ChangePage {
+        changed: vec![last.expect("a change").clone()],
+        ..ChangePage::default()
+    };
+    pages.insert(pages.len() - 1, again);
+    let body = Full::new(encode(&pages)).with_trailers(ready(trailers.map(Ok)));
+    Response::from_parts(head, Body::new(body))
+}
+
+/// The messages of a gRPC body. Each follows a compression flag and its length.
+fn decode<M: Message + Default>(mut body: Bytes) -> Vec<M> {
+    let mut messages = Vec::new();
+    while body.has_remaining() {
+        assert_eq!(body.get_u8(), 0, "a compressed message");
+        let length = body.get_u32() as usize;
+        messages.push(M::decode(body.split_to(length)).expect("a message"));
+    }
+    messages
+}
+
+fn encode(messages: &[impl Message]) -> Bytes {
+    let mut body = Vec::new();
+    for message in messages {
+        body.put_u8(0);
+        body.put_u32(u32::try_from(message.encoded_len()).expect("a short message"));
+        body.extend(message.encode_to_vec());
+    }
+    body.into()
+}
