@@ -24,7 +24,7 @@ const SERVICES: [&str; 5] = [
     "postino-access",
 ];
 /// What wires the services together.
-const WIRING: [&str; 2] = ["postino", "postino-tests"];
+const WIRING: [&str; 3] = ["postino-admin", "postino", "postino-tests"];
 
 /// Each package with what it depends on, tests and build scripts of its own left out.
 struct Graph(BTreeMap<String, BTreeSet<String>>);
@@ -165,7 +165,8 @@ fn dependencies_point_one_way() -> Result<()> {
         "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" => 1,
         "postino-config" | "postino-telemetry" | "postino-tls" | "postino-proto"
         | "postino-net" | "postino-client" | "postino-archive" => 2,
-        "postino" | "postino-tests" => 4,
+        "postino-admin" => 4,
+        "postino" | "postino-tests" => 5,
         _ => 3,
     };
     for name in graph.ours() {

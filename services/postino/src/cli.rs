@@ -1,32 +1,25 @@
 //! The command line.
 
-mod audit;
-mod certificates;
 pub(crate) mod completion;
-mod queue;
-mod setup;
-mod target;
-mod upgrade;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Parser, Subcommand};
-use postino_config::{ByteSize, ByteSizeError};
+use postino_admin::account::AccountAction;
+use postino_admin::alias::AliasAction;
+use postino_admin::archive::{ExportArgs, ImportArgs};
+use postino_admin::audit::AuditAction;
+use postino_admin::backup::{BackupAction, RestoreArgs};
+use postino_admin::certificates::CertificatesArgs;
+use postino_admin::cluster::ClusterAction;
+use postino_admin::domain::DomainAction;
+use postino_admin::queue::QueueAction;
+use postino_admin::setup::SetupArgs;
+use postino_admin::target::Target;
+use postino_admin::trace::TraceArgs;
+use postino_admin::upgrade::UpgradeAction;
 use postino_telemetry::Role;
-
-use crate::admin::archive::Format;
-
-pub(crate) use audit::AuditAction;
-pub(crate) use certificates::CertificatesArgs;
-pub(crate) use queue::{LetterFilter, QueueAction};
-pub(crate) use setup::SetupArgs;
-pub(crate) use target::Target;
-pub(crate) use upgrade::UpgradeAction;
-
-/// Where `dev` keeps its data, and where the admin commands look for a running system.
-pub(crate) const DEFAULT_DATA: &str = "postino-data";
 
 /// A mail platform: SMTP, queue, IMAP and POP3 on a replicated store.
 #[derive(Debug, Parser)]
@@ -90,34 +83,12 @@ pub(crate) enum Command {
         target: Target,
     },
     /// Tell the story of a letter: where it came from, each attempt, and where it is now.
-    Trace {
-        /// As in the reply to whoever sent it, in its Received field, and in logs.
-        queue_id: String,
-        #[command(flatten)]
-        target: Target,
-    },
+    Trace(TraceArgs),
     /// Write an account's mail to files that other programs read.
-    Export {
-        address: String,
-        /// A directory that is empty, or is made.
-        directory: PathBuf,
-        /// How to write it.
-        #[arg(long, value_enum, default_value_t = Format::Maildir)]
-        format: Format,
-        #[command(flatten)]
-        target: Target,
-    },
+    Export(ExportArgs),
     /// File mail from a Maildir, an mbox file, or a tree of either, into an account's mailboxes.
     /// Repeating it goes on where it broke off.
-    Import {
-        address: String,
-        path: PathBuf,
-        /// Where the top folder's messages, or those of a single file, go.
-        #[arg(long, value_name = "NAME", default_value = "INBOX")]
-        mailbox: String,
-        #[command(flatten)]
-        target: Target,
-    },
+    Import(ImportArgs),
     /// All accounts, mail and letters under way, as files of which a cluster can be made again.
     Backup {
         #[command(subcommand)]
@@ -127,15 +98,7 @@ pub(crate) enum Command {
     },
     /// Make a new cluster of a backup, on a store that belongs to none. Letters for other servers are
     /// held until "queue release".
-    Restore {
-        /// The directory of the backup.
-        directory: PathBuf,
-        /// More nodes of the new cluster: their gRPC endpoints, http://HOST:PORT. They can also join
-        /// later.
-        nodes: Vec<String>,
-        #[command(flatten)]
-        target: Target,
-    },
+    Restore(RestoreArgs),
     /// What operators did, as the system has recorded it.
     Audit {
         #[command(subcommand)]
@@ -240,225 +203,6 @@ pub(crate) enum ConfigAction {
     },
 }
 
-#[derive(Debug, Subcommand)]
-pub(crate) enum DomainAction {
-    /// Take mail for a domain.
-    Add { domain: String },
-    /// List the domains.
-    List,
-    /// Take no more mail for a domain; refused while it has accounts or aliases.
-    Remove { domain: String },
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum AccountAction {
-    /// Add an account; its password is asked for.
-    Add {
-        address: String,
-        /// Read the password from standard input, up to the end of the line; so it is if that is no
-        /// terminal.
-        #[arg(long)]
-        password_stdin: bool,
-    },
-    /// List the accounts.
-    List {
-        /// Only those of this domain.
-        #[arg(long, value_parser = NonEmptyStringValueParser::new())]
-        domain: Option<String>,
-    },
-    /// Remove an account with all its mail.
-    Remove { address: String },
-    /// Set a new password.
-    Passwd {
-        address: String,
-        /// Read the password from standard input, up to the end of the line; so it is if that is no
-        /// terminal.
-        #[arg(long)]
-        password_stdin: bool,
-        /// Take back all app passwords, too.
-        #[arg(long)]
-        revoke_app_passwords: bool,
-    },
-    /// Set how much an account may store. New mail for one that is full is refused for the time being.
-    Quota {
-        address: String,
-        /// Its size, such as 5GiB.
-        #[arg(value_name = "SIZE|none", value_parser = quota)]
-        size: ByteSize,
-        /// Its number of messages, too [default: no limit].
-        #[arg(
-            long,
-            value_name = "NUMBER",
-            default_value_t = 0,
-            hide_default_value = true
-        )]
-        messages: u64,
-    },
-    /// Passwords that the server makes, one for each program of a user's.
-    AppPassword {
-        #[command(subcommand)]
-        action: AppPasswordAction,
-    },
-    /// Add accounts from a CSV file with lines of address,password.
-    Import { file: PathBuf },
-    /// Move an account with its mail to another shard; it stays in use.
-    Move {
-        address: String,
-        /// The shard to move it to.
-        #[arg(long, required_unless_present = "call_off")]
-        to: Option<u32>,
-        /// Wait until it is there.
-        #[arg(long)]
-        wait: bool,
-        /// Let it stay where it is, though it moves; refused once it is there.
-        #[arg(long, conflicts_with_all = ["to", "wait"])]
-        call_off: bool,
-    },
-    /// List the accounts that move, and how far they are.
-    Moves {
-        /// List them again every second.
-        #[arg(long)]
-        watch: bool,
-    },
-}
-
-/// A size; 0 is without limit, as in the settings.
-fn quota(text: &str) -> Result<ByteSize, ByteSizeError> {
-    match text {
-        "none" => Ok(ByteSize::default()),
-        size => size.parse(),
-    }
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum AppPasswordAction {
-    /// Make one, and print it: nobody can tell it again.
-    Add {
-        address: String,
-        /// What it is for, such as "phone".
-        name: String,
-    },
-    /// List those of an account, and when they were made.
-    List { address: String },
-    /// Take one back; whoever uses it must log in anew.
-    Revoke { address: String, name: String },
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum AliasAction {
-    /// Let an address lead to others; "@DOMAIN" is the catch-all of a domain.
-    Add {
-        address: String,
-        #[arg(required = true)]
-        targets: Vec<String>,
-    },
-    /// List the aliases.
-    List,
-    /// Remove an alias.
-    Remove { address: String },
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum BackupAction {
-    /// Take a backup of a running cluster.
-    Create {
-        /// A directory that is empty, or is made.
-        directory: PathBuf,
-        /// An earlier backup of the same cluster: only bodies that came since are read, and its files
-        /// are linked, or copied where that cannot be. It may be deleted afterwards.
-        #[arg(long, value_name = "DIRECTORY")]
-        incremental: Option<PathBuf>,
-    },
-    /// Read a backup back: whether nothing is missing and nothing has changed. Needs no running
-    /// system.
-    Verify {
-        /// The directory of the backup.
-        directory: PathBuf,
-    },
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum ClusterAction {
-    /// Show the nodes, the shards with their replicas, and the moves under way.
-    Status {
-        /// Show it again every second, until interrupted.
-        #[arg(long)]
-        watch: bool,
-    },
-    /// Make a cluster of the node that --endpoint or --data names, and take other nodes in.
-    /// Repeating it takes in those that are missing.
-    Init {
-        /// The other nodes' gRPC endpoints, http://HOST:PORT, as every node can reach them.
-        nodes: Vec<String>,
-        /// Shards that hold mail, fixed for the life of the cluster [default: the node's setting].
-        #[arg(long, default_value_t = 0, hide_default_value = true)]
-        shards: u32,
-    },
-    /// Let the empty node that --endpoint or --data names join a running cluster. Replicas move to
-    /// it by themselves.
-    Join {
-        /// The gRPC endpoint of any node of the cluster, http://HOST:PORT.
-        cluster: String,
-    },
-    /// Move all replicas off a node; "status --watch" shows how far that is.
-    Drain {
-        /// The number of the node.
-        node: u64,
-        /// Wait until it holds none.
-        #[arg(long, conflicts_with = "undo")]
-        wait: bool,
-        /// Call it off: the node keeps what it has.
-        #[arg(long)]
-        undo: bool,
-        /// Also if fewer nodes remain than a shard should have replicas.
-        #[arg(long)]
-        force: bool,
-    },
-    /// Forget a node that holds no replica any more. Its process can be stopped then.
-    Remove {
-        /// The number of the node.
-        node: u64,
-    },
-    /// Move one replica of a shard from a node to another.
-    Move {
-        /// The number of the shard.
-        shard: u32,
-        /// The number of the node that has it; 0: the shard gets one more replica.
-        from: u64,
-        /// The number of the node that gets it; 0: the shard gets one less.
-        to: u64,
-        /// Wait until it is there.
-        #[arg(long)]
-        wait: bool,
-    },
-    /// Have a node's replica of a shard copied again from the others: one that differs from them.
-    Repair {
-        /// The number of the shard.
-        shard: u32,
-        /// The number of the node.
-        node: u64,
-        /// Wait until it is there again.
-        #[arg(long)]
-        wait: bool,
-    },
-    /// Even out replicas and leads over nodes and zones.
-    Rebalance {
-        /// Wait until nothing is left to do.
-        #[arg(long)]
-        wait: bool,
-    },
-    /// Compare the replicas of each shard by checksums; exit 1 unless all agree.
-    Verify {
-        /// Only this shard.
-        #[arg(long, value_name = "NUMBER")]
-        shard: Option<u32>,
-        /// Seconds that computing the checksums of a shard may take, a day at most: nodes read at a bounded
-        /// rate.
-        #[arg(long, value_name = "SECONDS", default_value_t = 3600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
-        patience: u64,
-    },
-}
-
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory;
@@ -503,10 +247,20 @@ mod tests {
     }
 
     #[test]
-    fn a_quota_is_a_size_or_none() {
-        assert_eq!(quota("5GiB"), Ok(ByteSize::gib(5)));
-        assert_eq!(quota("none"), Ok(ByteSize::bytes(0)));
-        assert!(quota("much").is_err());
+    fn letters_to_remove_are_named_or_described() {
+        let is_taken = |words: &str| {
+            let line = ["postino", "queue", "remove"].into_iter();
+            Cli::try_parse_from(line.chain(words.split(' '))).is_ok()
+        };
+        assert!(is_taken("A"));
+        assert!(is_taken("A B --bounce"));
+        assert!(is_taken("--sender a@b.test"));
+        assert!(is_taken("--sender <> --domain b.test --yes"));
+        assert!(!is_taken("--yes"));
+        assert!(!is_taken("A --domain b.test"));
+        // A script's variable was not set.
+        assert!(!is_taken(""));
+        assert!(!is_taken("--sender "));
     }
 
     #[test]

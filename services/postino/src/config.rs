@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use postino_access::AccessConfig;
+use postino_admin::output;
+use postino_admin::target::DEFAULT_DATA;
 use postino_client::{RoutingClientConfig, StoreClientConfig};
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
 use postino_ingress::IngressConfig;
@@ -22,8 +24,7 @@ use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
 use serde::{Deserialize, Serialize};
 
-use crate::admin::output;
-use crate::cli::{ConfigAction, DEFAULT_DATA, RunArgs};
+use crate::cli::{ConfigAction, RunArgs};
 use crate::listen::{Listen, ListenConfig};
 
 /// What to do about a setting that is refused.

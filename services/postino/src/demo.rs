@@ -4,6 +4,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::sync::Arc;
 
+use postino_admin::ports::Ports;
+use postino_admin::{AdminError, account, is_new};
 use postino_client::AdminClient;
 use postino_client::credential::{AuthError, Authenticator, DEMO_PASSWORD as PASSWORD, Params};
 use postino_config::AuthConfig;
@@ -11,9 +13,6 @@ use postino_proto::admin::v1::AddDomainRequest;
 use postino_store::cluster::Gate;
 use postino_types::Secret;
 use tonic::Status;
-
-use crate::admin::{AdminError, account, is_new};
-use crate::ports::Ports;
 
 const DOMAIN: &str = "example.org";
 const ACCOUNTS: [&str; 2] = ["alice@example.org", "bob@example.org"];

@@ -1,20 +1,21 @@
 //! The one binary: every role, the all-in-one, and the commands of the operator. Wiring only.
 
-mod admin;
 mod cli;
 mod config;
 mod demo;
 #[cfg(test)]
 mod documented;
 mod listen;
-mod ports;
 mod run;
 
 use std::process::ExitCode;
 
 use clap::Parser;
+use postino_admin::archive::{ExportArgs, ImportArgs};
+use postino_admin::backup::RestoreArgs;
+use postino_admin::trace::TraceArgs;
+use postino_admin::{self as admin, output};
 
-use crate::admin::output;
 use crate::cli::{Cli, Command};
 
 // Also of RocksDB: it takes the place of malloc. Half the memory of the others that were tried, for
@@ -68,25 +69,25 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         }
         Command::Alias { action, target } => (target.json, admin::alias::run(action, target).await),
         Command::Queue { action, target } => (target.json, admin::queue::run(action, target).await),
-        Command::Trace { queue_id, target } => {
+        Command::Trace(TraceArgs { queue_id, target }) => {
             (target.json, admin::trace::run(&queue_id, target).await)
         }
-        Command::Export {
+        Command::Export(ExportArgs {
             address,
             directory,
             format,
             target,
-        } => {
+        }) => {
             let json = target.json;
             let exported = admin::archive::export(&address, &directory, format, target).await;
             (json, exported)
         }
-        Command::Import {
+        Command::Import(ImportArgs {
             address,
             path,
             mailbox,
             target,
-        } => {
+        }) => {
             let json = target.json;
             let imported = admin::archive::import(&address, &path, &mailbox, target).await;
             (json, imported)
@@ -94,11 +95,11 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Backup { action, target } => {
             (target.json, admin::backup::run(action, target).await)
         }
-        Command::Restore {
+        Command::Restore(RestoreArgs {
             directory,
             nodes,
             target,
-        } => {
+        }) => {
             let json = target.json;
             let restored = admin::backup::restore(&directory, nodes, target).await;
             (json, restored)

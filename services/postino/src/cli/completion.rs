@@ -2,9 +2,9 @@
 
 use clap::CommandFactory as _;
 use clap_complete::{Shell, generate};
+use postino_admin::output;
 
 use super::Cli;
-use crate::admin::output;
 
 /// Prints the script that makes a shell complete our commands.
 pub(crate) fn print(shell: Shell) {

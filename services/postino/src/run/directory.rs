@@ -5,11 +5,9 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use postino_admin::lock::LOCK;
 use rustix::fs::Mode;
 
-/// The lock of the process that uses the directory; the system lets go of it when that ends. The
-/// process's number is in it.
-const LOCK: &str = "lock";
 /// Nobody but the owner: all mail and every password's hash is in there.
 const PRIVATE: u32 = 0o700;
 
@@ -64,18 +62,10 @@ impl DataDirectory {
     }
 }
 
-/// Whether another process has the directory, ready or not. Does not try the lock: a process that starts
-/// at that moment would find it taken.
-pub(crate) fn is_in_use(path: &Path) -> bool {
-    let number = std::fs::read_to_string(path.join(LOCK)).unwrap_or_default();
-    let is_number = number.parse::<u32>().is_ok();
-    is_number
-        && number != std::process::id().to_string()
-        && Path::new("/proc").join(number).exists()
-}
-
 #[cfg(test)]
 mod tests {
+    use postino_admin::lock::is_in_use;
+
     use super::*;
 
     #[test]

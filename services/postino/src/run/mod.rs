@@ -14,17 +14,16 @@ mod store;
 mod tiers;
 
 use anyhow::{Context, Result};
+use postino_admin::output;
+use postino_admin::ports::PortsFile;
 use postino_client::AdminClient;
 use postino_telemetry::Role;
 use tokio::time::{Duration, Instant, sleep};
 
-use crate::admin::output;
 use crate::cli::{RunArgs, ServeArgs};
 use crate::config::Config;
 use crate::demo;
-use crate::ports::PortsFile;
 
-pub(crate) use directory::is_in_use;
 pub(crate) use next_step::next_step;
 use process::Process;
 

@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use postino_admin::ports::{Ports, PortsFile};
 use postino_client::credential::Authenticator;
 use postino_client::{Channels, DirectoryCache, RoutingClient, StoreClient};
 use postino_net::{HttpService, Listeners, Readiness, TlsAcceptor, bind_grpc, serve_http};
@@ -16,7 +17,6 @@ use super::grpc::Grpc;
 use super::tiers::{Place, Tiers};
 use super::{access, descriptors, grpc, ingress, process_metrics, queue, routing, store};
 use crate::config::Config;
-use crate::ports::{Ports, PortsFile};
 
 /// How often is tried to reach the store, and how often at most its nodes are asked for.
 const LOOK: Duration = Duration::from_millis(100);

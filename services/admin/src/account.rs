@@ -1,0 +1,311 @@
+//! `postino account`.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use clap::builder::NonEmptyStringValueParser;
+use postino_client::AdminClient;
+use postino_client::credential::Params;
+use postino_config::{ByteSize, ByteSizeError};
+use postino_proto::admin::v1::{
+    AddAccountRequest, ListAccountsRequest, RemoveAccountRequest, SetPasswordRequest,
+    SetQuotaRequest,
+};
+use postino_proto::store::v1::{AccountEntry, AccountState};
+use postino_types::Secret;
+use serde::Serialize;
+use serde_json::json;
+
+use super::app_password::AppPasswordAction;
+use super::next_step::{ACCOUNTS, ADDRESSES, APP_PASSWORDS, DOMAINS};
+use super::pages::{self, PAGE};
+use super::target::Target;
+use super::{AdminError, account_move, app_password, import, output, password};
+
+/// The subcommands of `postino account`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum AccountAction {
+    /// Add an account; its password is asked for.
+    Add {
+        address: String,
+        /// Read the password from standard input, up to the end of the line; so it is if that is no
+        /// terminal.
+        #[arg(long)]
+        password_stdin: bool,
+    },
+    /// List the accounts.
+    List {
+        /// Only those of this domain.
+        #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+        domain: Option<String>,
+    },
+    /// Remove an account with all its mail.
+    Remove { address: String },
+    /// Set a new password.
+    Passwd {
+        address: String,
+        /// Read the password from standard input, up to the end of the line; so it is if that is no
+        /// terminal.
+        #[arg(long)]
+        password_stdin: bool,
+        /// Take back all app passwords, too.
+        #[arg(long)]
+        revoke_app_passwords: bool,
+    },
+    /// Set how much an account may store. New mail for one that is full is refused for the time being.
+    Quota {
+        address: String,
+        /// Its size, such as 5GiB.
+        #[arg(value_name = "SIZE|none", value_parser = quota)]
+        size: ByteSize,
+        /// Its number of messages, too [default: no limit].
+        #[arg(
+            long,
+            value_name = "NUMBER",
+            default_value_t = 0,
+            hide_default_value = true
+        )]
+        messages: u64,
+    },
+    /// Passwords that the server makes, one for each program of a user's.
+    AppPassword {
+        #[command(subcommand)]
+        action: AppPasswordAction,
+    },
+    /// Add accounts from a CSV file with lines of address,password.
+    Import { file: PathBuf },
+    /// Move an account with its mail to another shard; it stays in use.
+    Move {
+        address: String,
+        /// The shard to move it to.
+        #[arg(long, required_unless_present = "call_off")]
+        to: Option<u32>,
+        /// Wait until it is there.
+        #[arg(long)]
+        wait: bool,
+        /// Let it stay where it is, though it moves; refused once it is there.
+        #[arg(long, conflicts_with_all = ["to", "wait"])]
+        call_off: bool,
+    },
+    /// List the accounts that move, and how far they are.
+    Moves {
+        /// List them again every second.
+        #[arg(long)]
+        watch: bool,
+    },
+}
+
+/// A size; 0 is without limit, as in the settings.
+fn quota(text: &str) -> Result<ByteSize, ByteSizeError> {
+    match text {
+        "none" => Ok(ByteSize::default()),
+        size => size.parse(),
+    }
+}
+
+#[derive(Serialize)]
+struct Row {
+    address: String,
+    account: u64,
+    shard: u32,
+    state: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quota_size: Option<ByteSize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quota_messages: Option<u64>,
+}
+
+/// Runs `postino account`.
+pub async fn run(action: AccountAction, target: Target) -> Result<(), AdminError> {
+    let (missing, existing) = lists(&action);
+    let done = act(action, &target).await;
+    done.map_err(|error| error.or_see(missing, existing))
+}
+
+/// What to do where an action misses something, and where something is in its way.
+fn lists(action: &AccountAction) -> (&'static str, &'static str) {
+    match action {
+        // Its domain, and an account or an alias.
+        AccountAction::Add { .. } => (DOMAINS, ADDRESSES),
+        AccountAction::AppPassword { action } => match action {
+            AppPasswordAction::Revoke { .. } => (APP_PASSWORDS, APP_PASSWORDS),
+            _ => (ACCOUNTS, APP_PASSWORDS),
+        },
+        _ => (ACCOUNTS, ACCOUNTS),
+    }
+}
+
+async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
+    let (admin, json) = (&target.admin()?, target.json);
+    match action {
+        // A password never stands on a command line.
+        AccountAction::Add {
+            address,
+            password_stdin,
+        } => {
+            let password = password::read(password_stdin)?;
+            add(admin, &address, password, &password::params(admin).await?).await?;
+            told(json, &format!("added {address}"), &address);
+        }
+        AccountAction::List { domain } => show(admin, domain.unwrap_or_default(), json).await?,
+        AccountAction::Remove { address } => {
+            let request = RemoveAccountRequest {
+                address: address.clone(),
+            };
+            admin.remove_account(request).await?;
+            told(json, &format!("removed {address}"), &address);
+        }
+        AccountAction::Passwd {
+            address,
+            password_stdin,
+            revoke_app_passwords,
+        } => {
+            let password = password::read(password_stdin)?;
+            set_password(admin, &address, password, revoke_app_passwords).await?;
+            told(json, &format!("{address} has a new password"), &address);
+        }
+        AccountAction::Quota {
+            address,
+            size,
+            messages,
+        } => set_quota(admin, address, size, messages, json).await?,
+        AccountAction::AppPassword { action } => app_password::run(admin, action, json).await?,
+        AccountAction::Move {
+            address,
+            to: Some(shard),
+            wait,
+            ..
+        } => account_move::begin(admin, address, shard, wait, json).await?,
+        AccountAction::Move { address, .. } => account_move::call_off(admin, address, json).await?,
+        AccountAction::Moves { watch: false } => account_move::show(admin, json).await?,
+        AccountAction::Moves { watch: true } => account_move::watch(admin, json).await?,
+        AccountAction::Import { file } => import::run(admin, &file, json).await?,
+    }
+    Ok(())
+}
+
+/// Tells what was done with an account.
+fn told(json: bool, sentence: &str, address: &str) {
+    output::done(json, sentence, &json!({ "address": address }));
+}
+
+async fn show(admin: &AdminClient, domain: String, json: bool) -> Result<(), AdminError> {
+    let rows = list(admin, domain).await?;
+    let columns = [
+        "address",
+        "account",
+        "shard",
+        "state",
+        "quota_size",
+        "quota_messages",
+    ];
+    output::rows(json, &columns, &rows);
+    Ok(())
+}
+
+async fn set_password(
+    admin: &AdminClient,
+    address: &str,
+    password: Secret,
+    revoke_app_passwords: bool,
+) -> Result<(), AdminError> {
+    let params = password::params(admin).await?;
+    let request = SetPasswordRequest {
+        address: address.to_owned(),
+        credential: Some(password::credential(password, &params).await?),
+        revoke_app_passwords,
+    };
+    admin.set_password(request).await?;
+    Ok(())
+}
+
+async fn set_quota(
+    admin: &AdminClient,
+    address: String,
+    size: ByteSize,
+    messages: u64,
+    json: bool,
+) -> Result<(), AdminError> {
+    let request = SetQuotaRequest {
+        address: address.clone(),
+        octets: size.get(),
+        messages,
+    };
+    admin.set_quota(request).await?;
+    let sentence = format!("{address} has a new quota");
+    let result = json!({ "address": address, "quota_size": size, "quota_messages": messages });
+    output::done(json, &sentence, &result);
+    Ok(())
+}
+
+/// Adds one account with a password.
+pub async fn add(
+    admin: &AdminClient,
+    address: &str,
+    password: Secret,
+    params: &Params,
+) -> Result<(), AdminError> {
+    let credential = Some(password::credential(password, params).await?);
+    admin
+        .add_account(AddAccountRequest {
+            address: address.into(),
+            credential,
+        })
+        .await?;
+    Ok(())
+}
+
+async fn list(admin: &AdminClient, domain: String) -> Result<Vec<Row>, AdminError> {
+    let rows = pages::all(
+        |row: &Row| &row.address,
+        async |after_address| {
+            let request = ListAccountsRequest {
+                after_address,
+                limit: PAGE,
+                domain: domain.clone(),
+            };
+            let page = admin.list_accounts(request).await?;
+            Ok((page.accounts.into_iter().map(row).collect(), page.more))
+        },
+    );
+    rows.await
+}
+
+fn row(entry: AccountEntry) -> Row {
+    let state = match entry.state() {
+        _ if entry.moving.is_some() => "moving",
+        AccountState::Unspecified | AccountState::Active => "active",
+        AccountState::Creating => "creating",
+        AccountState::Removing => "removing",
+    };
+    Row {
+        address: entry.address,
+        account: entry.account,
+        shard: entry.shard,
+        state,
+        quota_size: Some(ByteSize::bytes(entry.quota_octets)).filter(|size| size.get() > 0),
+        quota_messages: Some(entry.quota_messages).filter(|messages| *messages > 0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_takes_the_address_of_an_alias_is_told_where_that_stands() {
+        let add = AccountAction::Add {
+            address: "sales@a.test".to_owned(),
+            password_stdin: true,
+        };
+        assert!(lists(&add).1.contains("postino alias list"));
+    }
+
+    #[test]
+    fn a_quota_is_a_size_or_none() {
+        assert_eq!(quota("5GiB"), Ok(ByteSize::gib(5)));
+        assert_eq!(quota("none"), Ok(ByteSize::bytes(0)));
+        assert!(quota("much").is_err());
+    }
+}

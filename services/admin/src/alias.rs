@@ -1,0 +1,102 @@
+//! `postino alias`.
+
+use clap::Subcommand;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{AddAliasRequest, ListAliasesRequest, RemoveAliasRequest};
+use postino_proto::store::v1::AliasEntry;
+use serde::Serialize;
+
+use super::next_step::{ACCOUNTS, ALIASES, DOMAINS};
+use super::pages::{self, PAGE};
+use super::target::Target;
+use super::{AdminError, output};
+
+/// The subcommands of `postino alias`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum AliasAction {
+    /// Let an address lead to others; "@DOMAIN" is the catch-all of a domain.
+    Add {
+        address: String,
+        #[arg(required = true)]
+        targets: Vec<String>,
+    },
+    /// List the aliases.
+    List,
+    /// Remove an alias.
+    Remove { address: String },
+}
+
+#[derive(Serialize)]
+struct Row {
+    address: String,
+    targets: Vec<String>,
+}
+
+/// Runs `postino alias`.
+pub async fn run(action: AliasAction, target: Target) -> Result<(), AdminError> {
+    // An alias needs its domain, and an address that no account has.
+    let (missing, existing) = match &action {
+        AliasAction::Add { .. } => (DOMAINS, ACCOUNTS),
+        AliasAction::List | AliasAction::Remove { .. } => (ALIASES, ALIASES),
+    };
+    let done = act(action, &target).await;
+    done.map_err(|error| error.or_see(missing, existing))
+}
+
+async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    match action {
+        AliasAction::Add { address, targets } => {
+            let row = Row {
+                address: address.clone(),
+                targets: targets.clone(),
+            };
+            admin
+                .add_alias(AddAliasRequest { address, targets })
+                .await?;
+            let sentence = format!("{} leads to {}", row.address, row.targets.join(", "));
+            output::done(target.json, &sentence, &row);
+        }
+        AliasAction::List => {
+            let rows = list(&admin).await?;
+            output::rows(target.json, &["address", "targets"], &rows);
+        }
+        AliasAction::Remove { address } => {
+            admin
+                .remove_alias(RemoveAliasRequest {
+                    address: address.clone(),
+                })
+                .await?;
+            let sentence = format!("removed {address}");
+            output::done(
+                target.json,
+                &sentence,
+                &serde_json::json!({ "address": address }),
+            );
+        }
+    }
+    Ok(())
+}
+
+async fn list(admin: &AdminClient) -> Result<Vec<Row>, AdminError> {
+    let rows = pages::all(
+        |row: &Row| &row.address,
+        async |after_address| {
+            let request = ListAliasesRequest {
+                after_address,
+                limit: PAGE,
+            };
+            let page = admin.list_aliases(request).await?;
+            Ok((page.aliases.into_iter().map(row).collect(), page.more))
+        },
+    );
+    rows.await
+}
+
+fn row(alias: AliasEntry) -> Row {
+    Row {
+        address: alias.address,
+        targets: alias.targets,
+    }
+}

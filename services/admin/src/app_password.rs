@@ -1,0 +1,79 @@
+//! `postino account app-password`.
+
+use clap::Subcommand;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{
+    AddAppPasswordRequest, AppPasswordEntry, ListAppPasswordsRequest, RevokeAppPasswordRequest,
+};
+use serde::Serialize;
+use serde_json::json;
+
+use super::{AdminError, output};
+
+/// The subcommands of `postino account app-password`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum AppPasswordAction {
+    /// Make one, and print it: nobody can tell it again.
+    Add {
+        address: String,
+        /// What it is for, such as "phone".
+        name: String,
+    },
+    /// List those of an account, and when they were made.
+    List { address: String },
+    /// Take one back; whoever uses it must log in anew.
+    Revoke { address: String, name: String },
+}
+
+#[derive(Serialize)]
+struct Row {
+    name: String,
+    /// RFC 3339, UTC.
+    created: String,
+}
+
+pub(super) async fn run(
+    admin: &AdminClient,
+    action: AppPasswordAction,
+    json: bool,
+) -> Result<(), AdminError> {
+    match action {
+        AppPasswordAction::Add { address, name } => {
+            let request = AddAppPasswordRequest {
+                address: address.clone(),
+                name: name.clone(),
+            };
+            let password = admin.add_app_password(request).await?.password;
+            let result = json!({ "address": address, "name": name, "password": password });
+            output::done(json, &password, &result);
+        }
+        AppPasswordAction::List { address } => {
+            let listed = admin.list_app_passwords(ListAppPasswordsRequest { address });
+            let rows = listed.await?.app_passwords.into_iter().map(row);
+            let rows: Vec<Row> = rows.collect();
+            output::rows(json, &["name", "created"], &rows);
+        }
+        AppPasswordAction::Revoke { address, name } => {
+            let request = RevokeAppPasswordRequest {
+                address: address.clone(),
+                name: name.clone(),
+            };
+            admin.revoke_app_password(request).await?;
+            let sentence = format!("revoked {name:?} of {address}");
+            output::done(
+                json,
+                &sentence,
+                &json!({ "address": address, "name": name }),
+            );
+        }
+    }
+    Ok(())
+}
+
+fn row(entry: AppPasswordEntry) -> Row {
+    Row {
+        name: entry.name,
+        created: output::time(entry.created_ms),
+    }
+}

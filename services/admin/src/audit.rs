@@ -1,0 +1,246 @@
+//! `postino audit`: each act with its outcome, which the log has as two records.
+
+use std::collections::{BTreeMap, HashMap};
+
+use clap::Subcommand;
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned};
+use postino_config::Duration;
+use postino_proto::admin::v1::audit_client::AuditClient;
+use postino_proto::admin::v1::audit_event::Event;
+use postino_proto::admin::v1::{AuditAct, AuditOutcome, AuditRecord, ListRecordsRequest};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::target::{ANSWER, Target, patiently};
+use super::{AdminError, output};
+
+/// The subcommands of `postino audit`.
+#[derive(Debug, Subcommand)]
+pub enum AuditAction {
+    /// List what operators did: what, when, who, from where, and how it ended.
+    List {
+        /// What is older is left out: a length of time, such as 2h or 7d, a date, or a time such as
+        /// 2026-01-31T08:00:00Z.
+        #[arg(long, value_name = "TIME", default_value = "7d", value_parser = since)]
+        since: Timestamp,
+    },
+}
+
+/// A time in the past.
+fn since(text: &str) -> Result<Timestamp, String> {
+    if let Ok(ago) = text.parse::<Duration>() {
+        let time = Timestamp::now().checked_sub(ago.get());
+        return time.map_err(|error| error.to_string());
+    }
+    if let Ok(time) = text.parse::<Timestamp>() {
+        return Ok(time);
+    }
+    let midnight = text
+        .parse::<Date>()
+        .and_then(|day| day.to_zoned(TimeZone::system()));
+    let time = midnight.as_ref().map(Zoned::timestamp);
+    time.map_err(|_| "write a length of time (2h, 7d), a date, or 2026-01-31T08:00:00Z".to_owned())
+}
+
+const COLUMNS: [&str; 6] = ["at", "method", "arguments", "by", "from", "outcome"];
+
+/// What an operator did.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Row {
+    /// RFC 3339.
+    at: String,
+    method: String,
+    arguments: BTreeMap<String, String>,
+    /// Whom the certificate names.
+    parties: String,
+    /// Its serial number.
+    certificate: String,
+    /// What the program said of itself.
+    program: String,
+    from: String,
+    node: u64,
+    /// "done", why it was not done, or null: nobody knows.
+    outcome: Option<String>,
+}
+
+/// Runs `postino audit`.
+pub async fn run(action: AuditAction, target: Target) -> Result<(), AdminError> {
+    let AuditAction::List { since } = action;
+    let rows = acts(records(since, &target).await?);
+    if target.json {
+        output::rows(true, &[], &rows);
+        return Ok(());
+    }
+    let lines: Vec<Value> = rows.iter().map(line).collect();
+    output::rows(false, &COLUMNS, &lines);
+    Ok(())
+}
+
+async fn records(since: Timestamp, target: &Target) -> Result<Vec<AuditRecord>, AdminError> {
+    let (channel, max) = target.reach(&target.endpoint()?)?;
+    let client = AuditClient::new(channel).max_decoding_message_size(max);
+    let mut records: Vec<AuditRecord> = Vec::new();
+    let mut wanted = ListRecordsRequest {
+        since_ms: u64::try_from(since.as_millisecond()).unwrap_or(0),
+        ..ListRecordsRequest::default()
+    };
+    loop {
+        let page = patiently(ANSWER, wanted, async |request| {
+            client.clone().list_records(request).await
+        });
+        let page = page.await?;
+        if let Some(last) = page.records.last() {
+            (wanted.since_ms, wanted.after_number) = (last.at_ms, last.number);
+        }
+        records.extend(page.records);
+        if !page.more {
+            return Ok(records);
+        }
+    }
+}
+
+/// Acts in their order, each with its outcome. An outcome whose act is older than what was asked for is
+/// left out.
+fn acts(records: Vec<AuditRecord>) -> Vec<Row> {
+    let (mut rows, mut places) = (Vec::new(), HashMap::new());
+    for record in records {
+        let event = record.event.unwrap_or_default();
+        match event.event {
+            // A record whose first try got lost may stand there twice.
+            Some(Event::Asked(act)) => {
+                places.entry(event.act).or_insert_with(|| {
+                    rows.push(row(record.at_ms, act));
+                    rows.len() - 1
+                });
+            }
+            Some(Event::Ended(ended)) => {
+                if let Some(place) = places.get(&event.act) {
+                    rows[*place].outcome = Some(outcome(ended));
+                }
+            }
+            None => {}
+        }
+    }
+    rows
+}
+
+fn row(at_ms: u64, act: AuditAct) -> Row {
+    let at = i64::try_from(at_ms).map(Timestamp::from_millisecond);
+    let arguments = act.arguments.into_iter();
+    Row {
+        at: match at {
+            Ok(Ok(at)) => at.to_string(),
+            _ => String::new(),
+        },
+        method: act.method,
+        arguments: arguments.map(|one| (one.name, one.value)).collect(),
+        parties: act.parties,
+        certificate: act.certificate,
+        program: act.program,
+        from: act.from,
+        node: act.node,
+        outcome: None,
+    }
+}
+
+fn outcome(ended: AuditOutcome) -> String {
+    match (ended.code, ended.reason.as_str()) {
+        (0, _) => "done".to_owned(),
+        (code, "") => format!(
+            "not done: {}",
+            tonic::Code::from(i32::try_from(code).unwrap_or(2))
+        ),
+        (_, reason) => format!("not done: {reason}"),
+    }
+}
+
+fn line(row: &Row) -> Value {
+    let arguments = row.arguments.iter();
+    let arguments: Vec<String> = arguments
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    let by = format!("{} {}", row.parties, row.program);
+    json!({
+        "at": row.at,
+        "method": row.method,
+        "arguments": arguments,
+        "by": by.trim(),
+        "from": row.from,
+        "outcome": row.outcome.as_deref().unwrap_or("not known"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::admin::v1::AuditEvent;
+
+    use super::*;
+
+    fn record(act: u64, event: Event) -> AuditRecord {
+        AuditRecord {
+            number: 1,
+            at_ms: 1_700_000_000_000,
+            event: Some(AuditEvent {
+                act,
+                event: Some(event),
+            }),
+        }
+    }
+
+    fn asked(act: u64, method: &str) -> AuditRecord {
+        let method = method.to_owned();
+        record(
+            act,
+            Event::Asked(AuditAct {
+                method,
+                ..AuditAct::default()
+            }),
+        )
+    }
+
+    fn ended(act: u64, code: u32, reason: &str) -> AuditRecord {
+        let reason = reason.to_owned();
+        record(act, Event::Ended(AuditOutcome { code, reason }))
+    }
+
+    #[test]
+    fn acts_find_their_outcomes() {
+        let rows = acts(vec![
+            ended(9, 0, "of an act before"),
+            asked(1, "a"),
+            asked(2, "b"),
+            asked(1, "a"),
+            asked(3, "c"),
+            asked(4, "d"),
+            ended(2, 6, "it exists"),
+            ended(1, 0, ""),
+            ended(4, 1, ""),
+        ]);
+        let shown = rows
+            .iter()
+            .map(|row| (row.method.as_str(), row.outcome.as_deref()));
+        let expected = [
+            ("a", Some("done")),
+            ("b", Some("not done: it exists")),
+            ("c", None),
+            ("d", Some("not done: The operation was cancelled")),
+        ];
+        assert_eq!(shown.collect::<Vec<_>>(), expected);
+        assert_eq!(rows[0].at, "2023-11-14T22:13:20Z");
+    }
+
+    #[test]
+    fn a_time_is_given_by_its_age_or_as_it_is() {
+        let ago = since("1h 30m").expect("a length of time");
+        let seconds = Timestamp::now().duration_since(ago).as_secs();
+        assert!((5400..5500).contains(&seconds), "{seconds}");
+        let exact = since("2026-01-31T08:00:00+01:00").expect("a time");
+        assert_eq!(exact.as_second(), 1_769_842_800);
+        assert!(since("2026-01-31").is_ok());
+        for bad in ["", "yesterday", "7", "2026-13-01"] {
+            assert!(since(bad).is_err(), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,313 @@
+//! `postino cluster`.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use postino_proto::cluster::v1::{
+    DrainRequest, JoinRequest, MoveReplicaRequest, RebalanceResponse, RemoveRequest,
+    RepairReplicaRequest,
+};
+use serde_json::json;
+
+use super::target::{ANSWER, Target, patiently};
+use super::{AdminError, cluster_status, cluster_verify, cluster_wait, output};
+
+/// How often something is looked at that changes.
+pub(super) const LOOK: Duration = Duration::from_secs(1);
+/// How long nothing may change before nobody waits any longer.
+pub(super) const STANDSTILL: Duration = Duration::from_mins(15);
+
+/// The subcommands of `postino cluster`.
+#[derive(Debug, Subcommand)]
+pub enum ClusterAction {
+    /// Show the nodes, the shards with their replicas, and the moves under way.
+    Status {
+        /// Show it again every second, until interrupted.
+        #[arg(long)]
+        watch: bool,
+    },
+    /// Make a cluster of the node that --endpoint or --data names, and take other nodes in.
+    /// Repeating it takes in those that are missing.
+    Init {
+        /// The other nodes' gRPC endpoints, http://HOST:PORT, as every node can reach them.
+        nodes: Vec<String>,
+        /// Shards that hold mail, fixed for the life of the cluster [default: the node's setting].
+        #[arg(long, default_value_t = 0, hide_default_value = true)]
+        shards: u32,
+    },
+    /// Let the empty node that --endpoint or --data names join a running cluster. Replicas move to
+    /// it by themselves.
+    Join {
+        /// The gRPC endpoint of any node of the cluster, http://HOST:PORT.
+        cluster: String,
+    },
+    /// Move all replicas off a node; "status --watch" shows how far that is.
+    Drain {
+        /// The number of the node.
+        node: u64,
+        /// Wait until it holds none.
+        #[arg(long, conflicts_with = "undo")]
+        wait: bool,
+        /// Call it off: the node keeps what it has.
+        #[arg(long)]
+        undo: bool,
+        /// Also if fewer nodes remain than a shard should have replicas.
+        #[arg(long)]
+        force: bool,
+    },
+    /// Forget a node that holds no replica any more. Its process can be stopped then.
+    Remove {
+        /// The number of the node.
+        node: u64,
+    },
+    /// Move one replica of a shard from a node to another.
+    Move {
+        /// The number of the shard.
+        shard: u32,
+        /// The number of the node that has it; 0: the shard gets one more replica.
+        from: u64,
+        /// The number of the node that gets it; 0: the shard gets one less.
+        to: u64,
+        /// Wait until it is there.
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Have a node's replica of a shard copied again from the others: one that differs from them.
+    Repair {
+        /// The number of the shard.
+        shard: u32,
+        /// The number of the node.
+        node: u64,
+        /// Wait until it is there again.
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Even out replicas and leads over nodes and zones.
+    Rebalance {
+        /// Wait until nothing is left to do.
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Compare the replicas of each shard by checksums; exit 1 unless all agree.
+    Verify {
+        /// Only this shard.
+        #[arg(long, value_name = "NUMBER")]
+        shard: Option<u32>,
+        /// Seconds that computing the checksums of a shard may take, a day at most: nodes read at a bounded
+        /// rate.
+        #[arg(long, value_name = "SECONDS", default_value_t = 3600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+        patience: u64,
+    },
+}
+
+/// Runs `postino cluster`.
+pub async fn run(action: ClusterAction, target: Target) -> Result<(), AdminError> {
+    match action {
+        ClusterAction::Status { watch: false } => cluster_status::show(&target).await,
+        ClusterAction::Status { watch: true } => {
+            until_interrupted(LOOK, async || cluster_status::show(&target).await).await
+        }
+        ClusterAction::Init { nodes, shards } => init(nodes, shards, &target).await,
+        ClusterAction::Join { cluster } => join(&cluster, &target).await,
+        ClusterAction::Drain {
+            node,
+            wait,
+            undo,
+            force,
+        } => drain(DrainRequest { node, undo, force }, wait, &target).await,
+        ClusterAction::Remove { node } => remove(node, &target).await,
+        ClusterAction::Move {
+            shard,
+            from,
+            to,
+            wait,
+        } => {
+            let request = MoveReplicaRequest { shard, from, to };
+            move_replica(request, wait, &target).await
+        }
+        ClusterAction::Repair { shard, node, wait } => repair(shard, node, wait, &target).await,
+        ClusterAction::Rebalance { wait } => rebalance(wait, &target).await,
+        ClusterAction::Verify { shard, patience } => {
+            cluster_verify::run(shard, Duration::from_secs(patience), &target).await
+        }
+    }
+}
+
+/// Shows something again and again. Only a failure of the first look ends it: nodes restart while they are
+/// watched.
+pub(super) async fn until_interrupted(
+    pause: Duration,
+    show: impl AsyncFn() -> Result<(), AdminError>,
+) -> Result<(), AdminError> {
+    show().await?;
+    loop {
+        tokio::time::sleep(pause).await;
+        if let Err(error) = show().await {
+            let why = output::harmless(&error.to_string());
+            output::aside(&format_args!("postino: {why}"));
+        }
+    }
+}
+
+async fn init(nodes: Vec<String>, shards: u32, target: &Target) -> Result<(), AdminError> {
+    let mut members = vec![target.endpoint()?];
+    members.extend(nodes);
+    let identity = postino_store::cluster::form(&target.channels()?, &members, shards).await?;
+    let id = cluster_status::hexadecimal(&identity.cluster_id);
+    let sentence = format!(
+        "cluster {id}: {} nodes, {} mail shards",
+        members.len(),
+        identity.shard_count
+    );
+    output::done(
+        target.json,
+        &sentence,
+        &json!({ "cluster": id, "nodes": members }),
+    );
+    Ok(())
+}
+
+async fn join(cluster: &str, target: &Target) -> Result<(), AdminError> {
+    let newcomer = target.endpoint()?;
+    let request = JoinRequest {
+        endpoint: newcomer.clone(),
+    };
+    let nodes = target.nodes_at(cluster)?;
+    let joined = patiently(ANSWER, request, async |request| {
+        nodes.clone().join(request).await
+    });
+    let answer = joined.await?;
+    let node = answer.node.map_or(0, |node| node.id);
+    let sentence = format!("{newcomer} is node {node}; replicas move to it as far as it needs any");
+    let result = json!({ "node": node, "endpoint": newcomer });
+    output::done(target.json, &sentence, &result);
+    Ok(())
+}
+
+async fn drain(request: DrainRequest, wait: bool, target: &Target) -> Result<(), AdminError> {
+    let nodes = target.nodes()?;
+    let drained = patiently(ANSWER, request, async |request| {
+        nodes.clone().drain(request).await
+    });
+    drained.await?;
+    let DrainRequest { node, undo, .. } = request;
+    if wait {
+        cluster_wait::until_drained(node, &nodes).await?;
+    }
+    let sentence = match (undo, wait) {
+        (true, _) => format!("node {node} keeps its replicas"),
+        (false, true) => {
+            format!("node {node} holds no replica any more; then: cluster remove {node}")
+        }
+        (false, false) => {
+            format!("the replicas of node {node} move away; then: cluster remove {node}")
+        }
+    };
+    output::done(
+        target.json,
+        &sentence,
+        &json!({ "node": node, "draining": !undo }),
+    );
+    Ok(())
+}
+
+async fn remove(node: u64, target: &Target) -> Result<(), AdminError> {
+    let nodes = target.nodes()?;
+    let removed = patiently(ANSWER, RemoveRequest { node }, async |request| {
+        nodes.clone().remove(request).await
+    });
+    removed.await?;
+    let sentence = format!("node {node} is removed; its process can be stopped");
+    output::done(target.json, &sentence, &json!({ "node": node }));
+    Ok(())
+}
+
+/// Not repeated: a second one would be refused because of the first.
+async fn move_replica(
+    request: MoveReplicaRequest,
+    wait: bool,
+    target: &Target,
+) -> Result<(), AdminError> {
+    let mut nodes = target.nodes()?;
+    let answer = nodes.move_replica(request).await?.into_inner();
+    if wait {
+        cluster_wait::until_moved(answer.r#move, request, &nodes).await?;
+    }
+    let MoveReplicaRequest { shard, from, to } = request;
+    let sentence = match wait {
+        true => format!("shard {shard} has moved"),
+        false => format!("shard {shard} moves; cluster status shows how far it is"),
+    };
+    let result = json!({ "move": answer.r#move, "shard": shard, "from": from, "to": to });
+    output::done(target.json, &sentence, &result);
+    Ok(())
+}
+
+async fn repair(shard: u32, node: u64, wait: bool, target: &Target) -> Result<(), AdminError> {
+    let request = RepairReplicaRequest { shard, node };
+    let nodes = target.nodes()?;
+    let begun = patiently(ANSWER, request, async |request| {
+        nodes.clone().repair_replica(request).await
+    });
+    begun.await?;
+    if wait {
+        cluster_wait::until_copied(shard, node, &nodes).await?;
+    }
+    let sentence = match wait {
+        true => format!("shard {shard} was copied to node {node} again"),
+        false => format!(
+            "shard {shard} is copied to node {node} again; cluster status shows how far it is"
+        ),
+    };
+    let result = json!({ "shard": shard, "node": node });
+    output::done(target.json, &sentence, &result);
+    Ok(())
+}
+
+async fn rebalance(wait: bool, target: &Target) -> Result<(), AdminError> {
+    // One connection for all: the audit log takes what comes over it for one act.
+    let nodes = target.nodes()?;
+    let left = match wait {
+        true => {
+            cluster_wait::until_even(&nodes).await?;
+            RebalanceResponse::default()
+        }
+        false => cluster_wait::even_out(&nodes).await?,
+    };
+    let sentence = match left.moves + left.steps {
+        0 => "replicas and leads are even".to_owned(),
+        _ => cluster_wait::under_way(left),
+    };
+    let result = json!({ "moves": left.moves, "steps": left.steps });
+    output::done(target.json, &sentence, &result);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use super::*;
+
+    /// Who watched an upgrade had to begin again whenever the node that he asked was restarted.
+    #[tokio::test]
+    async fn a_node_that_restarts_ends_no_watch() {
+        let down = || AdminError::Unreachable("it restarts".to_owned());
+        let looks = AtomicU32::new(0);
+        let show = async || match looks.fetch_add(1, Ordering::Relaxed) {
+            1 => Err(down()),
+            _ => Ok(()),
+        };
+        let enough = async {
+            while looks.load(Ordering::Relaxed) < 4 {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::select! {
+            ended = until_interrupted(Duration::ZERO, show) => panic!("{ended:?}"),
+            () = enough => {}
+        }
+        let never = until_interrupted(Duration::ZERO, async || Err(down())).await;
+        never.expect_err("nobody is there");
+    }
+}

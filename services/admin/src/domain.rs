@@ -1,0 +1,77 @@
+//! `postino domain`.
+
+use clap::Subcommand;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{AddDomainRequest, ListDomainsRequest, RemoveDomainRequest};
+use serde::Serialize;
+
+use super::next_step::DOMAINS;
+use super::pages::{self, PAGE};
+use super::target::Target;
+use super::{AdminError, output};
+
+/// The subcommands of `postino domain`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum DomainAction {
+    /// Take mail for a domain.
+    Add { domain: String },
+    /// List the domains.
+    List,
+    /// Take no more mail for a domain; refused while it has accounts or aliases.
+    Remove { domain: String },
+}
+
+#[derive(Serialize)]
+struct Row {
+    domain: String,
+}
+
+/// Runs `postino domain`.
+pub async fn run(action: DomainAction, target: Target) -> Result<(), AdminError> {
+    let done = act(action, &target).await;
+    done.map_err(|error| error.or_see(DOMAINS, DOMAINS))
+}
+
+async fn act(action: DomainAction, target: &Target) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    match action {
+        DomainAction::Add { domain } => {
+            admin
+                .add_domain(AddDomainRequest {
+                    domain: domain.clone(),
+                })
+                .await?;
+            output::done(target.json, &format!("added {domain}"), &Row { domain });
+        }
+        DomainAction::List => {
+            let rows = list(&admin).await?;
+            output::rows(target.json, &["domain"], &rows);
+        }
+        DomainAction::Remove { domain } => {
+            admin
+                .remove_domain(RemoveDomainRequest {
+                    domain: domain.clone(),
+                })
+                .await?;
+            output::done(target.json, &format!("removed {domain}"), &Row { domain });
+        }
+    }
+    Ok(())
+}
+
+async fn list(admin: &AdminClient) -> Result<Vec<Row>, AdminError> {
+    let rows = pages::all(
+        |row: &Row| &row.domain,
+        async |after_domain| {
+            let request = ListDomainsRequest {
+                after_domain,
+                limit: PAGE,
+            };
+            let page = admin.list_domains(request).await?;
+            let rows = page.domains.into_iter().map(|domain| Row { domain });
+            Ok((rows.collect(), page.more))
+        },
+    );
+    rows.await
+}

@@ -1,0 +1,343 @@
+//! `postino queue`.
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, Subcommand};
+use futures::StreamExt;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{
+    ListQueueRequest, ReleaseQueueRequest, RetryQueueRequest, ShowLetterRequest,
+};
+use postino_proto::mail::v1::TraceContext;
+use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::next_step::LETTERS;
+use super::removal::{Removal, unconfirmed};
+use super::target::Target;
+use super::{AdminError, output};
+
+/// What `queue list` and `cluster status` say after a restore.
+pub(crate) const HELD: &str =
+    "since a restore, nothing leaves for other servers until: postino queue release";
+
+/// Recipients that a line of `queue list` names.
+const NAMED: usize = 3;
+
+/// The subcommands of `postino queue`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum QueueAction {
+    /// List the letters.
+    List(LetterFilter),
+    /// Show one letter with the state of each recipient.
+    Show { queue_id: String },
+    /// Try letters now instead of when they are due: one, or all.
+    Retry {
+        #[arg(value_parser = NonEmptyStringValueParser::new())]
+        queue_id: Option<String>,
+    },
+    /// Take letters out of the queue without telling anybody: those that are named, or all from a sender or
+    /// for a domain. One that is being sent at the moment may still arrive.
+    Remove {
+        #[arg(
+            value_name = "QUEUE_ID",
+            value_parser = NonEmptyStringValueParser::new(),
+            required_unless_present_any = ["sender", "domain"],
+            conflicts_with_all = ["sender", "domain"]
+        )]
+        queue_ids: Vec<String>,
+        #[command(flatten)]
+        filter: LetterFilter,
+        /// Return them to their senders, who are told that delivery failed. Those without a sender just go.
+        #[arg(long)]
+        bounce: bool,
+        /// With --sender or --domain: do it. Without this, the letters are only counted.
+        #[arg(long)]
+        yes: bool,
+    },
+    /// After a restore: let letters for other servers leave.
+    Release,
+}
+
+/// Chooses letters by their sender and their recipients.
+#[derive(Debug, Args)]
+pub struct LetterFilter {
+    /// Only letters from this address, or from whoever logs in with it; '<>' for notifications of failures,
+    /// which have no sender.
+    #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
+    pub sender: Option<String>,
+    /// Only recipients at this domain who still wait.
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+    pub domain: Option<String>,
+}
+
+/// A letter, as `queue list` and `queue show` print it.
+#[derive(Serialize)]
+struct Row {
+    queue_id: String,
+    sender: String,
+    size: u64,
+    accepted_ms: u64,
+    /// Where the letter is in Jaeger; empty if it is not traced.
+    trace_id: String,
+    /// Recipients that are not settled.
+    pending: Vec<String>,
+    /// What was last said of one of them.
+    last_reply: String,
+    recipients: Vec<Recipient>,
+    /// What is for other servers waits for "queue release", since a restore.
+    held: bool,
+}
+
+#[derive(Serialize)]
+struct Recipient {
+    address: String,
+    original: String,
+    status: &'static str,
+    attempts: u32,
+    next_attempt_ms: u64,
+    last_attempt_ms: u64,
+    /// The same two times, RFC 3339.
+    next_attempt: String,
+    last_attempt: String,
+    last_reply: String,
+    last_remote: String,
+}
+
+/// Runs `postino queue`.
+pub async fn run(action: QueueAction, target: Target) -> Result<(), AdminError> {
+    let done = act(action, &target).await;
+    done.map_err(|error| error.or_see(LETTERS, LETTERS))
+}
+
+async fn act(action: QueueAction, target: &Target) -> Result<(), AdminError> {
+    let admin = target.admin()?;
+    match action {
+        QueueAction::List(filter) => list(&admin, filter, target.json).await?,
+        QueueAction::Show { queue_id } => {
+            let answer = admin.show_letter(ShowLetterRequest { queue_id }).await?;
+            let letter = answer.letter.map(row);
+            let letter = letter.ok_or_else(|| AdminError::Input("no such letter".into()))?;
+            show(target.json, &letter);
+        }
+        QueueAction::Remove {
+            queue_ids,
+            filter,
+            bounce,
+            yes,
+        } => {
+            let removal = Removal {
+                admin: &admin,
+                bounce,
+                json: target.json,
+            };
+            match (queue_ids.is_empty(), yes) {
+                (false, _) => removal.named(&queue_ids).await?,
+                (true, true) => removal.listed(request(filter)).await?,
+                (true, false) => unconfirmed(&admin, request(filter)).await?,
+            }
+        }
+        QueueAction::Release => {
+            let answer = admin.release_queue(ReleaseQueueRequest {}).await?;
+            let result = json!({ "letters": answer.letters });
+            let sentence = format!("released; {} letters are due now", answer.letters);
+            output::done(target.json, &sentence, &result);
+        }
+        QueueAction::Retry { queue_id } => {
+            let queue_id = queue_id.unwrap_or_default();
+            let answer = admin.retry_queue(RetryQueueRequest { queue_id }).await?;
+            let result = json!({ "letters": answer.letters });
+            output::done(
+                target.json,
+                &format!("{} letters are due now", answer.letters),
+                &result,
+            );
+        }
+    }
+    Ok(())
+}
+
+fn request(filter: LetterFilter) -> ListQueueRequest {
+    ListQueueRequest {
+        sender: filter.sender.unwrap_or_default(),
+        domain: filter.domain.unwrap_or_default(),
+    }
+}
+
+async fn list(admin: &AdminClient, filter: LetterFilter, json: bool) -> Result<(), AdminError> {
+    let mut pages = admin.list_queue(request(filter)).await?;
+    let mut rows = Vec::new();
+    while let Some(page) = pages.next().await {
+        rows.extend(page?.letters.into_iter().map(row));
+    }
+    let columns = ["queue_id", "sender", "size", "pending", "last_reply"];
+    match json {
+        true => output::rows(true, &columns, &rows),
+        false => output::rows(false, &columns, &rows.iter().map(line).collect::<Vec<_>>()),
+    }
+    if rows.iter().any(|row| row.held) {
+        output::aside(&HELD);
+    }
+    Ok(())
+}
+
+/// A letter on one line. A column is as wide as its longest cell: hundreds of recipients would push the replies
+/// of all letters out of sight.
+fn line(row: &Row) -> Value {
+    let named = row.pending.iter().take(NAMED).cloned();
+    let more = row.pending.len().saturating_sub(NAMED);
+    let more = (more > 0).then(|| format!("and {more} more"));
+    json!({
+        "queue_id": row.queue_id,
+        "sender": row.sender,
+        "size": row.size,
+        "pending": named.chain(more).collect::<Vec<_>>(),
+        "last_reply": row.last_reply,
+    })
+}
+
+fn show(json: bool, letter: &Row) {
+    if json {
+        return output::done(true, "", letter);
+    }
+    output::line(&heading(letter));
+    if !letter.trace_id.is_empty() {
+        output::line(&format_args!("trace {}", letter.trace_id));
+    }
+    let columns = [
+        "address",
+        "status",
+        "attempts",
+        "last_attempt",
+        "next_attempt",
+        "last_remote",
+        "last_reply",
+    ];
+    output::rows(false, &columns, &letter.recipients);
+}
+
+fn heading(letter: &Row) -> String {
+    format!(
+        "{} from <{}>, {} octets, accepted {}",
+        letter.queue_id,
+        output::harmless(&letter.sender),
+        letter.size,
+        output::time(letter.accepted_ms)
+    )
+}
+
+/// The trace that a letter is in (W3C Trace Context section 3.2.2).
+pub(super) fn trace_id(trace: Option<&TraceContext>) -> String {
+    let id = trace.and_then(|trace| trace.traceparent.split('-').nth(1));
+    id.unwrap_or_default().to_owned()
+}
+
+fn row(letter: Letter) -> Row {
+    let trace_id = trace_id(letter.trace.as_ref());
+    let envelope = letter.envelope.unwrap_or_default();
+    let states = letter.recipients.iter();
+    let recipients: Vec<Recipient> = states
+        .filter_map(|state| recipient(&envelope.recipients, state))
+        .collect();
+    let pending = || {
+        let all = recipients.iter();
+        all.filter(|recipient| recipient.status == "pending")
+    };
+    let last = pending().max_by_key(|recipient| recipient.last_attempt_ms);
+    Row {
+        pending: pending()
+            .map(|recipient| recipient.address.clone())
+            .collect(),
+        last_reply: last.map_or_else(String::new, |last| last.last_reply.clone()),
+        trace_id,
+        queue_id: letter.queue_id,
+        sender: envelope.reverse_path,
+        size: letter.size,
+        accepted_ms: envelope.accepted_ms,
+        held: letter.remote_held,
+        recipients,
+    }
+}
+
+fn recipient(
+    all: &[postino_proto::mail::v1::Recipient],
+    state: &RecipientState,
+) -> Option<Recipient> {
+    let recipient = all.get(usize::try_from(state.recipient).ok()?)?;
+    Some(Recipient {
+        address: recipient.address.clone(),
+        original: recipient.original.clone(),
+        status: match state.status() {
+            RecipientStatus::Unspecified | RecipientStatus::Pending => "pending",
+            RecipientStatus::Delivered => "delivered",
+            RecipientStatus::Bounced => "bounced",
+            RecipientStatus::Removed => "removed",
+        },
+        attempts: state.attempts,
+        next_attempt_ms: state.next_attempt_ms,
+        last_attempt_ms: state.last_attempt_ms,
+        next_attempt: match state.status() {
+            RecipientStatus::Unspecified | RecipientStatus::Pending => {
+                output::time(state.next_attempt_ms)
+            }
+            _ => String::new(),
+        },
+        last_attempt: output::time(state.last_attempt_ms),
+        last_reply: state.last_reply.clone(),
+        last_remote: state.last_remote.clone(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::mail::v1::{self as mail, Envelope};
+
+    use super::*;
+
+    #[test]
+    fn a_letter_shows_its_trace_and_what_was_last_said() {
+        let recipient = |address: &str| mail::Recipient {
+            address: address.to_owned(),
+            ..mail::Recipient::default()
+        };
+        let state = |recipient, status: RecipientStatus, at, reply: &str| RecipientState {
+            recipient,
+            status: status.into(),
+            last_attempt_ms: at,
+            next_attempt_ms: 1_700_000_000_000,
+            last_reply: reply.to_owned(),
+            ..RecipientState::default()
+        };
+        let row = row(Letter {
+            envelope: Some(Envelope {
+                recipients: ["a@b.test", "c@b.test", "d@b.test"].map(recipient).into(),
+                // A local part may have all that is not ASCII (RFC 6531), also what clears a screen.
+                reverse_path: "\u{9b}2J@c.test".into(),
+                ..Envelope::default()
+            }),
+            trace: Some(TraceContext {
+                traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01".into(),
+                ..TraceContext::default()
+            }),
+            recipients: vec![
+                state(0, RecipientStatus::Pending, 7, "451 later"),
+                state(1, RecipientStatus::Pending, 5, "450 busy"),
+                state(2, RecipientStatus::Delivered, 9, "250 ok"),
+            ],
+            ..Letter::default()
+        });
+        assert_eq!(row.trace_id, "4bf92f3577b34da6a3ce929d0e0e4736");
+        assert_eq!(row.pending, ["a@b.test", "c@b.test"]);
+        assert_eq!(row.last_reply, "451 later");
+        assert_eq!(row.recipients[0].next_attempt, "2023-11-14T22:13:20Z");
+        assert_eq!(row.recipients[2].next_attempt, "");
+        assert!(heading(&row).starts_with(" from < 2J@c.test>, 0 octets"));
+        assert_eq!(line(&row)["pending"], json!(["a@b.test", "c@b.test"]));
+        let to_many = Row {
+            pending: vec!["a@b.test".to_owned(); 500],
+            ..row
+        };
+        assert_eq!(line(&to_many)["pending"][NAMED], "and 497 more");
+    }
+}

@@ -1,0 +1,232 @@
+//! `postino setup`: a first domain, from nothing to letters that arrive.
+//!
+//! `account` makes the domain and somebody who gets its mail, `zone` knows the records that it needs,
+//! `look` asks what the world sees, `judge` says what that means.
+
+mod account;
+mod judge;
+mod look;
+mod zone;
+
+use std::net::{IpAddr, SocketAddr};
+
+use clap::Args;
+use postino_config::Duration;
+use postino_routing::dns::Resolver;
+use postino_routing::transport::NextHop;
+use postino_routing::{Metrics, RoutingConfig};
+use postino_telemetry::Registry;
+use postino_types::Domain;
+use serde::Serialize;
+use serde_json::json;
+
+use super::target::Target;
+use super::{AdminError, output};
+use judge::Finding;
+use zone::{Presence, Wanted};
+
+/// A domain that is to get mail.
+#[derive(Debug, Args)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub struct SetupArgs {
+    /// The domain.
+    pub domain: Domain,
+    /// Only look and print: neither domain nor account is made, and no running system is needed.
+    #[arg(long, conflicts_with_all = ["account", "password_stdin"])]
+    pub check: bool,
+    /// The name of the host that takes the mail [default: mail.DOMAIN]. Give the processes the same one
+    /// (the setting "hostname").
+    #[arg(long, value_name = "NAME")]
+    pub hostname: Option<Domain>,
+    /// The host where mail programs send mail, if it has a name of its own [default: the hostname].
+    #[arg(long, value_name = "NAME")]
+    pub submission_hostname: Option<Domain>,
+    /// The same for IMAP.
+    #[arg(long, value_name = "NAME")]
+    pub imap_hostname: Option<Domain>,
+    /// The same for POP3.
+    #[arg(long, value_name = "NAME")]
+    pub pop3_hostname: Option<Domain>,
+    /// A name for the address from which mail leaves, if it comes in at another [default: the hostname].
+    #[arg(long, value_name = "NAME")]
+    pub outgoing_hostname: Option<Domain>,
+    /// The address under which the world reaches the host that takes the mail; can be repeated [default:
+    /// what the DNS says, or this machine's own if that is public].
+    #[arg(long = "address", value_name = "IP")]
+    pub addresses: Vec<IpAddr>,
+    /// The account to make [default: postmaster, if the domain has no account].
+    #[arg(long, value_name = "NAME")]
+    pub account: Option<String>,
+    /// Read its password from standard input, up to the end of the line; otherwise one is made up and
+    /// printed.
+    #[arg(long)]
+    pub password_stdin: bool,
+    /// The name server to ask, instead of the system's.
+    #[arg(long, value_name = "ADDR:PORT")]
+    pub dns: Option<SocketAddr>,
+    /// Somebody else's mail server, to see whether port 25 can be reached from this machine: its
+    /// greeting is read, and no more.
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        default_value = "gmail-smtp-in.l.google.com:25"
+    )]
+    pub reach: NextHop,
+    /// How long each check may take.
+    #[arg(long, value_name = "TIME", default_value = "5s")]
+    pub patience: Duration,
+    #[command(flatten)]
+    pub target: Target,
+}
+
+/// A domain and its hosts: the one that takes its mail, and others if not all is there.
+#[derive(Debug, Clone)]
+struct Site {
+    domain: String,
+    hostname: String,
+    /// Of the host, as the world knows it; empty if nobody could say.
+    addresses: Vec<IpAddr>,
+    /// The name of the addresses from which mail leaves.
+    outgoing: String,
+    /// Those, as far as they are known.
+    sources: Vec<IpAddr>,
+    submission: String,
+    imap: String,
+    pop3: String,
+}
+
+impl Site {
+    /// One host for all.
+    fn new(domain: String, hostname: String, addresses: Vec<IpAddr>) -> Self {
+        Self {
+            domain,
+            outgoing: hostname.clone(),
+            sources: addresses.clone(),
+            submission: hostname.clone(),
+            imap: hostname.clone(),
+            pop3: hostname.clone(),
+            hostname,
+            addresses,
+        }
+    }
+
+    /// The names of all hosts, each once.
+    fn hosts(&self) -> Vec<&str> {
+        let mut hosts = vec![self.hostname.as_str()];
+        for host in [&self.outgoing, &self.submission, &self.imap, &self.pop3] {
+            if !hosts.contains(&host.as_str()) {
+                hosts.push(host);
+            }
+        }
+        hosts
+    }
+}
+
+/// What a mail program has to be told.
+#[derive(Serialize)]
+struct Client {
+    protocol: &'static str,
+    host: String,
+    port: u16,
+    security: &'static str,
+    user: &'static str,
+}
+
+/// Runs `postino setup`.
+pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
+    let resolver = resolver(&arguments)?;
+    let made = match arguments.check {
+        true => None,
+        false => Some(account::make(&arguments).await?),
+    };
+    if let (Some(made), false) = (&made, arguments.target.json) {
+        // Before the checks, which take their time: nobody else knows a password that was made up.
+        output::line(&format_args!("{made}\n"));
+    }
+    let hostname = match &arguments.hostname {
+        Some(name) => name.to_string(),
+        None => format!("mail.{}", arguments.domain),
+    };
+    let site = look::site(&resolver, &arguments, hostname).await;
+    let (findings, records) = tokio::join!(
+        look::findings(&resolver, &site, &arguments),
+        look::presence(&resolver, zone::wanted(&site))
+    );
+    let clients = clients(&site);
+    if arguments.target.json {
+        let records: Vec<_> = records.iter().map(zone::json).collect();
+        let all = json!({
+            "domain": site.domain,
+            "hostname": site.hostname,
+            "taken": made.as_ref().and_then(|made| made.taken.as_ref()),
+            "account": made.and_then(|made| made.account),
+            "checks": findings,
+            "records": records,
+            "clients": clients,
+        });
+        output::done(true, "", &all);
+        return Ok(());
+    }
+    print(&site, &findings, &records, &clients);
+    Ok(())
+}
+
+fn resolver(arguments: &SetupArgs) -> Result<Resolver, AdminError> {
+    let config = RoutingConfig {
+        dns: arguments.dns,
+        dns_timeout: arguments.patience,
+        dns_attempts: 1,
+        lookup_timeout: arguments.patience,
+        ..RoutingConfig::default()
+    };
+    if arguments.patience == Duration::default() {
+        return Err(AdminError::Input("--patience must not be 0".into()));
+    }
+    // Nobody reads what a command counts.
+    let metrics = Metrics::new(&Registry::new());
+    let resolver = Resolver::new(&config, metrics);
+    resolver.map_err(|error| AdminError::Input(format!("{error}; name a name server with --dns")))
+}
+
+fn print(site: &Site, findings: &[Finding], records: &[(Wanted, Presence)], clients: &[Client]) {
+    let domain = &site.domain;
+    output::line(&"What the world sees, from this machine:\n");
+    for finding in findings {
+        output::line(finding);
+    }
+    output::line(&format_args!(
+        "\nRecords for the DNS of {domain}, as lines of a zone file:\n"
+    ));
+    output::line(&zone::file(site, records));
+    output::line(&"\nSettings of mail programs; the user name is the whole address:\n");
+    output::rows(false, &["protocol", "host", "port", "security"], clients);
+}
+
+/// The ports that everybody uses (RFC 8314 section 7), with TLS from the start wherever that is known.
+fn clients(site: &Site) -> Vec<Client> {
+    let all = [
+        ("IMAP", &site.imap, zone::IMAPS, "TLS"),
+        ("POP3", &site.pop3, zone::POP3S, "TLS"),
+        ("SMTP", &site.submission, zone::SUBMISSIONS, "TLS"),
+        ("SMTP", &site.submission, zone::SUBMISSION, "STARTTLS"),
+    ];
+    let clients = all.map(|(protocol, host, port, security)| Client {
+        protocol,
+        host: host.clone(),
+        port,
+        security,
+        user: "the whole address",
+    });
+    clients.into()
+}
+
+/// A name in this domain, or this domain itself.
+fn is_within(name: &str, domain: &str) -> bool {
+    let rest = name.strip_suffix(domain);
+    rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+}
+
+/// What a domain is called that a person has typed.
+fn name(domain: &Domain) -> String {
+    domain.as_str().to_ascii_lowercase()
+}

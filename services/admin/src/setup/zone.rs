@@ -1,0 +1,293 @@
+//! The records that a domain needs for its mail, and which of them are there.
+
+use std::fmt::Write as _;
+
+use postino_routing::records::{Answer, MxRecord};
+use postino_routing::zone::{Data, Record, Service, reverse_name};
+use serde_json::{Value, json};
+
+use super::{Site, is_within};
+use crate::output::harmless;
+
+/// Ports with TLS from the start (RFC 8314 section 7).
+pub(super) const IMAPS: u16 = 993;
+pub(super) const POP3S: u16 = 995;
+pub(super) const SUBMISSIONS: u16 = 465;
+/// With STARTTLS (RFC 6409).
+pub(super) const SUBMISSION: u16 = 587;
+
+/// A record, and what it is for.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Wanted {
+    pub(super) record: Record,
+    pub(super) purpose: &'static str,
+}
+
+/// Whether a record is in the DNS.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Presence {
+    Set,
+    Missing,
+    /// Others stand where it should.
+    Others(Vec<String>),
+    /// Nobody answered.
+    Unknown,
+}
+
+/// All records that a domain needs, in the order to read them.
+pub(super) fn wanted(site: &Site) -> Vec<Wanted> {
+    let (domain, host) = (&site.domain, &site.hostname);
+    let mx = MxRecord {
+        preference: 10,
+        exchange: host.clone(),
+    };
+    let mut all = vec![want("mail comes here", domain, Data::Mail(mx))];
+    let addresses = site.addresses.iter();
+    all.extend(addresses.map(|address| want("the host's address", host, Data::Address(*address))));
+    all.extend(policies(site));
+    all.extend(services(site));
+    all.extend(site.sources.iter().map(|address| {
+        let name = Data::Pointer(site.outgoing.clone());
+        want("the address's name", &reverse_name(*address), name)
+    }));
+    all
+}
+
+fn want(purpose: &'static str, owner: &str, data: Data) -> Wanted {
+    let owner = owner.to_owned();
+    let record = Record { owner, data };
+    Wanted { record, purpose }
+}
+
+/// Who sends for the domain, and who is told when something fails.
+fn policies(site: &Site) -> Vec<Wanted> {
+    let (domain, host) = (&site.domain, &site.hostname);
+    let text = |purpose, owner: &str, text: &str| want(purpose, owner, Data::Text(text.to_owned()));
+    // Mostly, mail leaves from where it comes in.
+    let outgoing = match site.outgoing == *host {
+        true => String::new(),
+        false => format!(" a:{}", site.outgoing),
+    };
+    // Why a softfail: deploy/install.md, DNS.
+    let mut all = vec![text(
+        "who sends for the domain (SPF)",
+        domain,
+        &format!("v=spf1 mx{outgoing} ~all"),
+    )];
+    if host != domain {
+        // Notifications have no sender but the host itself (RFC 7208 section 2.4).
+        all.push(text(
+            "who sends as the host (SPF)",
+            host,
+            &format!("v=spf1 a{outgoing} -all"),
+        ));
+    }
+    let reports = format!("mailto:postmaster@{domain}");
+    all.push(text(
+        "reports on mail in the domain's name (DMARC)",
+        &format!("_dmarc.{domain}"),
+        &format!("v=DMARC1; p=none; rua={reports}"),
+    ));
+    all.push(text(
+        "reports on failed TLS (RFC 8460)",
+        &format!("_smtp._tls.{domain}"),
+        &format!("v=TLSRPTv1; rua={reports}"),
+    ));
+    all
+}
+
+/// Mail programs find their settings by these (RFC 6186, RFC 8314 section 5.1). The priority says what
+/// to use where there is a choice.
+fn services(site: &Site) -> [Wanted; 4] {
+    let all = [
+        ("imaps", 0, IMAPS, &site.imap),
+        ("pop3s", 10, POP3S, &site.pop3),
+        ("submissions", 0, SUBMISSIONS, &site.submission),
+        ("submission", 10, SUBMISSION, &site.submission),
+    ];
+    all.map(|(service, priority, port, host)| {
+        let data = Data::Service(Service {
+            priority,
+            weight: 1,
+            port,
+            target: host.clone(),
+        });
+        let owner = format!("_{service}._tcp.{}", site.domain);
+        want("mail programs find the server (RFC 6186)", &owner, data)
+    })
+}
+
+/// What an answer means for a record.
+pub(super) fn presence(record: &Record, answer: &Answer<Data>) -> Presence {
+    let found = match answer {
+        Answer::Found(found) => found,
+        Answer::NoRecords | Answer::NoName => return Presence::Missing,
+        Answer::Failed(_) => return Presence::Unknown,
+    };
+    if found.contains(&record.data) {
+        return Presence::Set;
+    }
+    // A name has texts for many purposes: only those for the same one are in the way.
+    let purpose = |data: &Data| match data {
+        Data::Text(text) => text.split([';', ' ']).next().map(str::to_ascii_lowercase),
+        _ => None,
+    };
+    let rivals = found
+        .iter()
+        .filter(|data| purpose(data) == purpose(&record.data));
+    let rivals = rivals.map(|data| harmless(&data.to_string()));
+    match rivals.collect::<Vec<_>>() {
+        rivals if rivals.is_empty() => Presence::Missing,
+        rivals => Presence::Others(rivals),
+    }
+}
+
+/// The records as a part of a zone file, each with what the DNS says now.
+pub(super) fn file(site: &Site, records: &[(Wanted, Presence)]) -> String {
+    let mut text = String::new();
+    let mut purpose = "";
+    for (wanted, presence) in records {
+        if wanted.purpose != purpose {
+            purpose = wanted.purpose;
+            let elsewhere = match is_within(&wanted.record.owner, &site.domain) {
+                true => "",
+                false if wanted.record.owner.ends_with(".arpa") => {
+                    "; set by whoever gave you the address"
+                }
+                false => "; in its own zone",
+            };
+            let _ = writeln!(text, "; {purpose}{elsewhere}");
+        }
+        let now = match presence {
+            Presence::Set => "is set".to_owned(),
+            Presence::Missing => "missing".to_owned(),
+            Presence::Others(others) => format!("now: {}", others.join(", ")),
+            Presence::Unknown => "no answer".to_owned(),
+        };
+        let _ = writeln!(text, "{}  ; {now}", wanted.record);
+    }
+    if site.addresses.is_empty() {
+        let host = &site.hostname;
+        let _ = writeln!(text, "; {host} needs an A record: --address adds it here");
+    }
+    text.push_str("; DKIM: none yet, since Postino does not sign letters yet");
+    text
+}
+
+/// A record for programs.
+pub(super) fn json((wanted, presence): &(Wanted, Presence)) -> Value {
+    let others = match presence {
+        Presence::Others(others) => others.as_slice(),
+        _ => &[],
+    };
+    json!({
+        "name": wanted.record.owner,
+        "type": wanted.record.data.kind().as_str(),
+        "data": wanted.record.data.to_string(),
+        "purpose": wanted.purpose,
+        "state": match presence {
+            Presence::Set => "set",
+            Presence::Missing => "missing",
+            Presence::Others(_) => "differs",
+            Presence::Unknown => "unknown",
+        },
+        "instead": others,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn site() -> Site {
+        let addresses = vec![[192, 0, 2, 1].into()];
+        Site::new("a.test".into(), "mail.a.test".into(), addresses)
+    }
+
+    fn lines(site: &Site) -> Vec<String> {
+        let all = wanted(site).into_iter().map(|wanted| {
+            let Record { owner, data } = wanted.record;
+            format!("{owner} {} {data}", data.kind().as_str())
+        });
+        all.collect()
+    }
+
+    #[test]
+    fn a_domain_needs_these() {
+        let expected = [
+            "a.test MX 10 mail.a.test.",
+            "mail.a.test A 192.0.2.1",
+            r#"a.test TXT "v=spf1 mx ~all""#,
+            r#"mail.a.test TXT "v=spf1 a -all""#,
+            r#"_dmarc.a.test TXT "v=DMARC1; p=none; rua=mailto:postmaster@a.test""#,
+            r#"_smtp._tls.a.test TXT "v=TLSRPTv1; rua=mailto:postmaster@a.test""#,
+            "_imaps._tcp.a.test SRV 0 1 993 mail.a.test.",
+            "_pop3s._tcp.a.test SRV 10 1 995 mail.a.test.",
+            "_submissions._tcp.a.test SRV 0 1 465 mail.a.test.",
+            "_submission._tcp.a.test SRV 10 1 587 mail.a.test.",
+            "1.2.0.192.in-addr.arpa PTR mail.a.test.",
+        ];
+        assert_eq!(lines(&site()), expected);
+    }
+
+    #[test]
+    fn not_all_need_be_on_one_host() {
+        let site = Site {
+            outgoing: "out.a.test".into(),
+            sources: vec![[192, 0, 2, 2].into()],
+            submission: "smtp.a.test".into(),
+            imap: "imap.a.test".into(),
+            pop3: "pop3.a.test".into(),
+            ..site()
+        };
+        let expected = [
+            "a.test MX 10 mail.a.test.",
+            "mail.a.test A 192.0.2.1",
+            r#"a.test TXT "v=spf1 mx a:out.a.test ~all""#,
+            r#"mail.a.test TXT "v=spf1 a a:out.a.test -all""#,
+            r#"_dmarc.a.test TXT "v=DMARC1; p=none; rua=mailto:postmaster@a.test""#,
+            r#"_smtp._tls.a.test TXT "v=TLSRPTv1; rua=mailto:postmaster@a.test""#,
+            "_imaps._tcp.a.test SRV 0 1 993 imap.a.test.",
+            "_pop3s._tcp.a.test SRV 10 1 995 pop3.a.test.",
+            "_submissions._tcp.a.test SRV 0 1 465 smtp.a.test.",
+            "_submission._tcp.a.test SRV 10 1 587 smtp.a.test.",
+            "2.2.0.192.in-addr.arpa PTR out.a.test.",
+        ];
+        assert_eq!(lines(&site), expected);
+    }
+
+    #[test]
+    fn other_texts_of_a_name_are_in_nobodys_way() {
+        let text = |text: &str| Data::Text(text.into());
+        let record = Record {
+            owner: "a.test".into(),
+            data: text("v=spf1 mx ~all"),
+        };
+        let with = |found: &[Data]| presence(&record, &Answer::Found(found.to_vec()));
+        let proof = text("google-site-verification=x");
+        assert_eq!(with(std::slice::from_ref(&proof)), Presence::Missing);
+        assert_eq!(with(&[proof.clone(), record.data.clone()]), Presence::Set);
+        let other = text("V=SPF1 -all");
+        let differs = Presence::Others(vec![other.to_string()]);
+        assert_eq!(with(&[proof, other]), differs);
+        let sly = with(&[text("v=spf1 \n\u{1b}[2J")]);
+        assert_eq!(sly, Presence::Others(vec!["\"v=spf1   [2J\"".to_owned()]));
+        assert_eq!(presence(&record, &Answer::NoName), Presence::Missing);
+        let failed = Answer::Failed("x".into());
+        assert_eq!(presence(&record, &failed), Presence::Unknown);
+    }
+
+    #[test]
+    fn the_zone_file_says_what_is_there() {
+        let mut site = site();
+        let records = wanted(&site).into_iter().map(|one| (one, Presence::Set));
+        let text = file(&site, &records.collect::<Vec<_>>());
+        assert!(
+            text.contains("IN MX   10 mail.a.test.  ; is set\n"),
+            "{text}"
+        );
+        assert!(text.contains("; the address's name; set by whoever gave you the address\n"));
+        site.addresses.clear();
+        assert!(file(&site, &[]).contains("mail.a.test needs an A record"));
+    }
+}

@@ -1,0 +1,148 @@
+//! What happened to a letter, as lines of its story.
+
+use std::collections::HashSet;
+
+use postino_proto::mail::v1::{Envelope, Origin};
+use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus, StoryEntry};
+use serde::Serialize;
+
+use crate::output;
+
+/// Something that happened, or is to happen.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(super) struct Event {
+    #[serde(skip)]
+    pub(super) at_ms: u64,
+    /// RFC 3339; empty if nobody knows when it was.
+    pub(super) at: String,
+    /// Empty: it is about the letter.
+    pub(super) recipient: String,
+    pub(super) what: String,
+    pub(super) remote: String,
+    pub(super) reply: String,
+}
+
+impl Event {
+    pub(super) fn new(at_ms: u64, what: impl Into<String>) -> Self {
+        Self {
+            at_ms,
+            at: output::time(at_ms),
+            recipient: String::new(),
+            what: what.into(),
+            remote: String::new(),
+            reply: String::new(),
+        }
+    }
+}
+
+/// Where the letter came from.
+pub(super) fn accepted(envelope: &Envelope) -> Event {
+    let Origin {
+        client_address,
+        helo,
+        protocol,
+        ingress,
+        ..
+    } = envelope.origin.clone().unwrap_or_default();
+    let by = match ingress.as_str() {
+        "" => "made by the system".to_owned(),
+        host => format!("accepted by {host}, {protocol}"),
+    };
+    Event {
+        remote: format!("{helo} {client_address}").trim().to_owned(),
+        ..Event::new(
+            envelope.accepted_ms,
+            format!("{by}, from <{}>", envelope.reverse_path),
+        )
+    }
+}
+
+/// What the rows of a letter say that waits, and its story, in the order of time.
+pub(super) fn of_queue(letter: &Letter, story: &[StoryEntry]) -> Vec<Event> {
+    let envelope = letter.envelope.clone().unwrap_or_default();
+    let mut events = vec![accepted(&envelope)];
+    events.extend(of_story(story, &envelope));
+    let ends = story.iter().flat_map(|entry| &entry.ends);
+    let told: HashSet<(u32, u32)> = ends
+        .flat_map(|end| end.recipients.iter().map(move |one| (*one, end.attempt)))
+        .collect();
+    for state in &letter.recipients {
+        // A story is not without gaps: it may have begun late, and does not go on for ever.
+        let last = match told.contains(&(state.recipient, state.attempts)) {
+            true => None,
+            false => last_attempt(state, envelope.accepted_ms),
+        };
+        let both = last.into_iter().chain(next_attempt(state));
+        events.extend(both.map(|event| Event {
+            recipient: address(&envelope, state.recipient),
+            ..event
+        }));
+    }
+    events.sort_by_key(|event| event.at_ms);
+    events
+}
+
+/// Each attempt for each recipient, or that an operator removed him, and who was told.
+pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> {
+    let mut events = Vec::new();
+    for entry in story {
+        for end in &entry.ends {
+            let what = ended(end.attempt, end.status());
+            events.extend(end.recipients.iter().map(|recipient| Event {
+                recipient: address(envelope, *recipient),
+                remote: end.remote.clone(),
+                reply: end.reply.clone(),
+                ..Event::new(entry.at_ms, what.clone())
+            }));
+        }
+        let notifications = entry.notifications.iter();
+        events.extend(
+            notifications
+                .map(|id| Event::new(entry.at_ms, format!("the sender is told by letter {id}"))),
+        );
+    }
+    events
+}
+
+/// A recipient's address, or its place if the envelope was not kept.
+fn address(envelope: &Envelope, recipient: u32) -> String {
+    match envelope.recipient(recipient) {
+        Some(recipient) => recipient.address.clone(),
+        None => format!("recipient {}", recipient.saturating_add(1)),
+    }
+}
+
+fn ended(attempt: u32, status: RecipientStatus) -> String {
+    let how = match status {
+        // This was no attempt: the number is that of the last one.
+        RecipientStatus::Removed => return "removed by an operator".to_owned(),
+        RecipientStatus::Delivered => "delivered",
+        RecipientStatus::Bounced => "refused for good",
+        RecipientStatus::Pending | RecipientStatus::Unspecified => "put off",
+    };
+    format!("attempt {attempt}: {how}")
+}
+
+fn last_attempt(state: &RecipientState, accepted_ms: u64) -> Option<Event> {
+    let last = match (state.status(), state.attempts) {
+        (RecipientStatus::Delivered, 0) => Event::new(accepted_ms, "filed in the mailbox"),
+        (_, 0) => return None,
+        (status, attempts) => Event::new(state.last_attempt_ms, ended(attempts, status)),
+    };
+    Some(Event {
+        remote: state.last_remote.clone(),
+        reply: state.last_reply.clone(),
+        ..last
+    })
+}
+
+fn next_attempt(state: &RecipientState) -> Option<Event> {
+    let waits = matches!(
+        state.status(),
+        RecipientStatus::Pending | RecipientStatus::Unspecified
+    );
+    waits.then(|| {
+        let what = format!("attempt {} is due", state.attempts.saturating_add(1));
+        Event::new(state.next_attempt_ms, what)
+    })
+}

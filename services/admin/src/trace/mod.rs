@@ -1,0 +1,327 @@
+//! `postino trace`: the story of a letter from the store's own records.
+
+mod event;
+
+use std::collections::HashSet;
+
+use clap::Args;
+use postino_proto::admin::v1::{TraceLetterRequest, TraceLetterResponse};
+use postino_proto::store::v1::{LetterFate, RecipientStatus};
+use postino_types::QueueId;
+use serde::Serialize;
+
+use super::queue::{HELD, trace_id};
+use super::target::Target;
+use super::{AdminError, output};
+use event::Event;
+
+/// The arguments of `postino trace`.
+#[derive(Debug, Args)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub struct TraceArgs {
+    /// As in the reply to whoever sent it, in its Received field, and in logs.
+    pub queue_id: String,
+    #[command(flatten)]
+    pub target: Target,
+}
+
+const COLUMNS: [&str; 5] = ["at", "recipient", "what", "remote", "reply"];
+/// Where more is.
+const ELSEWHERE: &str = "each attempt also has a line in the log of the queue process, by queue_id, and \
+                         a span in Jaeger, by mail.queue_id";
+
+/// A letter, and what happened to it.
+#[derive(Debug, Serialize)]
+struct Story {
+    queue_id: String,
+    /// Empty if it is not known.
+    trace_id: String,
+    /// "queued", "settled", "filed", "given up" or "forgotten".
+    state: &'static str,
+    events: Vec<Event>,
+}
+
+/// Runs `postino trace`.
+pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
+    let id = queue_id.parse::<QueueId>().map_err(|error| {
+        AdminError::Input(format!(
+            "{queue_id}: {error}; it is in the reply to whoever sent the letter"
+        ))
+    })?;
+    let request = TraceLetterRequest {
+        queue_id: id.to_string(),
+    };
+    let known = target.admin()?.trace_letter(request).await?;
+    let is_held = known.letter.as_ref().is_some_and(|one| one.remote_held);
+    let story = story(id, &known).ok_or_else(|| {
+        AdminError::Input(format!(
+            "no letter was accepted as {id}; the log of the ingress process names those that were"
+        ))
+    })?;
+    if target.json {
+        output::done(true, "", &story);
+        return Ok(());
+    }
+    output::line(&format_args!("{id}: {}", story.state));
+    if !story.trace_id.is_empty() {
+        output::line(&format_args!("trace {}", story.trace_id));
+    }
+    output::rows(false, &COLUMNS, &story.events);
+    if is_held {
+        output::aside(&HELD);
+    }
+    output::aside(&ELSEWHERE);
+    Ok(())
+}
+
+/// `None` if there never was such a letter.
+fn story(id: QueueId, known: &TraceLetterResponse) -> Option<Story> {
+    let story = |state, trace_id, events| Story {
+        queue_id: id.to_string(),
+        trace_id,
+        state,
+        events,
+    };
+    if let Some(letter) = &known.letter {
+        let events = event::of_queue(letter, &known.story);
+        return Some(story("queued", trace_id(letter.trace.as_ref()), events));
+    }
+    // An id is minted when its letter comes.
+    let came = |what: &str| Event::new(id.unix_millis(), what);
+    let (state, first) = match known.fate() {
+        LetterFate::Accepted => match &known.envelope {
+            Some(envelope) => ("settled", event::accepted(envelope)),
+            None => ("settled", came("accepted")),
+        },
+        LetterFate::Filed => (
+            "filed",
+            came("accepted, and filed for all recipients at once"),
+        ),
+        LetterFate::GivenUp => (
+            "given up",
+            came("not accepted; whoever brought it may have done so again, under another id"),
+        ),
+        _ if !known.copies.is_empty() => ("settled", came("accepted")),
+        LetterFate::Forgotten => (
+            "forgotten",
+            came("so long ago that nobody knows any more whether it was accepted"),
+        ),
+        LetterFate::Unspecified | LetterFate::NeverSeen => return None,
+    };
+    let mut events = vec![first];
+    events.extend(other_mailboxes(known));
+    let envelope = known.envelope.clone().unwrap_or_default();
+    events.extend(event::of_story(&known.story, &envelope));
+    if state == "settled" && known.story.is_empty() {
+        let what = "done with all recipients; what other servers said was not kept";
+        events.push(Event::new(0, what));
+    }
+    Some(story(state, trace_id(known.trace.as_ref()), events))
+}
+
+/// The mailboxes that have the letter and are not in its story, which names nobody without an envelope.
+fn other_mailboxes(known: &TraceLetterResponse) -> impl Iterator<Item = Event> {
+    let ends = known.story.iter().flat_map(|entry| &entry.ends);
+    let has_names = known.envelope.is_some();
+    let delivered = ends.filter(|end| has_names && end.status() == RecipientStatus::Delivered);
+    let told: HashSet<u32> = delivered
+        .flat_map(|end| end.recipients.iter().copied())
+        .collect();
+    let copies = known.copies.iter();
+    let others = copies.filter(move |copy| !told.contains(&copy.recipient));
+    others.map(|copy| Event {
+        recipient: copy.address.clone(),
+        ..Event::new(0, "filed in the mailbox")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::admin::v1::FiledCopy;
+    use postino_proto::mail::v1::{Envelope, Origin, Recipient, TraceContext};
+    use postino_proto::store::v1::{AttemptEnd, Letter, RecipientState, StoryEntry};
+    use postino_types::ShardId;
+
+    use super::*;
+
+    const ACCEPTED: u64 = 1_700_000_000_000;
+
+    fn id() -> QueueId {
+        QueueId::mint(ShardId::new(1), ACCEPTED, 7).expect("a small shard")
+    }
+
+    fn told(story: &Story) -> Vec<String> {
+        let events = story.events.iter();
+        let line = |event: &Event| {
+            let Event {
+                at,
+                recipient,
+                what,
+                remote,
+                reply,
+                ..
+            } = event;
+            format!("{at}|{recipient}|{what}|{remote}|{reply}")
+        };
+        events.map(line).collect()
+    }
+
+    fn envelope() -> Envelope {
+        let recipient = |address: &str| Recipient {
+            address: address.into(),
+            ..Recipient::default()
+        };
+        Envelope {
+            reverse_path: "a@a.test".into(),
+            recipients: vec![recipient("b@b.test"), recipient("c@b.test")],
+            accepted_ms: ACCEPTED,
+            origin: Some(Origin {
+                client_address: "192.0.2.1:99".into(),
+                helo: "laptop".into(),
+                protocol: "ESMTPSA".into(),
+                ingress: "mail.a.test".into(),
+                ..Origin::default()
+            }),
+            ..Envelope::default()
+        }
+    }
+
+    /// What a settle recorded so long after acceptance.
+    fn entry(at: u64, recipients: &[u32], attempt: u32, status: RecipientStatus) -> StoryEntry {
+        StoryEntry {
+            at_ms: ACCEPTED + at,
+            ends: vec![AttemptEnd {
+                recipients: recipients.into(),
+                attempt,
+                status: status.into(),
+                remote: "mx.b.test".into(),
+                reply: "a reply".into(),
+            }],
+            notifications: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_letter_in_the_queue_tells_what_was_and_what_comes() {
+        let state = |recipient, status: RecipientStatus, attempts, at| RecipientState {
+            recipient,
+            status: status.into(),
+            attempts,
+            last_attempt_ms: ACCEPTED + at,
+            next_attempt_ms: ACCEPTED + 60_000,
+            last_reply: "a reply".into(),
+            last_remote: "mx.b.test".into(),
+            ..RecipientState::default()
+        };
+        let letter = Letter {
+            envelope: Some(envelope()),
+            recipients: vec![
+                state(0, RecipientStatus::Pending, 2, 9_000),
+                state(1, RecipientStatus::Bounced, 1, 3_000),
+            ],
+            ..Letter::default()
+        };
+        // The last attempt for one of them is told by its state alone.
+        let known = TraceLetterResponse {
+            letter: Some(letter),
+            story: vec![
+                entry(2_000, &[0], 1, RecipientStatus::Pending),
+                entry(3_000, &[1], 1, RecipientStatus::Bounced),
+            ],
+            ..TraceLetterResponse::default()
+        };
+        let story = story(id(), &known).expect("a story");
+        assert_eq!(
+            told(&story),
+            [
+                "2023-11-14T22:13:20Z||accepted by mail.a.test, ESMTPSA, from <a@a.test>|laptop 192.0.2.1:99|",
+                "2023-11-14T22:13:22Z|b@b.test|attempt 1: put off|mx.b.test|a reply",
+                "2023-11-14T22:13:23Z|c@b.test|attempt 1: refused for good|mx.b.test|a reply",
+                "2023-11-14T22:13:29Z|b@b.test|attempt 2: put off|mx.b.test|a reply",
+                "2023-11-14T22:14:20Z|b@b.test|attempt 3 is due||",
+            ]
+        );
+    }
+
+    #[test]
+    fn afterwards_the_story_names_the_host_that_took_it_and_who_was_told() {
+        let mut refused = entry(3_000, &[1], 1, RecipientStatus::Bounced);
+        refused.notifications = vec!["DSN".into()];
+        let copy = |recipient, address: &str| FiledCopy {
+            recipient,
+            address: address.into(),
+        };
+        let mut known = TraceLetterResponse {
+            fate: LetterFate::Accepted.into(),
+            // The first of them by an attempt that is told of.
+            copies: vec![copy(0, "b@b.test"), copy(2, "d@a.test")],
+            story: vec![refused, entry(9_000, &[0], 2, RecipientStatus::Delivered)],
+            envelope: Some(envelope()),
+            trace: Some(TraceContext {
+                traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01".into(),
+                ..TraceContext::default()
+            }),
+            ..TraceLetterResponse::default()
+        };
+        let whole = story(id(), &known).expect("a story");
+        assert_eq!(whole.trace_id, "4bf92f3577b34da6a3ce929d0e0e4736");
+        assert_eq!(
+            told(&whole),
+            [
+                "2023-11-14T22:13:20Z||accepted by mail.a.test, ESMTPSA, from <a@a.test>|laptop 192.0.2.1:99|",
+                "|d@a.test|filed in the mailbox||",
+                "2023-11-14T22:13:23Z|c@b.test|attempt 1: refused for good|mx.b.test|a reply",
+                "2023-11-14T22:13:23Z||the sender is told by letter DSN||",
+                "2023-11-14T22:13:29Z|b@b.test|attempt 2: delivered|mx.b.test|a reply",
+            ]
+        );
+        // An envelope that was too long.
+        known.envelope = None;
+        let short = told(&story(id(), &known).expect("a story"));
+        assert_eq!(short[0], "2023-11-14T22:13:20Z||accepted||");
+        assert_eq!(short[1], "|b@b.test|filed in the mailbox||");
+        assert!(short[3].contains("|recipient 2|attempt 1"), "{short:?}");
+    }
+
+    #[test]
+    fn what_an_operator_removed_was_no_attempt() {
+        let known = TraceLetterResponse {
+            fate: LetterFate::Accepted.into(),
+            story: vec![entry(1_000, &[1], 2, RecipientStatus::Removed)],
+            envelope: Some(envelope()),
+            ..TraceLetterResponse::default()
+        };
+        let story = story(id(), &known).expect("a story");
+        let removed = "2023-11-14T22:13:21Z|c@b.test|removed by an operator|mx.b.test|a reply";
+        assert_eq!(told(&story)[1], removed);
+    }
+
+    #[test]
+    fn afterwards_marks_tell_who_has_it_or_that_nobody_knows() {
+        let known = |fate: LetterFate, copies: &[&str]| TraceLetterResponse {
+            fate: fate.into(),
+            copies: copies
+                .iter()
+                .map(|address| FiledCopy {
+                    recipient: 0,
+                    address: (*address).into(),
+                })
+                .collect(),
+            ..TraceLetterResponse::default()
+        };
+        let state = |fate, copies: &[&str]| {
+            let story = story(id(), &known(fate, copies))?;
+            Some((story.state, story.events.len()))
+        };
+        assert_eq!(state(LetterFate::Accepted, &[]), Some(("settled", 2)));
+        assert_eq!(state(LetterFate::Filed, &["b@a.test"]), Some(("filed", 2)));
+        assert_eq!(state(LetterFate::GivenUp, &[]), Some(("given up", 1)));
+        assert_eq!(state(LetterFate::Forgotten, &[]), Some(("forgotten", 1)));
+        // Those marks are kept for longer.
+        assert_eq!(
+            state(LetterFate::Forgotten, &["b@a.test"]),
+            Some(("settled", 3))
+        );
+        assert_eq!(state(LetterFate::NeverSeen, &[]), None);
+    }
+}

@@ -1,0 +1,345 @@
+//! `postino upgrade check`: whether a running cluster can take this build, and in which order.
+//!
+//! Stores get it one by one, and each must be missed by nobody while it is away. Then come those who
+//! call them, from the back to the front: what calls has to know no more than what is called.
+
+use std::collections::BTreeMap;
+
+use clap::Subcommand;
+use postino_proto::cluster::v1::{NodeOverview, Overview, ReplicaOverview, ShardOverview};
+use postino_proto::store::v1::NodeState;
+use postino_store::Levels;
+use serde::Serialize;
+use serde_json::json;
+
+use super::cluster_status::{OVERVIEW, overview};
+use super::target::Target;
+use super::{AdminError, output};
+
+/// A replica that lacks more entries than this does not stand in for another one at once.
+pub(super) const BEHIND: u64 = 1_000;
+/// The fewest nodes of which one can be missed.
+const ENOUGH: usize = 3;
+/// Who comes after the stores.
+const OTHERS: &str = "routing, queue, then ingress and access";
+
+/// The subcommands of `postino upgrade`.
+#[derive(Debug, Subcommand)]
+pub enum UpgradeAction {
+    /// Say whether the running cluster can take this very build, and in which order its nodes get it;
+    /// exit 1 if something is in the way. Changes nothing.
+    Check,
+}
+
+/// Something that is in the way.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct Obstacle {
+    what: String,
+    next: String,
+}
+
+/// A store, in the order in which they get the build.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Store {
+    node: u64,
+    endpoint: String,
+    zone: String,
+    version: String,
+    leads: u32,
+}
+
+/// Runs `postino upgrade`.
+pub async fn run(action: UpgradeAction, target: Target) -> Result<(), AdminError> {
+    let UpgradeAction::Check = action;
+    let overview = overview(&target.nodes()?, OVERVIEW).await?;
+    let levels = Levels::of_this_process();
+    let obstacles = obstacles(levels, &overview);
+    let order = order(&overview);
+    let version = env!("CARGO_PKG_VERSION");
+    let is_missed = living(&overview).count() < ENOUGH;
+    if !obstacles.is_empty() {
+        output::bad_news();
+    }
+    if target.json {
+        let result = json!({
+            "ready": obstacles.is_empty(),
+            "version": version,
+            "lowest_level": levels.lowest,
+            "highest_level": levels.highest,
+            "obstacles": obstacles,
+            "order": order,
+            "interrupts_service": is_missed,
+        });
+        output::done(true, "", &result);
+    } else {
+        output::line(&format_args!(
+            "this build is {version}, and knows feature levels {} to {}",
+            levels.lowest, levels.highest
+        ));
+        tell(&obstacles, &order, is_missed);
+    }
+    match obstacles.is_empty() {
+        true => Ok(()),
+        false => Err(AdminError::Shown),
+    }
+}
+
+fn tell(obstacles: &[Obstacle], order: &[Store], is_missed: bool) {
+    for Obstacle { what, next } in obstacles {
+        output::line(&format_args!("not yet: {what}\n      -> {next}"));
+    }
+    if !obstacles.is_empty() {
+        return;
+    }
+    output::line(&"the cluster can take it. First the stores, one by one, in this order:\n");
+    let columns = ["node", "endpoint", "zone", "version", "leads"];
+    output::rows(false, &columns, order);
+    output::line(&format_args!(
+        "\nStop each (SIGTERM), start it with this build, and go on when postino cluster verify says that \
+         all replicas agree. Then the others: {OTHERS}."
+    ));
+    if is_missed {
+        output::line(
+            &"With fewer than three nodes, mail waits while one restarts; what was accepted is kept.",
+        );
+    }
+    output::line(
+        &"Once all stores run it, shards rise to its level, and no older build starts there.",
+    );
+}
+
+/// The nodes that hold replicas, or will.
+fn living(overview: &Overview) -> impl Iterator<Item = &NodeOverview> {
+    let nodes = overview.nodes.iter();
+    nodes.filter(|node| node.state() != NodeState::Removed)
+}
+
+/// The stores as they are to be restarted. Each takes its leads away with it: who has few goes first,
+/// and who leads the control group last, so that the others wait for a new one only once.
+fn order(overview: &Overview) -> Vec<Store> {
+    let control = overview.shards.iter().find(|shard| shard.shard == 0);
+    let control = control.map_or(0, |shard| shard.leader);
+    let mut nodes: Vec<&NodeOverview> = living(overview).collect();
+    nodes.sort_by_key(|node| (node.node == control, node.leads, node.node));
+    let store = |node: &NodeOverview| Store {
+        node: node.node,
+        endpoint: node.endpoint.clone(),
+        zone: node.zone.clone(),
+        version: node.version.clone(),
+        leads: node.leads,
+    };
+    nodes.into_iter().map(store).collect()
+}
+
+/// All that is in the way.
+fn obstacles(build: Levels, overview: &Overview) -> Vec<Obstacle> {
+    let mut found: Vec<Obstacle> = living(overview).filter_map(of_node).collect();
+    for shard in &overview.shards {
+        found.extend(of_shard(build, shard));
+    }
+    if !overview.moves.is_empty() {
+        found.push(Obstacle {
+            what: format!("{} replicas move", overview.moves.len()),
+            next: "wait until they are there: postino cluster status --watch".to_owned(),
+        });
+    }
+    // A node that is down is the reason for much else, and told by itself.
+    if living(overview).count() >= ENOUGH && living(overview).all(|node| node.alive) {
+        found.extend(missed(overview));
+    }
+    found
+}
+
+fn of_node(node: &NodeOverview) -> Option<Obstacle> {
+    let NodeOverview {
+        node: id, endpoint, ..
+    } = node;
+    let (state, next) = match (node.alive, node.stopping, node.full) {
+        (false, ..) => (
+            "is down",
+            format!(
+                "start it; if it does not come back: postino cluster drain {id}, then remove {id}"
+            ),
+        ),
+        (true, true, _) => ("stops", "wait until it has started again".to_owned()),
+        (true, false, true) => (
+            "has no room on its disk",
+            "make room, or give it a larger one".into(),
+        ),
+        (true, false, false) => return None,
+    };
+    Some(Obstacle {
+        what: format!("node {id} ({endpoint}) {state}"),
+        next,
+    })
+}
+
+/// The chart's guard.sh knows by the words "this build" what forbids to go back to one.
+fn of_shard(build: Levels, shard: &ShardOverview) -> Option<Obstacle> {
+    let (number, level) = (shard.shard, shard.level);
+    let (what, next) = if shard.leader == 0 {
+        (
+            "has no leader".to_owned(),
+            "wait for one, or start the nodes that hold it",
+        )
+    } else if level > build.highest {
+        (
+            format!("is at feature level {level}, beyond this build"),
+            "take a newer build: there is no way back",
+        )
+    } else if level != 0 && level < build.lowest {
+        (
+            format!("is at feature level {level}, too low for this build"),
+            "run a build in between on all nodes first, until postino cluster status shows higher levels",
+        )
+    } else if let Some(halted) = shard.replicas.iter().find(|one| !one.halted.is_empty()) {
+        (
+            format!(
+                "has a replica that has stopped, on node {}: {}",
+                halted.node, halted.halted
+            ),
+            "see to that node first",
+        )
+    } else if shard.changing {
+        (
+            "changes its members".to_owned(),
+            "wait a moment, and ask again",
+        )
+    } else {
+        return None;
+    };
+    Some(Obstacle {
+        what: format!("shard {number} {what}"),
+        next: next.to_owned(),
+    })
+}
+
+/// Shards that would stand still while some node is away.
+fn missed(overview: &Overview) -> Vec<Obstacle> {
+    let mut by_reason: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for shard in overview.shards.iter().filter(|shard| shard.leader != 0) {
+        if let Some(reason) = unfit(shard) {
+            by_reason
+                .entry(reason)
+                .or_default()
+                .push(shard.shard.to_string());
+        }
+    }
+    let next = "wait until the others have caught up, or have replicas made: postino cluster rebalance \
+                --wait";
+    let obstacle = |(reason, shards): (String, Vec<String>)| Obstacle {
+        what: format!("{reason}: shards {}", shards.join(", ")),
+        next: next.to_owned(),
+    };
+    by_reason.into_iter().map(obstacle).collect()
+}
+
+/// Why a shard cannot do without one of its nodes.
+fn unfit(shard: &ShardOverview) -> Option<String> {
+    let voters: Vec<&ReplicaOverview> = shard.replicas.iter().filter(|one| one.voter).collect();
+    let majority = voters.len() / 2 + 1;
+    let fit = voters.iter().filter(|one| one.lag <= BEHIND).count();
+    match (voters.len() > majority, fit > majority) {
+        (false, _) => Some(format!("too few replicas ({}) to miss one", voters.len())),
+        (true, false) => Some("replicas are behind".to_owned()),
+        (true, true) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUILD: Levels = Levels {
+        lowest: 2,
+        highest: 4,
+    };
+
+    fn cluster() -> Overview {
+        let node = |node| NodeOverview {
+            node,
+            alive: true,
+            leads: 4 - u32::try_from(node).unwrap_or(0),
+            state: NodeState::Active.into(),
+            ..NodeOverview::default()
+        };
+        let replica = |node| ReplicaOverview {
+            node,
+            voter: true,
+            ..ReplicaOverview::default()
+        };
+        let shard = |shard| ShardOverview {
+            shard,
+            leader: 2,
+            level: 3,
+            replicas: [1, 2, 3].map(replica).into(),
+            ..ShardOverview::default()
+        };
+        Overview {
+            nodes: [1, 2, 3].map(node).into(),
+            shards: [0, 1, 2].map(shard).into(),
+            ..Overview::default()
+        }
+    }
+
+    /// What is said to be in the way after a change for the worse.
+    fn after(change: impl Fn(&mut Overview)) -> String {
+        let mut cluster = cluster();
+        change(&mut cluster);
+        let found = obstacles(BUILD, &cluster).into_iter();
+        assert!(found.clone().all(|one| !one.next.is_empty()));
+        found.map(|one| one.what).collect::<Vec<_>>().join("; ")
+    }
+
+    #[test]
+    fn a_sound_cluster_takes_it_and_the_control_groups_leader_comes_last() {
+        assert_eq!(after(|_| {}), "");
+        let order = order(&cluster()).into_iter().map(|store| store.node);
+        assert_eq!(order.collect::<Vec<_>>(), [3, 1, 2]);
+    }
+
+    #[test]
+    fn what_is_in_the_way_is_named() {
+        let down = after(|cluster| cluster.nodes[1].alive = false);
+        assert_eq!(down, "node 2 () is down");
+        assert_eq!(
+            after(|cluster| cluster.nodes[1].full = true),
+            "node 2 () has no room on its disk"
+        );
+        assert_eq!(
+            after(|cluster| cluster.shards[1].leader = 0),
+            "shard 1 has no leader"
+        );
+        let level = |level| after(move |cluster| cluster.shards[2].level = level);
+        assert_eq!(level(5), "shard 2 is at feature level 5, beyond this build");
+        assert_eq!(
+            level(1),
+            "shard 2 is at feature level 1, too low for this build"
+        );
+        assert_eq!(
+            after(|cluster| cluster.moves.push(Default::default())),
+            "1 replicas move"
+        );
+    }
+
+    #[test]
+    fn no_shard_may_stand_still_while_a_node_is_away() {
+        let few = after(|cluster| {
+            for shard in &mut cluster.shards[1..] {
+                shard.replicas.truncate(1);
+            }
+        });
+        assert_eq!(few, "too few replicas (1) to miss one: shards 1, 2");
+        let behind = after(|cluster| cluster.shards[1].replicas[0].lag = BEHIND + 1);
+        assert_eq!(behind, "replicas are behind: shards 1");
+        // Of one or two nodes none can be missed: that is no obstacle, but told.
+        let small = after(|cluster| {
+            cluster.nodes.truncate(1);
+            cluster
+                .shards
+                .iter_mut()
+                .for_each(|shard| shard.replicas.truncate(1));
+        });
+        assert_eq!(small, "");
+    }
+}
