@@ -1,10 +1,11 @@
 //! Data directories of releases, kept so that every later build can show that it reads them.
 //!
-//! An archive in `tests/releases/` holds the data of a small system, and beside it what was seen of
-//! that when it was written. What was seen then must be seen by whoever opens it.
+//! An archive in `tests/releases/` holds the data directory of a small system, a backup of it (except
+//! the oldest archive), and what clients saw when it was written. Every later build must show the same.
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
@@ -17,7 +18,7 @@ use crate::program::{run, run_with};
 use crate::single::Builder;
 use crate::smtp::submit;
 use crate::wait::{seconds, until};
-use crate::{ALICE, BOB, PASSWORD, Postino, smtp};
+use crate::{ALICE, BOB, Cluster, PASSWORD, Postino, smtp};
 
 /// An account beside those of the demo.
 pub const CAROL: &str = "carol@kept.test";
@@ -25,6 +26,8 @@ pub const CAROL: &str = "carol@kept.test";
 pub const FAR: &str = "far@remote.test";
 /// What is in an archive besides the store.
 const CONTENTS: &str = "contents.json";
+/// The backup's directory in an archive.
+const BACKUP: &str = "backup";
 /// The most that an archive may have: the repository keeps them all.
 const LARGEST: u64 = 1 << 20;
 
@@ -37,6 +40,9 @@ pub struct Contents {
     pub directory: Vec<Value>,
     /// The letter to [`FAR`] that waits in the queue, as it was sent.
     pub waiting: String,
+    /// An app password of [`CAROL`]; the oldest archive has none.
+    #[serde(default)]
+    pub app_password: Option<String>,
 }
 
 /// A message as IMAP shows it.
@@ -90,10 +96,14 @@ pub async fn write(archive: &Path) -> Result<()> {
         .start()
         .await?;
     let waiting = fill(&postino).await?;
+    let add = ["account", "app-password", "add", CAROL, "phone"];
     let contents = Contents {
         waiting,
+        app_password: Some(postino.done(&add).await?.trim().to_owned()),
         ..see(&postino).await?
     };
+    let backup = postino.data().join(BACKUP).display().to_string();
+    postino.done(&["backup", "create", &backup]).await?;
     postino.stop().await?;
     let data = postino.data();
     fs::write(data.join(CONTENTS), serde_json::to_vec_pretty(&contents)?)?;
@@ -113,6 +123,7 @@ pub async fn write(archive: &Path) -> Result<()> {
         &data,
         "store",
         "demo-accounts",
+        BACKUP,
         CONTENTS,
     ];
     run("tar", &arguments).await?.success()?;
@@ -123,7 +134,7 @@ pub async fn write(archive: &Path) -> Result<()> {
 
 /// Starts this build on the data of an archive, and says what was seen when that was written. Mail for
 /// [`FAR`] goes to `next`.
-pub async fn open(archive: &Path, next: std::net::SocketAddr) -> Result<(Postino, Contents)> {
+pub async fn open(archive: &Path, next: SocketAddr) -> Result<(Postino, Contents)> {
     let postino = builder()
         .arguments(["--route", &format!("remote.test={next}")])
         .unpack(archive)
@@ -134,8 +145,35 @@ pub async fn open(archive: &Path, next: std::net::SocketAddr) -> Result<(Postino
     Ok((postino, contents))
 }
 
+/// Restores the backup of an archive into a new cluster, and says what was seen when it was written.
+/// `None` for an archive without a backup. Mail for [`FAR`] goes to `next`.
+pub async fn restore(archive: &Path, next: SocketAddr) -> Result<Option<(Cluster, Contents)>> {
+    let directory = tempfile::tempdir()?;
+    let (file, to) = (
+        archive.to_string_lossy(),
+        directory.path().to_string_lossy(),
+    );
+    let unpack = ["--extract", "--file", &file, "--directory", &to];
+    run("tar", &unpack).await?.success()?;
+    let backup = directory.path().join(BACKUP);
+    if !backup.exists() {
+        return Ok(None);
+    }
+    let contents = fs::read(directory.path().join(CONTENTS))?;
+    let contents = serde_json::from_slice(&contents).context(CONTENTS)?;
+    let cluster = Cluster::builder()
+        .stores(1)
+        .restore(&backup)
+        .set("queue.lifetime", "36500d")
+        .set("store.filed_ttl", "36600d")
+        .arguments(["--route", &format!("remote.test={next}")]);
+    Ok(Some((cluster.start().await?, contents)))
+}
+
 /// Puts in something of everything. Returns the letter that has to wait.
 async fn fill(postino: &Postino) -> Result<String> {
+    // Releases up to feature level 7 are ready before their shards have risen.
+    postino.until_risen().await?;
     postino.done(&["domain", "add", "kept.test"]).await?;
     let data = postino.data().display().to_string();
     let program = binary()?.display().to_string();
@@ -200,24 +238,33 @@ fn letter(number: u64, to: &str, lines: u64) -> String {
 
 /// Looks at everything but the queue.
 pub async fn see(postino: &Postino) -> Result<Contents> {
+    see_at(postino.imap(), async |command| postino.done(command).await).await
+}
+
+/// The same of any system: `admin` runs an admin command and returns its output.
+pub async fn see_at(
+    imap: SocketAddr,
+    admin: impl AsyncFn(&[&str]) -> Result<String>,
+) -> Result<Contents> {
     let mut directory = Vec::new();
     for list in ["domain", "account", "alias"] {
-        let listed = postino.done(&[list, "list", "--json"]).await?;
+        let listed = admin(&[list, "list", "--json"]).await?;
         directory.push(serde_json::from_str(&listed)?);
     }
     let mut mail = BTreeMap::new();
     for account in [ALICE, BOB, CAROL] {
-        mail.insert(account.to_owned(), mailboxes(postino, account).await?);
+        mail.insert(account.to_owned(), mailboxes(imap, account).await?);
     }
     Ok(Contents {
         mail,
         directory,
         waiting: String::new(),
+        app_password: None,
     })
 }
 
-async fn mailboxes(postino: &Postino, account: &str) -> Result<BTreeMap<String, Vec<Message>>> {
-    let mut imap = Imap::login(postino.imap(), account, PASSWORD).await?;
+async fn mailboxes(server: SocketAddr, account: &str) -> Result<BTreeMap<String, Vec<Message>>> {
+    let mut imap = Imap::login(server, account, PASSWORD).await?;
     let listed = imap.ok(r#"LIST "" "*""#).await?.untagged;
     let mut mailboxes = BTreeMap::new();
     for line in listed {

@@ -1,5 +1,6 @@
-//! Writes the data directory of this build into `tests/releases/VERSION.tar.gz`, for later builds to
-//! open; `tests/release.sh` runs it before a release.
+//! Writes a data directory and a backup of this build (or of `$POSTINO_BIN`) into
+//! `tests/releases/NAME.tar.gz`, for later builds to open; `tests/release.sh` runs it before a release.
+//! NAME is the first argument, or else the version.
 
 use anyhow::{Result, ensure};
 use postino_tests::process::top;
@@ -7,7 +8,9 @@ use postino_tests::release;
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let name = format!("tests/releases/{}.tar.gz", env!("CARGO_PKG_VERSION"));
+    let name = std::env::args().nth(1);
+    let name = name.as_deref().unwrap_or(env!("CARGO_PKG_VERSION"));
+    let name = format!("tests/releases/{name}.tar.gz");
     let archive = top().join(&name);
     ensure!(
         !archive.exists(),
