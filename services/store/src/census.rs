@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use postino_clock::now_ms;
 use postino_types::ShardId;
 use tonic::Status;
 
@@ -14,8 +15,7 @@ use crate::db::{DbError, Family, Snapshot, Space};
 use crate::model::Range;
 use crate::model::spool;
 use crate::raft::Group;
-use crate::service::{Context, now_ms};
-use crate::shards::broken;
+use crate::shards::{Shards, broken};
 
 /// The pause after a count is so many times as long as the count took: in a queue of millions it costs
 /// 2 % of a processor.
@@ -101,14 +101,14 @@ impl Drop for Counted {
 }
 
 /// Counts the letters of a shard for as long as this node leads it; the future is dropped then.
-pub(crate) async fn keep(context: &Context, group: &Group) {
+pub(crate) async fn keep(census: &Arc<Census>, shards: &Shards, group: &Group, pause: Duration) {
     let counted = Counted {
-        census: Arc::clone(&context.census),
+        census: Arc::clone(census),
         shard: group.shard(),
     };
     loop {
         let began = Instant::now();
-        match count(context, group.shard()).await {
+        match count(shards, group.shard()).await {
             Ok(backlog) => {
                 counted.census.lock().insert(counted.shard, backlog);
             }
@@ -116,21 +116,21 @@ pub(crate) async fn keep(context: &Context, group: &Group) {
                 tracing::debug!(shard = %counted.shard, %status, "the letters are not counted");
             }
         }
-        let pause = context.config.census_interval.get();
         tokio::time::sleep(pause.max(began.elapsed() * PAUSE)).await;
     }
 }
 
-async fn count(context: &Context, shard: ShardId) -> Result<Backlog, Status> {
+async fn count(shards: &Shards, shard: ShardId) -> Result<Backlog, Status> {
     let now_ms = now_ms();
     let read = move |snapshot: &Snapshot<'_>, space| {
         Backlog::read(snapshot, space, now_ms).map_err(broken)
     };
-    context.shards.look(shard, read).await
+    shards.look(shard, read).await
 }
 
 #[cfg(test)]
 mod tests {
+    use postino_clock::now_ms;
     use postino_types::QueueId;
 
     use super::*;

@@ -1,29 +1,46 @@
 //! What a node does while it leads a shard: it forgets what is old, and completes what is half
 //! done.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use postino_proto::store::v1::EndHoldCommand;
 use postino_proto::store::v1::command::Kind;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::census;
+use crate::census::{self, Census};
+use crate::config::StoreConfig;
 use crate::db::Family;
 use crate::model::Rows;
 use crate::model::spool::{self, ShardRow};
-use crate::placement;
+use crate::placement::{self, Placement};
 use crate::raft::Group;
 use crate::reaper::Reaper;
-use crate::scrub;
-use crate::service::Context;
-use crate::shards::broken;
+use crate::scrub::{self, Scrubber};
+use crate::service::{Accounts, Leases};
+use crate::shards::{Shards, broken};
 
 /// How often accounts that are under way are looked for.
 const SAGAS: Duration = Duration::from_secs(5);
 
+/// The background jobs of a node, each with its own state.
+#[derive(Clone)]
+pub(crate) struct Jobs {
+    pub(crate) config: Arc<StoreConfig>,
+    pub(crate) shards: Shards,
+    pub(crate) accounts: Accounts,
+    pub(crate) census: Arc<Census>,
+    pub(crate) leases: Arc<Leases>,
+    pub(crate) placement: Arc<Placement>,
+    pub(crate) placer: placement::Context,
+    pub(crate) reaper: Arc<Notify>,
+    pub(crate) scrubber: Scrubber,
+}
+
 /// Looks after one shard until the node stops.
-pub(crate) async fn run(context: Context, group: Group, stop: CancellationToken) {
+pub(crate) async fn run(context: Jobs, group: Group, stop: CancellationToken) {
     let mut leadership = group.leadership();
     loop {
         tokio::select! {
@@ -42,13 +59,13 @@ pub(crate) async fn run(context: Context, group: Group, stop: CancellationToken)
     }
 }
 
-async fn lead(context: &Context, group: &Group, term: u64) {
+async fn lead(context: &Jobs, group: &Group, term: u64) {
     if group.shard().is_control() {
         tokio::join!(
             complete(context),
-            context.move_accounts(),
-            scrub::run(context),
-            placement::conduct(context, group)
+            context.accounts.conduct_moves(),
+            scrub::run(&context.scrubber, context.config.scrub_interval),
+            placement::conduct(&context.placer, group)
         );
         return;
     }
@@ -56,20 +73,21 @@ async fn lead(context: &Context, group: &Group, term: u64) {
     let reaping = async {
         let mut reaper = Reaper::default();
         loop {
-            reaper.reap(context, group).await;
+            reaper.reap(&context.shards, &context.config, group).await;
             tokio::select! {
                 () = tokio::time::sleep(context.config.reap_interval.get()) => {}
                 () = context.reaper.notified() => {}
             }
         }
     };
-    let counting = census::keep(context, group);
+    let interval = context.config.census_interval.get();
+    let counting = census::keep(&context.census, &context.shards, group, interval);
     tokio::join!(reaping, end_holds(context, group), counting);
 }
 
 /// Ends holds that whoever takes a backup has left behind. They end by the shard's time, too; but
 /// that can stand still for long, if the clock of an earlier leader was ahead.
-async fn end_holds(context: &Context, group: &Group) {
+async fn end_holds(context: &Jobs, group: &Group) {
     let mut seen = None;
     loop {
         tokio::time::sleep(context.config.backup.hold.get()).await;
@@ -91,15 +109,15 @@ async fn end_holds(context: &Context, group: &Group) {
 }
 
 /// Completes accounts that are half made or half removed.
-async fn complete(context: &Context) {
+async fn complete(context: &Jobs) {
     loop {
-        context.advance_sagas().await;
+        context.accounts.advance_sagas().await;
         tokio::time::sleep(SAGAS).await;
     }
 }
 
 /// The holder of record has its full time from now.
-async fn start_lease(context: &Context, group: &Group, term: u64) {
+async fn start_lease(context: &Jobs, group: &Group, term: u64) {
     let row = context.shards.read(group, |snapshot, space| {
         let row = snapshot
             .row(Family::Spool, spool::lease(space))

@@ -7,19 +7,20 @@
 
 use std::time::Duration;
 
+use postino_clock::now_ms;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{ReapAnswer, ReapCommand};
 use tokio::time::Instant;
 use tonic::Status;
 
+use crate::config::StoreConfig;
 use crate::db::{DbError, Family, Space};
 use crate::levels;
 use crate::model::spool::{self, ShardRow, UploadRow};
 use crate::model::{Rows, decode};
 use crate::raft::Group;
-use crate::service::{Context, now_ms};
-use crate::shards::broken;
+use crate::shards::{Shards, broken};
 
 /// So fast a shard comes back to where it should be, after nobody led it for a while.
 const CATCH_UP: u32 = 2;
@@ -88,9 +89,9 @@ impl Standing {
 
 impl Reaper {
     /// Forgets what is old now. Nothing is written if there is nothing.
-    pub(crate) async fn reap(&mut self, context: &Context, group: &Group) {
+    pub(crate) async fn reap(&mut self, shards: &Shards, config: &StoreConfig, group: &Group) {
         loop {
-            match self.reap_page(context, group).await {
+            match self.reap_page(shards, config, group).await {
                 Ok(true) => tokio::task::yield_now().await,
                 Ok(false) => return,
                 Err(status) => {
@@ -102,12 +103,17 @@ impl Reaper {
     }
 
     /// Returns whether there may be more.
-    async fn reap_page(&mut self, context: &Context, group: &Group) -> Result<bool, Status> {
-        let standing = context.shards.look(group.shard(), |snapshot, space| {
+    async fn reap_page(
+        &mut self,
+        shards: &Shards,
+        config: &StoreConfig,
+        group: &Group,
+    ) -> Result<bool, Status> {
+        let standing = shards.look(group.shard(), |snapshot, space| {
             Standing::read(snapshot, space).map_err(broken)
         });
         let standing = standing.await?;
-        let (config, now, instant) = (&context.config, now_ms(), Instant::now());
+        let (now, instant) = (now_ms(), Instant::now());
         let before = |ttl: postino_config::Duration| now.saturating_sub(ttl.as_millis());
         let (accepted, filed) = (before(config.accepted_ttl), before(config.filed_ttl));
         let command = ReapCommand {
@@ -117,14 +123,14 @@ impl Reaper {
             appended_before_ms: before(config.appended_ttl),
             limit: config.reap_page,
         };
-        let due = context.shards.look(group.shard(), move |snapshot, space| {
+        let due = shards.look(group.shard(), move |snapshot, space| {
             is_due(snapshot, space, &command, now).map_err(broken)
         });
         if !due.await? {
             return Ok(false);
         }
         let reaped = Kind::Reap(command);
-        let committed = context.shards.propose(group, reaped, None).await?;
+        let committed = shards.propose(group, reaped, None).await?;
         Ok(matches!(
             committed.answer,
             Answer::Reaped(ReapAnswer { more: true })

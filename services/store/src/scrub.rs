@@ -5,9 +5,11 @@
 //! the last one was. A node whose disk does not give back what was written finds out as it reads
 //! (`damage`); a replica that differs from a majority of the others gets its rows again.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use postino_clock::now_ms;
 use postino_proto::cluster::v1::RepairReplicaRequest;
 use postino_proto::cluster::v1::placement_server::Placement as _;
 use postino_proto::store::v1::checksums_server::Checksums as _;
@@ -16,7 +18,8 @@ use postino_types::ShardId;
 use tokio::time::sleep;
 use tonic::{Request, Status};
 
-use crate::service::{Context, now_ms};
+use crate::placement;
+use crate::service::Comparer;
 
 /// The pause before it is looked whose turn it is. Who has just come to lead has other things to do.
 const LOOK: Duration = Duration::from_secs(600);
@@ -26,6 +29,14 @@ const PATIENCE: u64 = 24 * 3_600_000;
 const TRIES: u32 = 5;
 /// The pause between two of them.
 const PAUSE: Duration = Duration::from_secs(5);
+
+/// What scrubbing works with.
+#[derive(Clone)]
+pub(crate) struct Scrubber {
+    pub(crate) comparer: Comparer,
+    pub(crate) placer: placement::Context,
+    pub(crate) scrubs: Arc<Scrubs>,
+}
 
 /// How many shards this node had read, by what came of it.
 #[derive(Default)]
@@ -98,9 +109,9 @@ impl Turns {
 
 /// Has shards read in their turns for as long as this node leads the control group; the future is
 /// dropped then.
-pub(crate) async fn run(context: &Context) {
-    let interval = context.config.scrub_interval.as_millis();
-    let shards = match context.shards.node() {
+pub(crate) async fn run(context: &Scrubber, interval: postino_config::Duration) {
+    let interval = interval.as_millis();
+    let shards = match context.comparer.shards.node() {
         Ok(node) if interval > 0 => u64::from(node.identity().shard_count) + 1,
         _ => return,
     };
@@ -123,12 +134,16 @@ pub(crate) async fn run(context: &Context) {
 }
 
 /// Has all replicas of a shard read and compared, and those copied again that differ from a majority.
-pub(crate) async fn scrub(context: &Context, shard: ShardId) -> Result<(), Status> {
+pub(crate) async fn scrub(context: &Scrubber, shard: ShardId) -> Result<(), Status> {
     let request = CompareRequest {
         shard: shard.get(),
         patience_ms: PATIENCE,
     };
-    let mut compared = context.compare(Request::new(request)).await?.into_inner();
+    let mut compared = context
+        .comparer
+        .compare(Request::new(request))
+        .await?
+        .into_inner();
     if !are_comparable(&compared.replicas) {
         for replica in &mut compared.replicas {
             replica.differs = false;
@@ -168,13 +183,13 @@ fn odd(replicas: &[ReplicaChecksum]) -> Vec<u64> {
     odd.map(|replica| replica.node).collect()
 }
 
-async fn repair(context: &Context, shard: ShardId, node: u64) {
+async fn repair(context: &Scrubber, shard: ShardId, node: u64) {
     for _ in 0..TRIES {
         let request = RepairReplicaRequest {
             shard: shard.get(),
             node,
         };
-        match context.repair_replica(Request::new(request)).await {
+        match context.placer.repair_replica(Request::new(request)).await {
             Ok(_) => {
                 tracing::warn!(%shard, node, "a replica that differed is copied again");
                 return;

@@ -21,6 +21,24 @@ use crate::db::{Db, DbError, Snapshot, Space};
 use crate::levels;
 use crate::raft::{Group, Proposal, RaftNode, applied_index};
 
+/// Hands a call on unless this node leads the control group; evaluates to the group and the message
+/// if it does. The call is named with who makes its client: `admin_at.add_domain`.
+#[macro_export]
+macro_rules! control_or_forward {
+    ($context:expr, $request:expr, $client:ident.$method:ident) => {{
+        let group = $context.shards.group(postino_types::ShardId::CONTROL)?;
+        if !group.is_leader() {
+            let request = $context.shards.forwarded(&group, $request)?;
+            let leader = $context.shards.leader_endpoint(&group)?;
+            return $context.$client(&leader)?.$method(request).await;
+        }
+        (group, $request.into_inner())
+    }};
+}
+
+/// On a call that was handed on: it is not handed on again.
+const FORWARDED: &str = "postino-forwarded";
+
 /// A command that is committed and applied.
 #[derive(Debug)]
 pub(crate) struct Committed {
@@ -276,6 +294,31 @@ impl Shards {
         let mut request = Request::new(message);
         request.set_timeout(self.inner.patience);
         request
+    }
+
+    /// A call that is to be handed on to the node that leads the group.
+    pub(crate) fn forwarded<T>(
+        &self,
+        group: &Group,
+        request: Request<T>,
+    ) -> Result<Request<T>, Status> {
+        if request.metadata().contains_key(FORWARDED) {
+            return Err(elsewhere(group));
+        }
+        let mut onward = self.onward(request.into_inner());
+        let mark = tonic::metadata::MetadataValue::from_static("1");
+        onward.metadata_mut().insert(FORWARDED, mark);
+        Ok(onward)
+    }
+
+    /// The id of the cluster that this node belongs to.
+    pub(crate) fn cluster_id(&self) -> Result<Bytes, Status> {
+        Ok(self.node()?.identity().cluster.to_bytes())
+    }
+
+    /// Fails unless this node belongs to the cluster with this id.
+    pub(crate) fn check_cluster(&self, id: &[u8]) -> Result<(), Status> {
+        self.cluster().running_in(id).map(drop)
     }
 
     /// Reads a shard that this node holds a replica of; sees every write that was acknowledged

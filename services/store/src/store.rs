@@ -175,7 +175,7 @@ impl Store {
         });
         let shards = Shards::new(db, cluster.clone(), channels, config.forward_patience.get());
         let context = Context::new(config, shards, notifier, checksummer);
-        tokio::spawn(look_after(context.clone(), cluster.nodes(), stop.clone()));
+        tokio::spawn(look_after(context.jobs(), cluster.nodes(), stop.clone()));
         Ok(Self {
             cluster,
             context,
@@ -308,7 +308,7 @@ impl Store {
     /// acknowledged is on disk with or without it.
     pub async fn shutdown(&self, deadline: Duration) {
         self.stop.cancel();
-        self.context.checksummer.close();
+        self.context.comparer.checksummer.close();
         if let Some(node) = self.cluster.node() {
             node.transfer_leaderships(deadline).await;
             node.shutdown().await;
@@ -375,7 +375,7 @@ async fn end_with_failure(mut failure: watch::Receiver<Option<String>>) {
 
 /// Starts what leaders do, once the node has its groups.
 async fn look_after(
-    context: Context,
+    context: lead::Jobs,
     mut nodes: watch::Receiver<Option<RaftNode>>,
     stop: CancellationToken,
 ) {
@@ -393,13 +393,13 @@ async fn look_after(
     }
     tokio::join!(
         look_after_renewed(&context, renewed, &stop),
-        placement::report(context.clone(), node, stop.clone())
+        placement::report(context.placer.clone(), node, stop.clone())
     );
 }
 
 /// Does the same for groups that take the place of others.
 async fn look_after_renewed(
-    context: &Context,
+    context: &lead::Jobs,
     mut renewed: broadcast::Receiver<Group>,
     stop: &CancellationToken,
 ) {

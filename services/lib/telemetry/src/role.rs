@@ -70,7 +70,8 @@ impl Role {
     /// The role whose crate a `tracing` target such as `postino_ingress::session` belongs to.
     pub(crate) fn of_target(target: &str) -> Option<Self> {
         let krate = target.split("::").next()?.strip_prefix("postino_")?;
-        krate.parse().ok()
+        // A role may consist of several crates: `postino_store_raft`.
+        krate.split('_').next()?.parse().ok()
     }
 
     /// The role that serves a gRPC path such as `/postino.store.v1.Spool/Accept`.
@@ -191,6 +192,10 @@ mod tests {
             Some(Role::Ingress)
         );
         assert_eq!(Role::of_target("postino_store"), Some(Role::Store));
+        assert_eq!(
+            Role::of_target("postino_store_cluster::shards"),
+            Some(Role::Store)
+        );
         assert_eq!(Role::of_target("postino_net::accept"), None);
         assert_eq!(Role::of_target("hyper::client"), None);
         assert_eq!(

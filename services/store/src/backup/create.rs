@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use postino_client::Channels;
+use postino_clock::now_ms;
 use postino_proto::admin::v1::read_step::{Go, Open, Step};
 use postino_proto::admin::v1::shard_part::Part;
 use postino_proto::admin::v1::{
@@ -22,7 +23,6 @@ use super::file::Writer;
 use super::manifest::{self, Manifest, ShardFile};
 use super::{ANSWER, BackupError, Tell, Told, asked, client, identity_of, size};
 use crate::identity::{ClusterId, Identity};
-use crate::service::now_ms;
 
 /// How often a cut is tried that did not come about: a lead may have moved meanwhile.
 const CUTS: u32 = 5;

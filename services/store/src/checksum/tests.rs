@@ -229,7 +229,7 @@ async fn replicas_agree_and_one_that_was_tampered_with_is_named() {
 async fn a_replica_that_differs_from_the_others_is_copied_again() {
     let nodes = three(4).await;
     nodes[1].write(Family::Dedupe, nodes[1].key(SHARD).u8(200), b"");
-    let context = nodes[0].store.context();
+    let context = &nodes[0].store.context().jobs().scrubber;
     let scrubbed = async {
         // What could not be compared is not counted.
         while scrub(context, SHARD).await.is_err() {
@@ -292,7 +292,7 @@ async fn digests(nodes: &[Node], bodies_upto: u64) -> BTreeSet<Bytes> {
         panic!("a mark is answered by its place")
     };
     let request = ChecksumRequest {
-        cluster_id: context.cluster_id().unwrap(),
+        cluster_id: context.shards.cluster_id().unwrap(),
         shard: SHARD.get(),
         index: mark.index,
         reach_ms: 20_000,

@@ -23,7 +23,9 @@ pub(crate) mod message;
 mod rows;
 pub(crate) mod spool;
 
-pub(crate) use rows::{Flow, Range, Rows, Visitor, decode, encode, fixed, last_u32, last_u64};
+pub(crate) use rows::{Flow, Range, Rows, Visitor, decode, encode, fixed};
+
+pub(crate) use crate::db::{last_u32, last_u64};
 
 #[cfg(test)]
 mod tests;

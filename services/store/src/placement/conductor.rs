@@ -11,6 +11,7 @@ use postino_types::NodeId;
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
+use super::Context;
 use super::driver::Drivers;
 use super::facts::Facts;
 use super::health::Health;
@@ -19,7 +20,6 @@ use super::picture::{Lead, Move, Picture};
 use super::plan::{Limits, Plan, plan};
 use super::reports::Heard;
 use crate::raft::Group;
-use crate::service::Context;
 
 /// How long a lead may take to go to another node.
 pub(super) const GIVE_LEAD: Duration = Duration::from_secs(4);
@@ -206,7 +206,7 @@ impl Conductor<'_> {
             return Ok(());
         };
         let mut request = Request::new(GiveLeadRequest {
-            cluster_id: self.context.cluster_id()?,
+            cluster_id: self.context.shards.cluster_id()?,
             shard: lead.shard.get(),
             to: lead.to.get(),
             control_term: self.context.control_term()?,

@@ -12,13 +12,13 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Status};
 
+use super::Context;
 use super::facts::Facts;
 use super::overview::progress;
 use super::reports::Heard;
 use crate::cluster::node_out;
 use crate::model::directory::MoveRow;
 use crate::raft::{Group, NodeAddress};
-use crate::service::Context;
 use crate::shards::elsewhere;
 
 /// How long one request to take a move further may take; longer than it works on it.
@@ -107,7 +107,7 @@ async fn advance(
     let group = context.shards.group(shard)?;
     let leader = group.leader().ok_or_else(|| elsewhere(&group))?;
     let mut request = Request::new(AdvanceMoveRequest {
-        cluster_id: context.cluster_id()?,
+        cluster_id: context.shards.cluster_id()?,
         shard: shard.get(),
         control_term: context.control_term()?,
         ..request

@@ -9,6 +9,7 @@ use postino_proto::store::v1::{NodeState, RecordNodeCommand, RecordReplicasComma
 use postino_types::{NodeId, ShardId};
 use tonic::Status;
 
+use super::Context;
 use super::picture::{Node, Picture, Replica, Shard, Standing};
 use super::replicas::target;
 use super::reports::Heard;
@@ -16,7 +17,6 @@ use crate::db::{DbError, Space};
 use crate::model::Rows;
 use crate::model::directory::{self, MoveRow, NodeRow, ReplicasRow};
 use crate::raft::CAUGHT_UP;
-use crate::service::Context;
 use crate::shards::broken;
 
 /// The node that made the cluster, which never asked for its id.

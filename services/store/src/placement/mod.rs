@@ -41,6 +41,28 @@ pub(crate) use health::Health;
 pub(crate) use reporter::run as report;
 use reports::Reports;
 
+use crate::config::StoreConfig;
+use crate::shards::Shards;
+
+/// What placement works with on one node; it also serves the `Placement` gRPC service.
+#[derive(Clone)]
+pub(crate) struct Context {
+    config: Arc<StoreConfig>,
+    shards: Shards,
+    placement: Arc<Placement>,
+}
+
+impl Context {
+    /// `placement` is shared with the rest of the node, which reads its health and stops it.
+    pub(crate) fn new(config: Arc<StoreConfig>, shards: Shards, placement: Arc<Placement>) -> Self {
+        Self {
+            config,
+            shards,
+            placement,
+        }
+    }
+}
+
 /// What a node keeps in memory for placement.
 #[derive(Default)]
 pub(crate) struct Placement {

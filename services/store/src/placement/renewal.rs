@@ -5,9 +5,9 @@ use postino_proto::cluster::v1 as proto;
 use postino_types::ShardId;
 use tonic::{Request, Status};
 
+use super::Context;
 use super::reporter::ANSWER;
 use crate::raft::{Place, RaftNode};
-use crate::service::Context;
 
 /// Lets go of what is left of a replica that this node holds no longer. What is not begun is asked for
 /// again by the next report.

@@ -10,11 +10,11 @@ use postino_types::ShardId;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Status};
 
+use super::Context;
 use super::renewal;
 use super::service::hear;
 use crate::cluster::{group_out, node_in, node_out};
 use crate::raft::{Group, NodeAddress, RaftNode};
-use crate::service::Context;
 
 /// How long one node may take to answer.
 pub(super) const ANSWER: Duration = Duration::from_secs(2);

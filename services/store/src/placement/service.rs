@@ -14,14 +14,15 @@ use postino_types::{NodeId, ShardId};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Request, Response, Status};
 
+use super::Context;
 use super::conductor::GIVE_LEAD;
 use super::driver::WORK;
 use super::facts::{Facts, members, record};
 use super::overview::overview;
 use super::renewal;
 use crate::cluster::{group_out, membership_status, node_in, node_out};
+use crate::control_or_forward;
 use crate::raft::{Exchange, Exchanged, Group};
-use crate::service::{Context, control_or_forward, forwarded};
 use crate::shards::{elsewhere, internal, unexpected};
 
 /// How long it may take until a change of members that is done shows as committed.
@@ -29,7 +30,7 @@ const SHOWN: Duration = Duration::from_secs(1);
 
 /// Takes a report in. Only on the leader of the control group.
 pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportResponse, Status> {
-    context.check_cluster(&report.cluster_id)?;
+    context.shards.check_cluster(&report.cluster_id)?;
     context.shards.led(ShardId::CONTROL)?;
     let id = report.node.as_ref().map(|node| NodeId::new(node.id));
     let newcomer = report.newcomer;
@@ -265,7 +266,7 @@ impl Placement for Context {
         request: Request<GiveLeadRequest>,
     ) -> Result<Response<GiveLeadResponse>, Status> {
         let request = request.into_inner();
-        self.check_cluster(&request.cluster_id)?;
+        self.shards.check_cluster(&request.cluster_id)?;
         self.check_term(request.control_term)?;
         let group = self.shards.led(ShardId::new(request.shard))?;
         let given = group.give_lead(NodeId::new(request.to), GIVE_LEAD / 2);
@@ -278,7 +279,7 @@ impl Placement for Context {
         request: Request<ConfirmLeftRequest>,
     ) -> Result<Response<ConfirmLeftResponse>, Status> {
         let request = request.into_inner();
-        self.check_cluster(&request.cluster_id)?;
+        self.shards.check_cluster(&request.cluster_id)?;
         let group = self.shards.led(ShardId::new(request.shard))?;
         let place = group.without(NodeId::new(request.node)).await;
         let place = place.map_err(membership_status)?;
@@ -294,7 +295,7 @@ impl Placement for Context {
         request: Request<BeginAnewRequest>,
     ) -> Result<Response<BeginAnewResponse>, Status> {
         let request = request.into_inner();
-        self.check_cluster(&request.cluster_id)?;
+        self.shards.check_cluster(&request.cluster_id)?;
         let group = self.shards.led(ShardId::new(request.shard))?;
         let node = NodeId::new(request.node);
         if node == self.shards.node()?.identity().node {
@@ -319,7 +320,7 @@ impl Placement for Context {
             let mut peers = self.shards.cluster().peers().all().into_iter();
             let there = peers.find(|peer| peer.id.get() == at);
             let there = there.ok_or_else(|| Status::not_found(format!("there is no node {at}")))?;
-            let request = forwarded(self, &group, request)?;
+            let request = self.shards.forwarded(&group, request)?;
             let mut there = self.placement_at(&there.endpoint)?;
             return there.repair_replica(request).await;
         }
@@ -344,7 +345,7 @@ impl Placement for Context {
         request: Request<AdvanceMoveRequest>,
     ) -> Result<Response<AdvanceMoveResponse>, Status> {
         let request = request.into_inner();
-        self.check_cluster(&request.cluster_id)?;
+        self.shards.check_cluster(&request.cluster_id)?;
         self.check_term(request.control_term)?;
         let group = self.shards.led(ShardId::new(request.shard))?;
         let exchange = Exchange {

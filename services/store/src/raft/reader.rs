@@ -14,8 +14,7 @@ use super::halt::Halted;
 use super::rows;
 use super::snapshot::applied_index;
 use super::types::{Body, Config, Entry, Vote};
-use crate::db::{Db, DbError, Family, KeyRange, Read, Snapshot, Space};
-use crate::model::last_u64;
+use crate::db::{Db, DbError, Family, KeyRange, Read, Snapshot, Space, last_u64};
 
 /// Reads one shard's log.
 pub(crate) struct LogReader {

@@ -16,6 +16,7 @@ use super::directory::account_entry;
 use super::letter_filter::LetterFilter;
 use super::pages::Pages;
 use super::{Context, admin_queue, convert, mover, removal, required, saga, trace};
+use crate::control_or_forward;
 use crate::db::Family;
 use crate::model::directory::{self as rows, AddressRow};
 use crate::model::{Flow, Rows, decode};
@@ -224,13 +225,15 @@ impl Admin for Context {
             Err(status) if status.code() == Code::AlreadyExists => {
                 let entry = self.find_account(&group, &request.address).await;
                 match entry {
-                    Ok(entry) if saga::made_by(self, &group, &entry, &asked).await? => entry,
+                    Ok(entry) if saga::made_by(&self.accounts, &group, &entry, &asked).await? => {
+                        entry
+                    }
                     _ => return Err(status),
                 }
             }
             Err(status) => return Err(status),
         };
-        saga::advance(self, entry.account)
+        saga::advance(&self.accounts, entry.account)
             .await
             .map_err(|status| saga::under_way(&entry, &status))?;
         Ok(Response::new(AddAccountResponse {
@@ -300,7 +303,7 @@ impl Admin for Context {
             answer => return unexpected(&answer),
         };
         // Whoever asked once more could find no such account.
-        saga::advance(self, entry.account)
+        saga::advance(&self.accounts, entry.account)
             .await
             .map_err(|status| saga::under_way(&entry, &status))?;
         in_force().await;
@@ -401,7 +404,7 @@ impl Admin for Context {
             .await?
         {
             Answer::Account(entry) => {
-                self.mover.wake();
+                self.accounts.mover.wake();
                 Ok(Response::new(MoveAccountResponse {
                     account: Some(entry),
                 }))
@@ -425,7 +428,7 @@ impl Admin for Context {
             .await?
         {
             Answer::Account(entry) => {
-                self.mover.interrupt(entry.account);
+                self.accounts.mover.interrupt(entry.account);
                 Ok(Response::new(CallOffAccountMoveResponse {
                     account: Some(entry),
                 }))
@@ -439,7 +442,7 @@ impl Admin for Context {
         request: Request<ListAccountMovesRequest>,
     ) -> Result<Response<ListAccountMovesResponse>, Status> {
         let (group, _) = control_or_forward!(self, request, admin_at.list_account_moves);
-        let moves = mover::list(self, &group).await?;
+        let moves = mover::list(&self.accounts, &group).await?;
         Ok(Response::new(ListAccountMovesResponse { moves }))
     }
 

@@ -43,7 +43,7 @@ pub(super) async fn add(context: &Context, owner: Owner, name: &str) -> Result<S
 
 /// The app passwords of an account, the oldest first.
 pub(super) async fn list(context: &Context, owner: Owner) -> Result<Vec<AppPassword>, Status> {
-    let credential = credential_of(context, owner).await?;
+    let credential = credential_of(&context.accounts, owner).await?;
     Ok(credential.unwrap_or_default().app_passwords)
 }
 

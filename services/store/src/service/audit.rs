@@ -37,6 +37,14 @@ impl Audited {
         &self.0
     }
 
+    fn placer(&self) -> &crate::placement::Context {
+        &self.0.placer
+    }
+
+    fn backups(&self) -> &super::backup::Backups {
+        &self.0.backups
+    }
+
     fn cluster(&self) -> &crate::cluster::Cluster {
         self.0.shards.cluster()
     }
@@ -145,7 +153,7 @@ audited! {
 }
 
 audited! {
-    Backup by context {
+    Backup by backups {
         type ReadStream = Pages<ShardPart>;
         acts {
             hold(HoldRequest) -> HoldResponse;
@@ -196,7 +204,7 @@ audited! {
 // Nodes hand on what operators asked them, which is recorded already, if their certificates say that they
 // are nodes. One that joins by itself is not.
 audited! {
-    Placement by context {
+    Placement by placer {
         acts {
             join(JoinRequest) -> JoinResponse;
             drain(DrainRequest) -> DrainResponse;

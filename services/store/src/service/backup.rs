@@ -1,5 +1,6 @@
 //! `Backup`: what a backup asks of the nodes, and what a restore puts into one.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -17,11 +18,12 @@ use postino_types::ShardId;
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::now_ms;
 use super::pages::{self, End, Pages, Sender};
-use super::{Context, now_ms};
 use crate::cluster::RestoreError;
-use crate::raft::{self, Cut};
-use crate::shards::internal;
+use crate::config::StoreConfig;
+use crate::raft::{self, Cut, Pacer};
+use crate::shards::{Shards, internal};
 
 /// Shards that are asked at once.
 const AT_ONCE: usize = 64;
@@ -30,8 +32,26 @@ const WAITING: usize = 2;
 /// How long no step of a restore may come.
 const SILENCE: Duration = Duration::from_secs(120);
 
+/// Serves backups and restores on one node.
+#[derive(Clone)]
+pub(super) struct Backups {
+    config: Arc<StoreConfig>,
+    shards: Shards,
+    pacer: Arc<Pacer>,
+}
+
+impl Backups {
+    pub(super) fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
+        Self {
+            pacer: Arc::new(Pacer::new(config.backup.rate.get())),
+            config,
+            shards,
+        }
+    }
+}
+
 #[tonic::async_trait]
-impl Backup for Context {
+impl Backup for Backups {
     async fn hold(&self, request: Request<HoldRequest>) -> Result<Response<HoldResponse>, Status> {
         let cut = request.into_inner().cut;
         if cut.is_empty() {
@@ -153,7 +173,7 @@ impl Backup for Context {
     }
 }
 
-impl Context {
+impl Backups {
     /// Has a command done by every mail shard.
     async fn on_mail_shards(&self, command: impl Fn() -> Kind) -> Result<(), Status> {
         let shards = self.shards.node()?.identity().mail_shards();
@@ -189,7 +209,7 @@ impl Context {
                 SnapshotPart::End(end) => (Part::End(end), 0),
                 SnapshotPart::Head(_) => continue,
             };
-            self.backups.pass(bytes).await;
+            self.pacer.pass(bytes).await;
             pages.send(part(read)).await?;
         }
         Ok(())

@@ -11,7 +11,7 @@ use super::pages::{self, End, Pages};
 use crate::db::{DbError, Family, Read, Snapshot, Space};
 use crate::model::email::BodyPart;
 use crate::raft::BodyRef;
-use crate::shards::{broken, check_reach};
+use crate::shards::{Shards, broken, check_reach};
 
 /// From here on a piece is one of many, which would drive everything else out of the cache.
 const LARGE: u64 = 64 << 10;
@@ -95,7 +95,7 @@ pub(super) fn read(context: &Context, shard: ShardId, octets: Vec<Octets>) -> Pa
         for piece in octets {
             let data = match piece {
                 Octets::Literal(literal) => literal,
-                Octets::Stored(part) => read_part(&context, shard, part).await?,
+                Octets::Stored(part) => read_part(&context.shards, shard, part).await?,
             };
             pages.send(BodyChunk { data }).await?;
         }
@@ -104,12 +104,12 @@ pub(super) fn read(context: &Context, shard: ShardId, octets: Vec<Octets>) -> Pa
 }
 
 pub(super) async fn read_part(
-    context: &Context,
+    shards: &Shards,
     shard: ShardId,
     part: BodyPart,
 ) -> Result<Bytes, Status> {
-    let group = context.shards.group(shard)?;
-    let look = context.shards.look(shard, move |snapshot, space| {
+    let group = shards.group(shard)?;
+    let look = shards.look(shard, move |snapshot, space| {
         let found = find_part(snapshot, space, shard, part).map_err(broken)?;
         if found.is_none() {
             check_reach(&group, snapshot, space, part.index)?;
@@ -238,7 +238,7 @@ mod tests {
         let (shards, shard) = (store.shards(), ShardId::new(1));
         let group = shards.group(shard).unwrap();
         let index = group.read_index().await.unwrap();
-        let read = || read_part(store.context(), shard, part(index, 0, 4));
+        let read = || read_part(shards, shard, part(index, 0, 4));
         assert_eq!(read().await.unwrap_err().code(), Code::NotFound);
 
         let db = shards.db();

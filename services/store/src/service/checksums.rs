@@ -7,6 +7,7 @@
 //! all have dropped there.
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -22,11 +23,10 @@ use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
 
-use super::{Context, forwarded};
-use crate::checksum::Limits;
+use crate::checksum::{Checksummer, Limits};
 use crate::levels;
 use crate::raft::{Group, NodeAddress};
-use crate::shards::{broken, elsewhere, unexpected};
+use crate::shards::{Shards, broken, elsewhere, unexpected};
 
 /// How often replicas that did not meet, or have not been proven to differ, are asked.
 const TRIES: u32 = 7;
@@ -43,8 +43,15 @@ const GRACE: Duration = Duration::from_secs(5);
 /// What is said of a replica whose bodies differ, if it may still get them.
 const UNPROVEN: &str = "letters were still on their way to the replica: compare again";
 
+/// Compares the replicas of shards.
+#[derive(Clone)]
+pub(crate) struct Comparer {
+    pub(crate) shards: Shards,
+    pub(crate) checksummer: Arc<Checksummer>,
+}
+
 #[tonic::async_trait]
-impl Checksums for Context {
+impl Checksums for Comparer {
     async fn compare(
         &self,
         request: Request<CompareRequest>,
@@ -53,7 +60,7 @@ impl Checksums for Context {
         let patience = Duration::from_millis(patience_ms).clamp(PATIENCE.0, PATIENCE.1);
         let group = self.shards.group(ShardId::new(shard))?;
         if !group.is_leader() {
-            let mut onward = forwarded(self, &group, request)?;
+            let mut onward = self.shards.forwarded(&group, request)?;
             onward.set_timeout(patience + 2 * GRACE);
             let mut leader = ChecksumsClient::new(self.shards.leader_channel(&group)?);
             return leader.compare(onward).await;
@@ -86,7 +93,7 @@ impl Checksums for Context {
         request: Request<ChecksumRequest>,
     ) -> Result<Response<ChecksumResponse>, Status> {
         let request = request.into_inner();
-        self.check_cluster(&request.cluster_id)?;
+        self.shards.check_cluster(&request.cluster_id)?;
         let checksum = self.checksum_here(&request).await?;
         Ok(Response::new(ChecksumResponse {
             checksum: Some(checksum),
@@ -94,7 +101,7 @@ impl Checksums for Context {
     }
 }
 
-impl Context {
+impl Comparer {
     fn level(&self, group: &Group) -> Result<u32, Status> {
         levels::of_shard(self.shards.db(), group.shard()).map_err(broken)
     }
@@ -116,7 +123,7 @@ impl Context {
         let left = end.saturating_duration_since(Instant::now());
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let request = ChecksumRequest {
-            cluster_id: self.cluster_id()?,
+            cluster_id: self.shards.cluster_id()?,
             shard: group.shard().get(),
             index: mark.unwrap_or(status.last_index + ahead),
             reach_ms: millis(left.min(REACH)),

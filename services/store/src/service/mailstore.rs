@@ -13,7 +13,7 @@ use crate::db::{Snapshot, Space};
 use crate::model::Rows;
 use crate::model::account::{self, AccountRow, Standing};
 use crate::raft::Group;
-use crate::shards::broken;
+use crate::shards::{Shards, broken};
 
 impl Context {
     /// The group of an account's shard, and the account.
@@ -57,6 +57,20 @@ impl Context {
     }
 }
 
+/// The credential of an account, from this node's replica.
+pub(super) async fn credential(
+    shards: &Shards,
+    account: Option<Account>,
+) -> Result<Credential, Status> {
+    let Account { account: id, shard } = required(account, "the account")?;
+    let group = shards.replica(ShardId::new(shard))?;
+    let found = shards.read(&group, move |snapshot, space| {
+        standing(snapshot, space, id)?;
+        account::find_credential(snapshot, space, id).map_err(broken)
+    });
+    found.await?.ok_or_else(no_account)
+}
+
 /// The account's row, if it is here.
 pub(super) fn standing(rows: &impl Rows, space: Space, id: u64) -> Result<AccountRow, Status> {
     match check_standing(account::standing(rows, space, id).map_err(broken)?)? {
@@ -97,14 +111,7 @@ impl MailStore for Context {
         &self,
         request: Request<GetCredentialRequest>,
     ) -> Result<Response<GetCredentialResponse>, Status> {
-        let (group, id) = self.readable(request.into_inner().account)?;
-        let credential = self.read_account(&group, id, move |snapshot, space| {
-            account::find_credential(snapshot, space, id).map_err(broken)
-        });
-        let credential = credential.await?;
-        if credential.is_none() {
-            return Err(no_account());
-        }
+        let credential = Some(credential(&self.shards, request.into_inner().account).await?);
         Ok(Response::new(GetCredentialResponse { credential }))
     }
 

@@ -1,22 +1,8 @@
 //! The gRPC services of the store: check the request, find the shard, propose or read, answer.
 //! What a call changes is in `apply`.
 
-/// Hands a call on unless this node leads the control group; evaluates to the group and the message
-/// if it does. The call is named with who makes its client: `admin_at.add_domain`.
-macro_rules! control_or_forward {
-    ($context:expr, $request:expr, $client:ident.$method:ident) => {{
-        let group = $context.shards.group(postino_types::ShardId::CONTROL)?;
-        if !group.is_leader() {
-            let request = $crate::service::forwarded($context, &group, $request)?;
-            let leader = $context.shards.leader_endpoint(&group)?;
-            return $context.$client(&leader)?.$method(request).await;
-        }
-        (group, $request.into_inner())
-    }};
-}
-pub(crate) use control_or_forward;
-
 mod account;
+mod accounts;
 mod admin;
 mod admin_queue;
 mod announce;
@@ -52,7 +38,6 @@ mod watch;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use postino_client::StoreClient;
 use postino_config::{AuthConfig, ThrottleConfig};
 use postino_proto::admin::v1::CredentialCost;
@@ -73,23 +58,26 @@ use postino_proto::store::v1::shards_server::ShardsServer;
 use postino_proto::store::v1::spool_server::SpoolServer;
 use postino_proto::store::v1::transfer_server::TransferServer;
 use tokio::sync::Semaphore;
+use tonic::Status;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
-use tonic::{Request, Status};
 
 use crate::census::Census;
 use crate::checksum::Checksummer;
 use crate::cluster::Cluster;
 use crate::config::StoreConfig;
+use crate::lead::Jobs;
 use crate::logins::Logins;
 use crate::notify::Notifier;
-use crate::placement::Placement;
-use crate::raft::{Group, Pacer};
-use crate::scrub::Scrubs;
-use crate::shards::{Shards, elsewhere};
+use crate::placement::{self, Placement};
+use crate::scrub::{Scrubber, Scrubs};
+use crate::shards::Shards;
 use crate::shares::Shares;
 pub use account::OwnAccounts;
+pub(crate) use accounts::Accounts;
 use audit::Audited;
+use backup::Backups;
+pub(crate) use checksums::Comparer;
 pub(crate) use lease::Leases;
 pub(crate) use postino_clock::now_ms;
 pub use same_cluster::SameCluster;
@@ -103,17 +91,18 @@ pub(crate) struct Context {
     pub(crate) leases: Arc<Leases>,
     pub(crate) reaper: Arc<tokio::sync::Notify>,
     pub(crate) placement: Arc<Placement>,
-    pub(crate) checksummer: Arc<Checksummer>,
+    pub(crate) placer: placement::Context,
+    pub(crate) comparer: Comparer,
+    pub(crate) accounts: Accounts,
     pub(crate) census: Arc<Census>,
     pub(crate) scrubs: Arc<Scrubs>,
     /// The store of all nodes, as other services see it.
     everywhere: StoreClient,
     announced: Arc<announce::Announced>,
-    backups: Arc<Pacer>,
+    backups: Backups,
     maildrops: Arc<watch::Maildrops>,
     /// Of which each stream that follows an account takes one.
     watches: Arc<Semaphore>,
-    mover: Arc<mover::Mover>,
     noted: Arc<audit::Noted>,
     upload_memory: Arc<Semaphore>,
     /// Who does what must not be left half done listens to it, and hears nothing.
@@ -134,22 +123,31 @@ impl Context {
         let memory = config.upload_memory.as_usize().min(Semaphore::MAX_PERMITS);
         let watches = usize::try_from(config.watch_limit).unwrap_or(usize::MAX);
         let watches = watches.min(Semaphore::MAX_PERMITS);
+        let (placement, reaper) = (Arc::default(), Arc::default());
         Self {
             everywhere: shards.client(),
+            placer: placement::Context::new(
+                Arc::clone(&config),
+                shards.clone(),
+                Arc::clone(&placement),
+            ),
+            comparer: Comparer {
+                shards: shards.clone(),
+                checksummer,
+            },
+            accounts: Accounts::new(Arc::clone(&config), shards.clone(), Arc::clone(&reaper)),
+            backups: Backups::new(Arc::clone(&config), shards.clone()),
             shards,
             notifier,
-            checksummer,
             leases: Arc::default(),
-            reaper: Arc::default(),
-            placement: Arc::default(),
+            reaper,
+            placement,
             census: Arc::default(),
             scrubs: Arc::default(),
             announced: Arc::default(),
-            backups: Arc::new(Pacer::new(config.backup.rate.get())),
             maildrops: Arc::default(),
             watches: Arc::new(Semaphore::new(watches)),
             noted: Arc::default(),
-            mover: Arc::new(mover::Mover::new(config.placement.account_rate.get())),
             upload_memory: Arc::new(Semaphore::new(memory)),
             work: Arc::default(),
             upload_shares: Arc::new(Shares::new(config.upload_account_memory.as_usize())),
@@ -190,8 +188,6 @@ impl Context {
             DirectoryServer,
             LoginsServer,
             ShardsServer,
-            TransferServer,
-            ChecksumsServer,
             MarksServer,
             MailboxesServer
         );
@@ -203,9 +199,31 @@ impl Context {
             NodesServer,
             PlacementServer
         );
+        let (accounts, comparer) = (&self.accounts, &self.comparer);
+        add!(accounts: TransferServer);
+        add!(comparer: ChecksumsServer);
         add!(cluster: ClusterServer);
         // Its streams begin with the cluster's id.
         routes.add_service(cluster.raft_service().into_server())
+    }
+
+    /// The background jobs, which share this state.
+    pub(crate) fn jobs(&self) -> Jobs {
+        Jobs {
+            config: Arc::clone(&self.config),
+            shards: self.shards.clone(),
+            accounts: self.accounts.clone(),
+            census: Arc::clone(&self.census),
+            leases: Arc::clone(&self.leases),
+            placement: Arc::clone(&self.placement),
+            placer: self.placer.clone(),
+            reaper: Arc::clone(&self.reaper),
+            scrubber: Scrubber {
+                comparer: self.comparer.clone(),
+                placer: self.placer.clone(),
+                scrubs: Arc::clone(&self.scrubs),
+            },
+        }
     }
 
     /// Octets of the memory for uploads that are in use.
@@ -224,42 +242,6 @@ impl Context {
     pub(crate) async fn work_ends(&self) {
         self.work.closed().await;
     }
-
-    /// The id of the cluster that this node belongs to.
-    pub(crate) fn cluster_id(&self) -> Result<Bytes, Status> {
-        Ok(self.shards.node()?.identity().cluster.to_bytes())
-    }
-
-    /// Fails unless this node belongs to the cluster with this id.
-    pub(crate) fn check_cluster(&self, id: &[u8]) -> Result<(), Status> {
-        self.shards.cluster().running_in(id).map(drop)
-    }
-
-    pub(crate) async fn advance_sagas(&self) {
-        saga::advance_all(self).await;
-    }
-
-    pub(crate) async fn move_accounts(&self) {
-        mover::conduct(self).await;
-    }
-}
-
-/// On a call that was handed on: it is not handed on again.
-const FORWARDED: &str = "postino-forwarded";
-
-/// A call that is to be handed on to the node that leads the group.
-pub(crate) fn forwarded<T>(
-    context: &Context,
-    group: &Group,
-    request: Request<T>,
-) -> Result<Request<T>, Status> {
-    if request.metadata().contains_key(FORWARDED) {
-        return Err(elsewhere(group));
-    }
-    let mut onward = context.shards.onward(request.into_inner());
-    let mark = tonic::metadata::MetadataValue::from_static("1");
-    onward.metadata_mut().insert(FORWARDED, mark);
-    Ok(onward)
 }
 
 /// A part of a request that protobuf lets be missing.

@@ -52,7 +52,7 @@ use tokio_stream::StreamExt;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Status};
 
-use super::Context;
+use super::Accounts;
 use super::app_passwords::Owner;
 use super::directory::account_entry;
 use super::pages::Pages;
@@ -205,7 +205,7 @@ fn under_way(rows: &impl Rows, space: Space) -> Result<Vec<(u64, AccountMove)>, 
 }
 
 /// Moves accounts, some at once, as long as this node leads the control group.
-pub(crate) async fn conduct(context: &Context) {
+pub(crate) async fn conduct(context: &Accounts) {
     let mover = &context.mover;
     mover.lock().clear();
     mover.interrupts().clear();
@@ -256,7 +256,7 @@ pub(crate) async fn conduct(context: &Context) {
 }
 
 /// Takes one account through the steps that are left.
-async fn advance(context: &Context, id: u64) -> Result<(), Status> {
+async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
     let look = context
         .shards
         .look(ShardId::CONTROL, move |snapshot, space| {
@@ -305,7 +305,7 @@ async fn advance(context: &Context, id: u64) -> Result<(), Status> {
 }
 
 /// Has a shard clear away at once what accounts have left there, so that this one can come back.
-async fn clear_away(context: &Context, shard: u32) -> Result<(), Status> {
+async fn clear_away(context: &Accounts, shard: u32) -> Result<(), Status> {
     let command = ReapCommand {
         limit: context.config.reap_page,
         ..ReapCommand::default()
@@ -320,7 +320,7 @@ async fn clear_away(context: &Context, shard: u32) -> Result<(), Status> {
 }
 
 /// Has the new shard let go of what it kept for the move alone.
-async fn let_go(context: &Context, id: u64, moving: &AccountMove) -> Result<(), Status> {
+async fn let_go(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), Status> {
     let command = FinishImportCommand {
         account: id,
         r#move: moving.id,
@@ -337,7 +337,7 @@ async fn let_go(context: &Context, id: u64, moving: &AccountMove) -> Result<(), 
     }
 }
 
-async fn end(context: &Context, id: u64, moving: &AccountMove) -> Result<(), Status> {
+async fn end(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), Status> {
     let command = EndAccountMoveCommand {
         account: id,
         r#move: moving.id,
@@ -353,7 +353,7 @@ async fn end(context: &Context, id: u64, moving: &AccountMove) -> Result<(), Sta
 
 /// A move failed. Whoever uses the account does not wait for its new shard without end: if it has been
 /// closed for too long, the move is called off.
-async fn lose_patience(context: &Context, id: u64, moving: &AccountMove) -> Result<(), Status> {
+async fn lose_patience(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), Status> {
     let owner = Owner {
         account: AccountId::new(id),
         shard: ShardId::new(moving.from),
@@ -388,7 +388,7 @@ async fn lose_patience(context: &Context, id: u64, moving: &AccountMove) -> Resu
 }
 
 /// Takes back what was done of a move. False if it was too late: then it goes on.
-async fn call_off(context: &Context, id: u64, moving: &AccountMove) -> Result<bool, Status> {
+async fn call_off(context: &Accounts, id: u64, moving: &AccountMove) -> Result<bool, Status> {
     context.mover.step(id, AccountMoveStep::CalledOff);
     let reopen = ReopenAccountCommand {
         account: id,
@@ -427,7 +427,7 @@ async fn call_off(context: &Context, id: u64, moving: &AccountMove) -> Result<bo
 }
 
 /// Brings everything of an account to its new shard.
-async fn bring(context: &Context, id: u64, moving: &AccountMove) -> Result<(), Status> {
+async fn bring(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), Status> {
     let command = OpenImportCommand {
         account: id,
         r#move: moving.id,
@@ -456,7 +456,7 @@ async fn bring(context: &Context, id: u64, moving: &AccountMove) -> Result<(), S
     send(context, id, moving, Portion::Everything).await
 }
 
-async fn propose(context: &Context, shard: u32, kind: Kind) -> Result<Answer, Status> {
+async fn propose(context: &Accounts, shard: u32, kind: Kind) -> Result<Answer, Status> {
     let shard = ShardId::new(shard);
     Ok(context.shards.propose_anywhere(shard, kind).await?.answer)
 }
@@ -470,7 +470,7 @@ enum Portion {
 
 /// Has the old shard send, and listens how far it is.
 async fn send(
-    context: &Context,
+    context: &Accounts,
     id: u64,
     moving: &AccountMove,
     portion: Portion,
@@ -478,7 +478,7 @@ async fn send(
     let shards = &context.shards;
     let group = shards.group(ShardId::new(moving.from))?;
     let request = SendRequest {
-        cluster_id: context.cluster_id()?,
+        cluster_id: context.shards.cluster_id()?,
         account: id,
         r#move: moving.id,
         from: moving.from,
@@ -508,7 +508,7 @@ async fn send(
 
 /// The accounts that move, and how far they are.
 pub(super) async fn list(
-    context: &Context,
+    context: &Accounts,
     control: &Group,
 ) -> Result<Vec<AccountMoveProgress>, Status> {
     let moves = context.shards.read(control, |snapshot, space| {

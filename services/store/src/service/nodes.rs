@@ -12,7 +12,7 @@ use super::Context;
 
 /// Implements `Nodes` by handing each call on to who does the work.
 macro_rules! handed_on {
-    ($($service:ident::$method:ident($asked:ty) -> $answer:ty;)*) => {
+    ($($by:ident: $service:ident::$method:ident($asked:ty) -> $answer:ty;)*) => {
         #[tonic::async_trait]
         impl Nodes for Context {
             $(
@@ -20,7 +20,7 @@ macro_rules! handed_on {
                     &self,
                     request: Request<$asked>,
                 ) -> Result<Response<$answer>, Status> {
-                    $service::$method(self, request).await
+                    $service::$method(&self.$by, request).await
                 }
             )*
         }
@@ -28,12 +28,12 @@ macro_rules! handed_on {
 }
 
 handed_on! {
-    Placement::get_overview(GetOverviewRequest) -> Overview;
-    Placement::join(JoinRequest) -> JoinResponse;
-    Placement::drain(DrainRequest) -> DrainResponse;
-    Placement::remove(RemoveRequest) -> RemoveResponse;
-    Placement::move_replica(MoveReplicaRequest) -> MoveReplicaResponse;
-    Placement::repair_replica(RepairReplicaRequest) -> RepairReplicaResponse;
-    Placement::rebalance(RebalanceRequest) -> RebalanceResponse;
-    Checksums::compare(CompareRequest) -> CompareResponse;
+    placer: Placement::get_overview(GetOverviewRequest) -> Overview;
+    placer: Placement::join(JoinRequest) -> JoinResponse;
+    placer: Placement::drain(DrainRequest) -> DrainResponse;
+    placer: Placement::remove(RemoveRequest) -> RemoveResponse;
+    placer: Placement::move_replica(MoveReplicaRequest) -> MoveReplicaResponse;
+    placer: Placement::repair_replica(RepairReplicaRequest) -> RepairReplicaResponse;
+    placer: Placement::rebalance(RebalanceRequest) -> RebalanceResponse;
+    comparer: Checksums::compare(CompareRequest) -> CompareResponse;
 }

@@ -5,17 +5,17 @@
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::mail_store_client::MailStoreClient;
-use postino_proto::store::v1::mail_store_server::MailStore;
 use postino_proto::store::v1::{
     Account, AccountEntry, AccountState, ActivateAccountCommand, Credential, DropAccountCommand,
     ForgetAccountCommand, GetCredentialRequest, InitAccountCommand,
 };
 use postino_proto::{Fault, FaultKind};
 use postino_types::{AccountId, ShardId};
-use tonic::{Code, Request, Status};
+use tonic::{Code, Status};
 
-use super::Context;
+use super::Accounts;
 use super::app_passwords::Owner;
+use super::mailstore;
 use crate::db::Family;
 use crate::model::directory::{self, AccountRow, ControlRow};
 use crate::model::{Flow, Rows, last_u64};
@@ -23,7 +23,7 @@ use crate::raft::Group;
 use crate::shards::broken;
 
 /// Goes through all accounts that are under way.
-pub(super) async fn advance_all(context: &Context) {
+pub(super) async fn advance_all(context: &Accounts) {
     let under_way = context.shards.look(ShardId::CONTROL, |snapshot, space| {
         let mut ids = Vec::new();
         let range = directory::sagas(space);
@@ -44,7 +44,7 @@ pub(super) async fn advance_all(context: &Context) {
 /// Whether an account was made by this very request, which is asked again since its answer was
 /// lost: no other one has this credential, which has a salt of its own.
 pub(super) async fn made_by(
-    context: &Context,
+    context: &Accounts,
     control: &Group,
     entry: &AccountEntry,
     asked: &Credential,
@@ -69,23 +69,21 @@ pub(super) async fn made_by(
 
 /// The credential of an account that is complete, from its shard.
 pub(super) async fn credential_of(
-    context: &Context,
+    context: &Accounts,
     owner: Owner,
 ) -> Result<Option<Credential>, Status> {
     let group = context.shards.group(owner.shard)?;
-    let request = GetCredentialRequest {
-        account: Some(Account::on(owner.account, owner.shard)),
-    };
-    let response = if group.is_leader() {
-        context.get_credential(Request::new(request)).await?
-    } else {
-        let max = context.shards.max_message();
-        let mut leader = MailStoreClient::new(context.shards.leader_channel(&group)?)
-            .max_decoding_message_size(max)
-            .max_encoding_message_size(max);
-        let request = context.shards.onward(request);
-        leader.get_credential(request).await?
-    };
+    let account = Some(Account::on(owner.account, owner.shard));
+    if group.is_leader() {
+        let credential = mailstore::credential(&context.shards, account).await?;
+        return Ok(Some(credential));
+    }
+    let max = context.shards.max_message();
+    let mut leader = MailStoreClient::new(context.shards.leader_channel(&group)?)
+        .max_decoding_message_size(max)
+        .max_encoding_message_size(max);
+    let request = context.shards.onward(GetCredentialRequest { account });
+    let response = leader.get_credential(request).await?;
     Ok(response.into_inner().credential)
 }
 
@@ -105,7 +103,7 @@ pub(super) fn under_way(entry: &AccountEntry, status: &Status) -> Status {
 }
 
 /// Takes an account through the steps that are left.
-pub(super) async fn advance(context: &Context, id: u64) -> Result<(), Status> {
+pub(super) async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
     let row = context
         .shards
         .look(ShardId::CONTROL, move |snapshot, space| {
@@ -123,7 +121,7 @@ pub(super) async fn advance(context: &Context, id: u64) -> Result<(), Status> {
     Ok(())
 }
 
-async fn create(context: &Context, id: u64, row: AccountRow) -> Result<(), Status> {
+async fn create(context: &Accounts, id: u64, row: AccountRow) -> Result<(), Status> {
     let shard = ShardId::new(row.shard);
     let control = context.shards.look(ShardId::CONTROL, |snapshot, space| {
         let key = directory::control(space);
@@ -150,7 +148,7 @@ async fn create(context: &Context, id: u64, row: AccountRow) -> Result<(), Statu
     Ok(())
 }
 
-async fn remove(context: &Context, id: u64, shard: ShardId) -> Result<(), Status> {
+async fn remove(context: &Accounts, id: u64, shard: ShardId) -> Result<(), Status> {
     let drop = Kind::DropAccount(DropAccountCommand { account: id });
     let dropped = context.shards.propose_anywhere(shard, drop).await?;
     context.reaper.notify_waiters();

@@ -30,7 +30,7 @@ use tonic::{Code, Request, Response, Status};
 
 use self::rows::Page;
 use super::pages::{self, End, Pages, Sender};
-use super::{Context, body};
+use super::{Accounts, body};
 use crate::db::Family;
 use crate::model::account::AccountRow;
 use crate::model::email::{self, EmailRow};
@@ -52,7 +52,7 @@ pub(super) const LET_GO: u32 = 500;
 const TELL: Duration = Duration::from_millis(200);
 
 #[tonic::async_trait]
-impl Transfer for Context {
+impl Transfer for Accounts {
     type SendStream = Pages<SendProgress>;
 
     async fn send(
@@ -60,7 +60,7 @@ impl Transfer for Context {
         request: Request<SendRequest>,
     ) -> Result<Response<Self::SendStream>, Status> {
         let request = request.into_inner();
-        self.check_cluster(&request.cluster_id)?;
+        self.shards.check_cluster(&request.cluster_id)?;
         let group = self.shards.mail(request.from)?;
         let context = self.clone();
         Ok(Response::new(pages::stream(move |pages| {
@@ -81,7 +81,7 @@ impl Transfer for Context {
         request: Request<ListMissingRequest>,
     ) -> Result<Response<ListMissingResponse>, Status> {
         let request = request.into_inner();
-        self.check_cluster(&request.cluster_id)?;
+        self.shards.check_cluster(&request.cluster_id)?;
         let group = self.shards.mail(request.shard)?;
         let account = request.account;
         let missing = self.shards.read(&group, move |snapshot, space| {
@@ -108,7 +108,7 @@ type RowsSent = AbortOnDropHandle<Result<(u64, RowsPlace), Status>>;
 
 /// An account on its way.
 struct Sending {
-    context: Context,
+    context: Accounts,
     group: Group,
     request: SendRequest,
     progress: SendProgress,
@@ -326,7 +326,7 @@ fn closed(row: Option<AccountRow>, by: u64) -> Result<AccountRow, Status> {
 
 /// Sends one email; returns the octets that it took. One that was removed meanwhile is left out.
 async fn send_email(
-    context: Context,
+    context: Accounts,
     from: ShardId,
     request: SendRequest,
     id: u64,
@@ -361,7 +361,7 @@ async fn send_email(
 
 /// Sends the octets of an email: a small body goes with the command, a large one ahead in chunks.
 async fn send_body(
-    context: &Context,
+    context: &Accounts,
     from: ShardId,
     to: ShardId,
     request: &SendRequest,
@@ -406,7 +406,7 @@ async fn send_body(
 
 /// Octets of an email's body. They leave at a bounded rate as long as nobody waits for the end.
 async fn read_body(
-    context: &Context,
+    context: &Accounts,
     from: ShardId,
     request: &SendRequest,
     row: &EmailRow,
@@ -419,7 +419,7 @@ async fn read_body(
     }
     let mut octets = BytesMut::with_capacity(size);
     for part in body::slice(&row.body, offset, length) {
-        octets.extend_from_slice(&body::read_part(context, from, part).await?);
+        octets.extend_from_slice(&body::read_part(&context.shards, from, part).await?);
     }
     Ok(octets.freeze())
 }

@@ -6,6 +6,7 @@ use postino_proto::admin::v1::audit_server::Audit;
 use postino_proto::admin::v1::{AuditEvent, AuditRecord, ListRecordsRequest, ListRecordsResponse};
 use tonic::{Request, Response, Status};
 
+use crate::control_or_forward;
 use crate::db::Family;
 use crate::model::{Flow, Rows, decode, directory};
 use crate::service::Context;
