@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Replicas of a shard in one thread, on virtual time, with all that is drawn coming from a seed:
-# services/store/src/raft/simulation. A seed that fails is printed, and fails again.
+# services/store/raft/src/simulation. A seed that fails is printed, and fails again.
 # usage: simulate.sh [--seeds N]      seeds 0 to N-1; 200 if left out
 #        simulate.sh --seed N         one of them
 set -euo pipefail
@@ -18,4 +18,4 @@ case $1 in
     *) usage ;;
 esac
 "$top/deploy/packages.sh" build
-exec "$top/tests/cargo.sh" test --lib -- --nocapture raft::simulation::no_seed
+exec "$top/tests/cargo.sh" test -p postino-store-raft --lib -- --nocapture simulation::no_seed

@@ -6,7 +6,7 @@
 # It is built in ~/.cache/postino-older, and kept there until another one is wanted.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
-levels=services/store/src/levels.rs
+levels=services/store/state/src/levels.rs
 place=${HOME:-/tmp}/.cache/postino-older
 [ $# -le 1 ] || { sed -n '4,5s/^# //p' "$0" >&2; exit 2; }
 
@@ -20,7 +20,9 @@ older() {
     local now commit level
     now=$(highest <"$top/$levels")
     for commit in $(git -C "$top" rev-list --first-parent "$first..HEAD"); do
-        level=$(git -C "$top" show "$commit:$levels" | highest)
+        # Before the store was split into crates, the file had another place.
+        level=$({ git -C "$top" show "$commit:$levels" 2>/dev/null ||
+            git -C "$top" show "$commit:services/store/src/levels.rs"; } | highest)
         [ "$level" -ge "$now" ] || { echo "$commit"; return; }
     done
     echo "$first"

@@ -23,6 +23,15 @@ const SERVICES: [&str; 5] = [
     "postino-ingress",
     "postino-access",
 ];
+/// The crates of the store, bottom first.
+const STORE: [&str; 6] = [
+    "postino-store-db",
+    "postino-store-raft",
+    "postino-store-state",
+    "postino-store-cluster",
+    "postino-store-placement",
+    "postino-store",
+];
 /// What wires the services together.
 const WIRING: [&str; 3] = ["postino-admin", "postino", "postino-tests"];
 
@@ -109,7 +118,12 @@ fn pure_libraries_know_no_runtime_no_transport_no_database() -> Result<()> {
 fn services_do_not_know_each_other() -> Result<()> {
     let graph = Graph::read()?;
     for name in graph.ours().filter(|name| !WIRING.contains(&name.as_str())) {
-        for service in SERVICES.iter().filter(|service| **service != name) {
+        let own = match STORE.contains(&name.as_str()) {
+            true => &STORE[..],
+            false => &[name.as_str()],
+        };
+        let services = SERVICES.iter().chain(&STORE);
+        for service in services.filter(|service| !own.contains(service)) {
             assert!(
                 !graph.reachable(name).contains(*service),
                 "{name} reaches {service}"
@@ -123,8 +137,8 @@ fn services_do_not_know_each_other() -> Result<()> {
 fn heavy_libraries_live_in_one_place() -> Result<()> {
     let graph = Graph::read()?;
     for (library, home) in [
-        ("openraft", "postino-store"),
-        ("rocksdb", "postino-store"),
+        ("openraft", "postino-store-raft"),
+        ("rocksdb", "postino-store-db"),
         ("hickory-resolver", "postino-routing"),
     ] {
         for name in graph.ours() {
@@ -141,7 +155,7 @@ fn heavy_libraries_live_in_one_place() -> Result<()> {
 #[test]
 fn only_the_replicated_log_names_openraft() -> Result<()> {
     let services = top().join("services");
-    let home = services.join("store/src/raft");
+    let home = services.join("store/raft");
     let mut open = vec![services];
     while let Some(path) = open.pop() {
         if path.is_dir() && path != home {
@@ -175,6 +189,11 @@ fn dependencies_point_one_way() -> Result<()> {
             .iter()
             .filter(|n| n.starts_with("postino"))
         {
+            let place = |name: &str| STORE.iter().position(|part| *part == name);
+            if let (Some(upper), Some(lower)) = (place(name), place(needed)) {
+                assert!(lower < upper, "{name} needs {needed}");
+                continue;
+            }
             let (upper, lower) = (layer(name), layer(needed));
             assert!(
                 lower < upper || (lower == 2 && upper == 2),

@@ -8,14 +8,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use postino_clock::now_ms;
+use postino_store_cluster::shards::{Shards, broken};
+use postino_store_db::{DbError, Family, Snapshot, Space};
+use postino_store_raft::Group;
+use postino_store_state::model::Range;
+use postino_store_state::model::spool;
 use postino_types::ShardId;
 use tonic::Status;
-
-use crate::db::{DbError, Family, Snapshot, Space};
-use crate::model::Range;
-use crate::model::spool;
-use crate::raft::Group;
-use crate::shards::{Shards, broken};
 
 /// The pause after a count is so many times as long as the count took: in a queue of millions it costs
 /// 2 % of a processor.
@@ -130,11 +129,10 @@ async fn count(shards: &Shards, shard: ShardId) -> Result<Backlog, Status> {
 
 #[cfg(test)]
 mod tests {
-    use postino_clock::now_ms;
     use postino_types::QueueId;
 
     use super::*;
-    use crate::db::{Db, DbSettings};
+    use postino_store_db::{Db, DbSettings};
 
     #[test]
     fn letters_are_counted_by_age_and_by_what_is_due() {

@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use postino_proto::store::v1::EndHoldCommand;
 use postino_proto::store::v1::command::Kind;
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::{Shards, broken};
+use postino_store_db::Family;
+use postino_store_placement::{self as placement, Placement};
+use postino_store_raft::Group;
+use postino_store_state::model::Rows;
+use postino_store_state::model::spool::{self, ShardRow};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::census::{self, Census};
-use crate::config::StoreConfig;
-use crate::db::Family;
-use crate::model::Rows;
-use crate::model::spool::{self, ShardRow};
-use crate::placement::{self, Placement};
-use crate::raft::Group;
 use crate::reaper::Reaper;
 use crate::scrub::{self, Scrubber};
 use crate::service::{Accounts, Leases};
-use crate::shards::{Shards, broken};
 
 /// How often accounts that are under way are looked for.
 const SAGAS: Duration = Duration::from_secs(5);

@@ -1,39 +1,60 @@
 //! The replicated store: mailboxes, spool and directory, in Raft groups on RocksDB.
 //!
-//! How a call travels: `service` checks it and proposes a command (`command`) to the group of its
-//! shard; [`raft`] has it on disk at a majority; `apply` changes the rows of the shard (`model`) in
-//! [`db`]; the answer goes back, and `notify` tells who follows. Reads pass a barrier and look at a
-//! snapshot. Replicas are compared by `checksum`. What leaders do beside that is in `lead`; where
-//! replicas and leads are, and how they move, is in `placement`. [`backup`] takes all shards out as
-//! files, and in again.
+//! This crate has the gRPC services and the background jobs (`lead`). The layers below it are crates
+//! of their own, bottom first: `postino-store-db`, `-raft`, `-state`, `-cluster` and `-placement`.
+//! They are internal; the public API is what this crate exports.
+//!
+//! How a call travels: `service` checks it and proposes a command to the group of its shard; [`raft`]
+//! has it on disk at a quorum; the state's `apply` changes the rows of the shard in [`db`]; the answer
+//! goes back, and `notify` tells the watchers. Reads pass a barrier and look at a snapshot. [`backup`]
+//! takes all shards out as files, and in again.
 
-mod apply;
-pub mod backup;
 mod census;
-mod checksum;
-pub mod cluster;
-mod command;
-mod config;
-mod damage;
-pub mod db;
-mod disk;
-pub mod identity;
 mod lead;
-mod levels;
 mod logins;
 mod metrics;
-mod model;
-mod notify;
-mod placement;
-pub mod raft;
 mod reaper;
 mod scrub;
 mod service;
-mod shards;
-mod shares;
 mod store;
+#[cfg(test)]
+mod tests;
 
-pub use config::{DatabaseConfig, PlacementConfig, RaftConfig, StoreConfig};
-pub use levels::Levels;
+pub use postino_store_cluster::config::{DatabaseConfig, PlacementConfig, RaftConfig, StoreConfig};
+pub use postino_store_db::identity;
+pub use postino_store_state::levels::Levels;
 pub use service::{OwnAccounts, SameCluster};
 pub use store::{Readiness, Store, StoreError};
+
+/// Backups: all shards as files, and files as the shards of a new cluster.
+pub mod backup {
+    pub use postino_store_cluster::backup::{
+        BackupError, Manifest, ShardFile, Tell, Told, create, restore, verify,
+    };
+}
+
+/// Forming a cluster, and a node's part in it.
+pub mod cluster {
+    pub use postino_store_cluster::{
+        Cluster, ClusterError, ClusterParts, Gate, NodeIds, RestoreError, form, status_of,
+    };
+}
+
+/// The RocksDB database that all shards of a node share.
+pub mod db {
+    pub use postino_store_db::{
+        Db, DbError, DbSettings, Direction, Disk, Family, Key, KeyRange, LentRow, NewGeneration,
+        Read, Room, RoomSettings, RoomWatch, Row, Scan, Snapshot, SortedFile, SortedFiles, Space,
+        WriteBatch,
+    };
+}
+
+/// The replicated log: one Raft group per shard.
+pub mod raft {
+    pub use postino_store_raft::{
+        Applied, ApplyHalt, BodyRef, CommittedCommand, CommittedEntry, CounterSnapshot, Counters,
+        Exchange, Exchanged, Group, GroupStatus, Leadership, Machine, MemberProgress,
+        MembershipError, NodeAddress, Progress, Proposal, ProposeError, RaftError, RaftNode,
+        RaftService, RaftSettings, ReadError,
+    };
+}

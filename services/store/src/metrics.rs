@@ -2,13 +2,13 @@
 //! and errors of what letters need here (the log and its sync, proposals, apply, memory, the disk),
 //! then how replicas and the cluster are, and what waits in the queue.
 
+use postino_store_db::{Db, Family};
+use postino_store_raft::{GroupStatus, RaftNode};
+use postino_store_state::model::Rows;
+use postino_store_state::model::directory::{self, ControlRow};
 use postino_telemetry::metric::{Durations, Exposition};
 use postino_types::ShardId;
 
-use crate::db::{Db, Family};
-use crate::model::Rows;
-use crate::model::directory::{self, ControlRow};
-use crate::raft::{GroupStatus, RaftNode};
 use crate::service::{Context, now_ms};
 
 const UNLABELLED: &[(&str, &str)] = &[];

@@ -11,16 +11,15 @@ use postino_clock::now_ms;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{ReapAnswer, ReapCommand};
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::{Shards, broken};
+use postino_store_db::{DbError, Family, Space};
+use postino_store_raft::Group;
+use postino_store_state::levels;
+use postino_store_state::model::spool::{self, ShardRow, UploadRow};
+use postino_store_state::model::{Rows, decode};
 use tokio::time::Instant;
 use tonic::Status;
-
-use crate::config::StoreConfig;
-use crate::db::{DbError, Family, Space};
-use crate::levels;
-use crate::model::spool::{self, ShardRow, UploadRow};
-use crate::model::{Rows, decode};
-use crate::raft::Group;
-use crate::shards::{Shards, broken};
 
 /// So fast a shard comes back to where it should be, after nobody led it for a while.
 const CATCH_UP: u32 = 2;
@@ -189,9 +188,9 @@ mod tests {
     use postino_types::{QueueId, ShardId};
 
     use super::*;
-    use crate::db::{Db, DbSettings};
-    use crate::model::encode;
-    use crate::model::spool::StoryRow;
+    use postino_store_db::{Db, DbSettings};
+    use postino_store_state::model::encode;
+    use postino_store_state::model::spool::StoryRow;
 
     const DAY: u64 = 86_400_000;
 

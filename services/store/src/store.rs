@@ -12,6 +12,20 @@ use postino_proto::account::v1::account_server::AccountServer;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{AllocateNodeCommand, NodeState};
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::damage;
+use postino_store_cluster::disk;
+use postino_store_cluster::shards::Shards;
+use postino_store_cluster::{self as cluster, Cluster, ClusterError, ClusterParts, NodeIds};
+use postino_store_db::{Db, DbError, Family, RoomWatch};
+use postino_store_placement as placement;
+use postino_store_raft::{Applied, CounterSnapshot, Group, Proposal, ProposeError, RaftNode};
+use postino_store_state::apply::Applier;
+use postino_store_state::command;
+use postino_store_state::levels::Levels;
+use postino_store_state::model::Rows;
+use postino_store_state::model::directory::{self, NodeRow};
+use postino_store_state::notify::Notifier;
 use postino_telemetry::metric::Exposition;
 use postino_types::{NodeId, ShardId};
 use tokio::sync::{broadcast, watch};
@@ -19,20 +33,9 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
-use crate::apply::Applier;
-use crate::cluster::{self, Cluster, ClusterError, ClusterParts, NodeIds};
-use crate::config::StoreConfig;
-use crate::db::{Db, DbError, Family, RoomWatch};
 use crate::lead;
-use crate::levels::Levels;
-use crate::model::Rows;
-use crate::model::directory::{self, NodeRow};
-use crate::notify::Notifier;
-use crate::placement;
-use crate::raft::{CounterSnapshot, Group, Proposal, ProposeError, RaftNode};
+use crate::metrics;
 use crate::service::{Context, OwnAccounts, SameCluster};
-use crate::shards::Shards;
-use crate::{command, damage, disk, metrics, raft};
 
 /// How long a lead that comes to a node which stops may take to go again.
 const SHUN: Duration = Duration::from_secs(1);
@@ -106,7 +109,7 @@ impl Store {
     /// it to the others.
     ///
     /// A node that belongs to no cluster yet waits: see [`Cluster::init`] and
-    /// [`crate::cluster::form`].
+    /// [`postino_store_cluster::form`].
     pub async fn start(
         config: StoreConfig,
         directory: &Path,
@@ -446,7 +449,7 @@ impl NodeIds for DirectoryNodeIds {
         Box::pin(async move {
             let command = Kind::AllocateNode(AllocateNodeCommand { endpoint });
             let proposal = Proposal::new(command::encode(command)).urgently(true);
-            let raft::Applied { answer, .. } = control.propose(proposal).await?;
+            let Applied { answer, .. } = control.propose(proposal).await?;
             match command::decode_answer(answer) {
                 Ok(Answer::Node(allocated)) => Ok(NodeId::new(allocated.node)),
                 // Allocation is never refused.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 const SOURCES: [&str; 17] = [
     include_str!("../config.rs"),
     include_str!("../listen.rs"),
-    include_str!("../../../store/src/config.rs"),
+    include_str!("../../../store/cluster/src/config.rs"),
     include_str!("../../../routing/src/config.rs"),
     include_str!("../../../queue/src/config.rs"),
     include_str!("../../../ingress/src/config.rs"),

@@ -10,6 +10,7 @@ use postino_proto::account::v1::*;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{Credential, SetCredentialCommand};
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::internal;
 use postino_types::Secret;
 use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status};
@@ -17,7 +18,6 @@ use tonic::{Request, Response, Status};
 use super::admin::in_force;
 use super::app_passwords::{self, Owner};
 use super::{Context, SameCluster, required};
-use crate::shards::internal;
 
 /// The service, with what it checks passwords with.
 #[derive(Clone)]

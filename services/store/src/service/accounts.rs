@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
 use tokio::sync::Notify;
 
 use super::mover::{self, Mover};
 use super::saga;
-use crate::config::StoreConfig;
-use crate::shards::Shards;
 
 /// The state of account creation, removal and moves on one node.
 #[derive(Clone)]

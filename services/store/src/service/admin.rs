@@ -8,6 +8,12 @@ use postino_proto::admin::v1::*;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::*;
+use postino_store_cluster::control_or_forward;
+use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_db::Family;
+use postino_store_raft::Group;
+use postino_store_state::model::directory::{self as rows, AddressRow};
+use postino_store_state::model::{Flow, Rows, decode};
 use postino_types::{AccountId, Domain, EmailAddress, ShardId};
 use tonic::{Code, Request, Response, Status};
 
@@ -16,12 +22,6 @@ use super::directory::account_entry;
 use super::letter_filter::LetterFilter;
 use super::pages::Pages;
 use super::{Context, admin_queue, convert, mover, removal, required, saga, trace};
-use crate::control_or_forward;
-use crate::db::Family;
-use crate::model::directory::{self as rows, AddressRow};
-use crate::model::{Flow, Rows, decode};
-use crate::raft::Group;
-use crate::shards::{broken, unexpected};
 
 /// Domains, accounts or aliases in one answer.
 const PAGE: usize = 1_000;

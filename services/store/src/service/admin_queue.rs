@@ -9,12 +9,12 @@ use postino_proto::store::v1::{
     GetLetterRequest, Letter, ListLettersRequest, ListLettersResponse, ReleaseRemoteCommand,
     RetryNowRequest,
 };
+use postino_store_raft::Group;
 use tonic::{Request, Status};
 
 use super::letter_filter::LetterFilter;
 use super::pages::{self, End, Pages};
 use super::{Context, convert};
-use crate::raft::Group;
 
 pub(super) fn mail_groups(context: &Context) -> Result<Vec<Group>, Status> {
     let node = context.shards.node()?;

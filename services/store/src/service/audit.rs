@@ -37,7 +37,7 @@ impl Audited {
         &self.0
     }
 
-    fn placer(&self) -> &crate::placement::Context {
+    fn placer(&self) -> &postino_store_placement::Context {
         &self.0.placer
     }
 
@@ -45,7 +45,7 @@ impl Audited {
         &self.0.backups
     }
 
-    fn cluster(&self) -> &crate::cluster::Cluster {
+    fn cluster(&self) -> &postino_store_cluster::Cluster {
         self.0.shards.cluster()
     }
 }

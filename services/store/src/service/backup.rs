@@ -14,16 +14,16 @@ use postino_proto::raft::v1 as raft_proto;
 use postino_proto::raft::v1::snapshot_part::Part as SnapshotPart;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{EndHoldCommand, HoldCommand, RecordBackupCommand};
+use postino_store_cluster::RestoreError;
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::{Shards, internal};
+use postino_store_raft::{self as raft, Cut, Pacer};
 use postino_types::ShardId;
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::now_ms;
 use super::pages::{self, End, Pages, Sender};
-use crate::cluster::RestoreError;
-use crate::config::StoreConfig;
-use crate::raft::{self, Cut, Pacer};
-use crate::shards::{Shards, internal};
 
 /// Shards that are asked at once.
 const AT_ONCE: usize = 64;

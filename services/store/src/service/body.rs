@@ -3,15 +3,15 @@
 use bytes::Bytes;
 use postino_proto::mail::v1::{Segment, segment::Piece};
 use postino_proto::store::v1::BodyChunk;
+use postino_store_cluster::shards::{Shards, broken, check_reach};
+use postino_store_db::{DbError, Family, Read, Snapshot, Space};
+use postino_store_raft::BodyRef;
+use postino_store_state::model::email::BodyPart;
 use postino_types::ShardId;
 use tonic::Status;
 
 use super::Context;
 use super::pages::{self, End, Pages};
-use crate::db::{DbError, Family, Read, Snapshot, Space};
-use crate::model::email::BodyPart;
-use crate::raft::BodyRef;
-use crate::shards::{Shards, broken, check_reach};
 
 /// From here on a piece is one of many, which would drive everything else out of the cache.
 const LARGE: u64 = 64 << 10;

@@ -10,6 +10,13 @@ use postino_proto::store::v1::deliver_request::Step as DeliverStep;
 use postino_proto::store::v1::open_mailbox_request::Which;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_db::Family;
+use postino_store_raft::Group;
+use postino_store_state::apply;
+use postino_store_state::model::Rows;
+use postino_store_state::model::mailbox::{self, MailboxRow};
+use postino_store_state::model::spool::{self, LetterRow};
 use postino_telemetry::propagate;
 use postino_types::QueueId;
 use prost::Message;
@@ -20,13 +27,6 @@ use super::mailboxes::no_mailbox;
 use super::mailstore::standing;
 use super::steps::Steps;
 use super::{Context, convert, required};
-use crate::apply;
-use crate::db::Family;
-use crate::model::Rows;
-use crate::model::mailbox::{self, MailboxRow};
-use crate::model::spool::{self, LetterRow};
-use crate::raft::Group;
-use crate::shards::{broken, unexpected};
 
 impl Context {
     pub(super) async fn flags(

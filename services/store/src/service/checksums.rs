@@ -19,14 +19,13 @@ use postino_proto::store::v1::{
     Checksum, ChecksumCommand, ChecksumRequest, ChecksumResponse, CompareRequest, CompareResponse,
     ReplicaChecksum,
 };
+use postino_store_cluster::shards::{Shards, broken, elsewhere, unexpected};
+use postino_store_raft::{Group, NodeAddress};
+use postino_store_state::checksum::{Checksummer, Limits};
+use postino_store_state::levels;
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
-
-use crate::checksum::{Checksummer, Limits};
-use crate::levels;
-use crate::raft::{Group, NodeAddress};
-use crate::shards::{Shards, broken, elsewhere, unexpected};
 
 /// How often replicas that did not meet, or have not been proven to differ, are asked.
 const TRIES: u32 = 7;

@@ -5,13 +5,12 @@ use std::str::FromStr;
 use bytes::Bytes;
 use postino_proto::mail::v1::{EmailContent, Envelope, TraceContext};
 use postino_proto::store::v1::{Letter, UidRange};
+use postino_store_db::{DbError, Family, Space};
+use postino_store_state::model::Rows;
+use postino_store_state::model::spool::{self, LetterRow};
 use postino_types::{AddressError, Flag, FlagSet, MailboxName, QueueId};
 use prost::Message;
 use tonic::Status;
-
-use crate::db::{DbError, Family, Space};
-use crate::model::Rows;
-use crate::model::spool::{self, LetterRow};
 
 /// A queue-id of a request.
 pub(super) fn queue_id(text: &str) -> Result<QueueId, Status> {

@@ -3,15 +3,15 @@
 use postino_proto::store::v1::directory_server::Directory;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::*;
+use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Family, Space};
+use postino_store_state::model::directory::{self, DomainRow};
+use postino_store_state::model::{Flow, Rows, last_u64};
 use postino_types::ShardId;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use super::Context;
-use crate::db::{DbError, Family, Space};
-use crate::model::directory::{self, DomainRow};
-use crate::model::{Flow, Rows, last_u64};
-use crate::shards::broken;
 
 #[tonic::async_trait]
 impl Directory for Context {
@@ -39,7 +39,7 @@ impl Directory for Context {
         _request: Request<GetTopologyRequest>,
     ) -> Result<Response<Topology>, Status> {
         let node = self.shards.node()?;
-        let leader = |group: &crate::raft::Group| match group.known_leader() {
+        let leader = |group: &postino_store_raft::Group| match group.known_leader() {
             Some((term, leader)) => ShardLeader {
                 shard: group.shard().get(),
                 term,

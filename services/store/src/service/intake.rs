@@ -5,12 +5,12 @@ use bytes::{Bytes, BytesMut};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{BodySource, UploadChunkCommand};
 use postino_proto::{Fault, FaultKind};
+use postino_store_raft::Group;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tonic::Status;
 
 use super::Context;
-use crate::raft::Group;
 
 /// A body that is coming in.
 pub(super) struct Intake {
@@ -128,7 +128,7 @@ impl Intake {
         let permits = u32::try_from(chunk.len()).unwrap_or(u32::MAX);
         let memory = self.context.upload_memory.clone();
         let memory = memory.acquire_many_owned(permits).await;
-        let memory = memory.map_err(crate::shards::internal)?;
+        let memory = memory.map_err(postino_store_cluster::shards::internal)?;
         let command = UploadChunkCommand {
             upload_id: self.upload_id.clone(),
             number: self.chunks,
@@ -145,7 +145,7 @@ impl Intake {
 
     async fn join_one(&mut self) -> Result<(), Status> {
         match self.under_way.join_next().await {
-            Some(joined) => joined.map_err(crate::shards::internal)?,
+            Some(joined) => joined.map_err(postino_store_cluster::shards::internal)?,
             None => Ok(()),
         }
     }

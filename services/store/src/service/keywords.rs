@@ -3,12 +3,12 @@
 //! request's keywords get the mailbox's spelling before they are proposed.
 
 use postino_proto::store::v1::open_mailbox_request::Which;
+use postino_store_cluster::shards::broken;
+use postino_store_raft::Group;
+use postino_store_state::model::mailbox;
 use tonic::Status;
 
 use super::Context;
-use crate::model::mailbox;
-use crate::raft::Group;
-use crate::shards::broken;
 
 impl Context {
     /// The keywords as the mailbox spells them. If there is none, apply will say so.

@@ -8,10 +8,9 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use postino_store_state::model::spool::LeaseRow;
 use postino_types::ShardId;
 use tokio::time::Instant;
-
-use crate::model::spool::LeaseRow;
 
 /// The leases of the shards that this node leads.
 #[derive(Debug, Default)]

@@ -5,18 +5,18 @@ use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::open_mailbox_request::Which;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_db::{Family, Space};
+use postino_store_state::levels;
+use postino_store_state::model::keywords::KeywordSet;
+use postino_store_state::model::mailbox::{self, MailboxRow};
+use postino_store_state::model::message::{self, MessageRow};
+use postino_store_state::model::{Flow, Rows, last_u32};
 use tonic::Status;
 
 use super::mailstore::standing;
 use super::steps::Steps;
 use super::{Context, convert, required};
-use crate::db::{Family, Space};
-use crate::levels;
-use crate::model::keywords::KeywordSet;
-use crate::model::mailbox::{self, MailboxRow};
-use crate::model::message::{self, MessageRow};
-use crate::model::{Flow, Rows, last_u32};
-use crate::shards::{broken, unexpected};
 
 /// Messages that are looked at for the first unseen one. Beyond that, none is named: SELECT must
 /// not become slow, and a client can make no assumption then (RFC 3501 section 7.1).

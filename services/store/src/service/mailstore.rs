@@ -4,16 +4,16 @@
 use postino_proto::store::v1::mail_store_server::MailStore;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{Shards, broken};
+use postino_store_db::{Snapshot, Space};
+use postino_store_raft::Group;
+use postino_store_state::model::Rows;
+use postino_store_state::model::account::{self, AccountRow, Standing};
 use postino_types::ShardId;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::pages::Pages;
 use super::{Context, required, watch};
-use crate::db::{Snapshot, Space};
-use crate::model::Rows;
-use crate::model::account::{self, AccountRow, Standing};
-use crate::raft::Group;
-use crate::shards::{Shards, broken};
 
 impl Context {
     /// The group of an account's shard, and the account.

@@ -5,18 +5,18 @@ mod changes;
 use bytes::Bytes;
 use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::*;
+use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Family, Snapshot, Space};
+use postino_store_raft::Group;
+use postino_store_state::model::email::BodyPart;
+use postino_store_state::model::mailbox::{self, MailboxRow};
+use postino_store_state::model::message::{self, MessageRow as Row};
+use postino_store_state::model::{Flow, Rows, email, last_u32};
 use tonic::Status;
 
 use super::mailboxes::no_mailbox;
 use super::pages::{self, End, Pages};
 use super::{Context, body, convert};
-use crate::db::{DbError, Family, Snapshot, Space};
-use crate::model::email::BodyPart;
-use crate::model::mailbox::{self, MailboxRow};
-use crate::model::message::{self, MessageRow as Row};
-use crate::model::{Flow, Rows, email, last_u32};
-use crate::raft::Group;
-use crate::shards::broken;
 
 /// Messages in one page of rows.
 const ROWS_PAGE: usize = 1_000;

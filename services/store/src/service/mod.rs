@@ -63,16 +63,9 @@ use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
 use crate::census::Census;
-use crate::checksum::Checksummer;
-use crate::cluster::Cluster;
-use crate::config::StoreConfig;
 use crate::lead::Jobs;
 use crate::logins::Logins;
-use crate::notify::Notifier;
-use crate::placement::{self, Placement};
 use crate::scrub::{Scrubber, Scrubs};
-use crate::shards::Shards;
-use crate::shares::Shares;
 pub use account::OwnAccounts;
 pub(crate) use accounts::Accounts;
 use audit::Audited;
@@ -80,6 +73,13 @@ use backup::Backups;
 pub(crate) use checksums::Comparer;
 pub(crate) use lease::Leases;
 pub(crate) use postino_clock::now_ms;
+use postino_store_cluster::Cluster;
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
+use postino_store_placement::{self as placement, Placement};
+use postino_store_raft::shares::Shares;
+use postino_store_state::checksum::Checksummer;
+use postino_store_state::notify::Notifier;
 pub use same_cluster::SameCluster;
 
 /// What the services share.

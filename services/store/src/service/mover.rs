@@ -44,6 +44,10 @@ use postino_proto::store::v1::{
     SendRequest, SwitchAccountCommand,
 };
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{broken, internal, unexpected};
+use postino_store_db::{DbError, Family, Space};
+use postino_store_raft::{Group, Pacer};
+use postino_store_state::model::{Flow, Rows, directory, last_u64};
 use postino_types::{AccountId, ShardId};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -58,10 +62,6 @@ use super::directory::account_entry;
 use super::pages::Pages;
 use super::saga::credential_of;
 use super::transfer::LET_GO;
-use crate::db::{DbError, Family, Space};
-use crate::model::{Flow, Rows, directory, last_u64};
-use crate::raft::{Group, Pacer};
-use crate::shards::{broken, internal, unexpected};
 
 /// How often moves are looked for, and one that failed is tried again.
 const LOOK: Duration = Duration::from_secs(1);

@@ -5,13 +5,13 @@ use postino_proto::store::v1::shards_server::Shards;
 use postino_proto::store::v1::{
     ProposeRequest, ProposeResponse, ReadIndexRequest, ReadIndexResponse,
 };
+use postino_store_cluster::shards::propose_to;
+use postino_store_raft::Proposal;
+use postino_store_state::command;
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
 use super::Context;
-use crate::command;
-use crate::raft::Proposal;
-use crate::shards::propose_to;
 
 #[tonic::async_trait]
 impl Shards for Context {

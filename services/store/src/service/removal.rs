@@ -8,12 +8,12 @@ use postino_proto::admin::v1::{RemoveLettersRequest, RemoveLettersResponse};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{Letter, RemoveLettersCommand, RemovedLetter};
+use postino_store_cluster::shards::unexpected;
 use postino_types::ShardId;
 use tonic::Status;
 
 use super::letter_filter::LetterFilter;
 use super::{Context, admin_queue, convert};
-use crate::shards::unexpected;
 
 pub(super) async fn remove(
     context: &Context,

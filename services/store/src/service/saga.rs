@@ -10,17 +10,17 @@ use postino_proto::store::v1::{
     ForgetAccountCommand, GetCredentialRequest, InitAccountCommand,
 };
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::broken;
+use postino_store_db::Family;
+use postino_store_raft::Group;
+use postino_store_state::model::directory::{self, AccountRow, ControlRow};
+use postino_store_state::model::{Flow, Rows, last_u64};
 use postino_types::{AccountId, ShardId};
 use tonic::{Code, Status};
 
 use super::Accounts;
 use super::app_passwords::Owner;
 use super::mailstore;
-use crate::db::Family;
-use crate::model::directory::{self, AccountRow, ControlRow};
-use crate::model::{Flow, Rows, last_u64};
-use crate::raft::Group;
-use crate::shards::broken;
 
 /// Goes through all accounts that are under way.
 pub(super) async fn advance_all(context: &Accounts) {

@@ -2,11 +2,10 @@
 
 use postino_client::CLUSTER;
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::Cluster;
+use postino_store_db::identity::ClusterId;
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
-
-use crate::cluster::Cluster;
-use crate::identity::ClusterId;
 
 /// Stands before each service of a node. Lets through what names this node's cluster, or none: only
 /// clients that belong to a cluster name it. A node that is in no cluster yet refuses nothing here.

@@ -7,6 +7,11 @@ use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::spool_server::Spool;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_db::{Family, Space};
+use postino_store_raft::Group;
+use postino_store_state::model::spool::{self as rows, LeaseRow, LetterRow};
+use postino_store_state::model::{Flow, Rows};
 use postino_types::{QueueId, ShardId};
 use prost::Message;
 use tokio::time::Instant;
@@ -15,11 +20,6 @@ use tonic::{Request, Response, Status, Streaming};
 use super::intake::Intake;
 use super::pages::Pages;
 use super::{Context, body, convert, required, watch};
-use crate::db::{Family, Space};
-use crate::model::spool::{self as rows, LeaseRow, LetterRow};
-use crate::model::{Flow, Rows};
-use crate::raft::Group;
-use crate::shards::{broken, unexpected};
 
 /// Letters in one page of due ones, and of those for operators.
 const DUE_PAGE: u32 = 10_000;
@@ -148,8 +148,9 @@ impl Spool for Context {
         let request = request.into_inner();
         let group = self.shards.mail(request.shard)?;
         let epoch = request.lease_epoch;
-        let check =
-            move |snapshot: &crate::db::Snapshot<'_>, space| check_epoch(snapshot, space, epoch);
+        let check = move |snapshot: &postino_store_db::Snapshot<'_>, space| {
+            check_epoch(snapshot, space, epoch)
+        };
         self.shards.read(&group, check).await?;
         Ok(Response::new(watch::follow(self, group, epoch)))
     }
@@ -560,8 +561,8 @@ mod tests {
     use postino_proto::mail::v1::Envelope;
 
     use super::*;
-    use crate::db::{Db, DbSettings};
-    use crate::model::encode;
+    use postino_store_db::{Db, DbSettings};
+    use postino_store_state::model::encode;
 
     /// Of letters with hundreds of recipients, a page was larger than any message may be: nobody could list
     /// them, or take them out of the queue.

@@ -7,15 +7,15 @@ use std::time::Duration;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{is_passing, is_unsubmitted};
+use postino_store_db::{Snapshot, Space};
+use postino_store_raft::Group;
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 use tracing::Instrument;
 
 use super::Context;
-use crate::db::{Snapshot, Space};
-use crate::raft::Group;
-use crate::shards::{is_passing, is_unsubmitted};
 
 /// Pause before a command is proposed again that was certainly not submitted.
 const PAUSE: Duration = Duration::from_millis(50);

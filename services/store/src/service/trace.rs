@@ -12,17 +12,17 @@ use postino_proto::store::v1::marks_server::Marks;
 use postino_proto::store::v1::{
     FiledMark, FindMarksRequest, FindMarksResponse, LetterFate, StoryEntry,
 };
+use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Family, Space};
+use postino_store_raft::Group;
+use postino_store_state::model::spool::{self, MarkRow, ShardRow, StoryRow};
+use postino_store_state::model::{Rows, decode, last_u32};
 use postino_types::QueueId;
 use prost::Message;
 use tonic::{Code, Request, Response, Status};
 
 use super::directory::account_entry;
 use super::{Context, admin_queue, convert};
-use crate::db::{DbError, Family, Space};
-use crate::model::spool::{self, MarkRow, ShardRow, StoryRow};
-use crate::model::{Rows, decode, last_u32};
-use crate::raft::Group;
-use crate::shards::broken;
 
 /// Asks everybody who may know something, on the leader of the control group.
 pub(super) async fn tell(
@@ -177,8 +177,8 @@ mod tests {
     use postino_types::ShardId;
 
     use super::*;
-    use crate::db::{Db, DbSettings, Key};
-    use crate::model::{encode, fixed};
+    use postino_store_db::{Db, DbSettings, Key};
+    use postino_store_state::model::{encode, fixed};
 
     #[test]
     fn marks_tell_what_became_of_a_letter_and_who_has_it() {

@@ -22,6 +22,13 @@ use postino_proto::store::v1::{
     ListMissingRequest, ListMissingResponse, ReapCommand, RowsPlace, SendProgress, SendRequest,
     UploadChunkCommand,
 };
+use postino_store_cluster::shards::{broken, internal, unexpected};
+use postino_store_db::Family;
+use postino_store_raft::Group;
+use postino_store_state::model::account::AccountRow;
+use postino_store_state::model::email::{self, EmailRow};
+use postino_store_state::model::spool::{self, ShardRow};
+use postino_store_state::model::{Rows, account, encode};
 use postino_types::ShardId;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -31,13 +38,6 @@ use tonic::{Code, Request, Response, Status};
 use self::rows::Page;
 use super::pages::{self, End, Pages, Sender};
 use super::{Accounts, body};
-use crate::db::Family;
-use crate::model::account::AccountRow;
-use crate::model::email::{self, EmailRow};
-use crate::model::spool::{self, ShardRow};
-use crate::model::{Rows, account, encode};
-use crate::raft::Group;
-use crate::shards::{broken, internal, unexpected};
 
 /// Emails that the new shard is asked about at once.
 const ASKED: usize = 1_000;

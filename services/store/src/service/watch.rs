@@ -7,6 +7,9 @@ use std::time::Duration;
 use postino_proto::mail::v1::TraceContext;
 use postino_proto::store::v1::{DueLetter, FollowEvent, HoldMaildropEvent, WatchEvent};
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{broken, elsewhere};
+use postino_store_raft::{Group, Leadership, ReadError};
+use postino_store_state::model::mailbox;
 use postino_types::ShardId;
 use prost::Message;
 use tokio::sync::watch::Receiver;
@@ -17,9 +20,6 @@ use super::Context;
 use super::mailstore::standing;
 use super::pages::{self, End, Pages};
 use super::spool::check_epoch;
-use crate::model::mailbox;
-use crate::raft::{Group, Leadership, ReadError};
-use crate::shards::{broken, elsewhere};
 
 /// A sign of life comes this often, if nothing else does.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
@@ -142,7 +142,7 @@ pub(super) fn follow(context: &Context, group: Group, epoch: u64) -> Pages<Follo
                 () = follower.arrived() => {}
                 _ = ticks.tick() => {
                     followed(&group)?;
-                    let check = move |snapshot: &crate::db::Snapshot<'_>, space| {
+                    let check = move |snapshot: &postino_store_db::Snapshot<'_>, space| {
                         check_epoch(snapshot, space, epoch)
                     };
                     context.shards.look(group.shard(), check).await?;

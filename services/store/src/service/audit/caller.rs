@@ -1,10 +1,9 @@
 //! Who makes a call, as far as that can be known.
 
+use postino_store_cluster::shards::FORWARDED;
 use postino_telemetry::Role;
 use postino_tls::{Party, Peer};
 use tonic::Request;
-
-use crate::service::FORWARDED;
 
 /// Characters that are kept of what a program says of itself.
 const LIMIT: usize = 200;

@@ -4,13 +4,13 @@ use postino_client::Channel;
 use postino_proto::admin::v1::audit_client::AuditClient;
 use postino_proto::admin::v1::audit_server::Audit;
 use postino_proto::admin::v1::{AuditEvent, AuditRecord, ListRecordsRequest, ListRecordsResponse};
+use postino_store_cluster::control_or_forward;
+use postino_store_cluster::shards::broken;
+use postino_store_db::Family;
+use postino_store_state::model::{Flow, Rows, decode, directory};
 use tonic::{Request, Response, Status};
 
-use crate::control_or_forward;
-use crate::db::Family;
-use crate::model::{Flow, Rows, decode, directory};
 use crate::service::Context;
-use crate::shards::broken;
 
 /// Records in one answer.
 const PAGE: u32 = 1_000;

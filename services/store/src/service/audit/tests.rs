@@ -5,6 +5,8 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use postino_proto::admin::v1::audit_event::Event;
 use postino_proto::store::v1::{Account, Credential};
+use postino_store_cluster::config::{AuditConfig, StoreConfig};
+use postino_store_state::levels::AUDIT;
 use postino_telemetry::Role;
 use postino_tls::{Parties, Party, Peer};
 use postino_types::{QueueId, ShardId};
@@ -12,8 +14,6 @@ use tokio::time::{sleep, timeout};
 use tonic::Code;
 
 use super::*;
-use crate::config::{AuditConfig, StoreConfig};
-use crate::levels::AUDIT;
 use crate::store::Store;
 
 /// Nothing here takes this long unless it hangs.
@@ -188,7 +188,7 @@ async fn acts_are_recorded_before_they_are_done_and_after() {
         let mut request = Request::new(domain());
         let mark = "1".parse().expect("ascii");
         let metadata = request.metadata_mut();
-        metadata.insert(crate::service::FORWARDED, mark);
+        metadata.insert(postino_store_cluster::shards::FORWARDED, mark);
         request
     };
     admin.add_domain(marked()).await.unwrap_err();

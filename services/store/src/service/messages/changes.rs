@@ -2,17 +2,17 @@
 //! the UIDs of those that are gone.
 
 use postino_proto::store::v1::{ChangePage, ListChangesRequest, MessageRow, UidRange};
+use postino_store_cluster::shards::broken;
+use postino_store_db::{Family, Space};
+use postino_store_raft::Group;
+use postino_store_state::model::mailbox::{self, MailboxRow};
+use postino_store_state::model::message::{self, MessageRow as Row};
+use postino_store_state::model::{Flow, Rows, last_u32};
 use tonic::Status;
 
 use super::{Listed, Place};
-use crate::db::{Family, Space};
-use crate::model::mailbox::{self, MailboxRow};
-use crate::model::message::{self, MessageRow as Row};
-use crate::model::{Flow, Rows, last_u32};
-use crate::raft::Group;
 use crate::service::Context;
 use crate::service::pages::{self, End, Pages};
-use crate::shards::broken;
 
 /// Tombstones in one page.
 const TOMBSTONES_PAGE: usize = 10_000;
@@ -227,10 +227,10 @@ mod tests {
     use postino_types::ShardId;
 
     use super::*;
-    use crate::db::{Db, DbSettings, WriteBatch};
-    use crate::model::mailbox::KeywordRow;
-    use crate::model::{encode, fixed};
     use crate::service::messages::{ROWS_PAGE, all_uids, message_page};
+    use postino_store_db::{Db, DbSettings, WriteBatch};
+    use postino_store_state::model::mailbox::KeywordRow;
+    use postino_store_state::model::{encode, fixed};
 
     const PLACE: Place = Place {
         account: 1,

@@ -2,10 +2,9 @@
 
 use bytes::Bytes;
 use postino_proto::store::v1::{ImportedRow, RowsPlace};
-
-use crate::db::{DbError, Family, Space};
-use crate::model::message::{self, MessageRow};
-use crate::model::{Flow, Range, Rows, account, mailbox, spool};
+use postino_store_db::{DbError, Family, Space};
+use postino_store_state::model::message::{self, MessageRow};
+use postino_store_state::model::{Flow, Range, Rows, account, mailbox, spool};
 
 /// Rows that are looked at for one page, and octets after which it is full.
 const LOOKED_AT: usize = 20_000;
@@ -132,9 +131,9 @@ pub(super) fn page(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::db::{Db, DbSettings};
-    use crate::model::encode;
-    use crate::model::mailbox::{INBOX, MailboxRow};
+    use postino_store_db::{Db, DbSettings};
+    use postino_store_state::model::encode;
+    use postino_store_state::model::mailbox::{INBOX, MailboxRow};
     use postino_types::ShardId;
 
     const ID: u64 = 7;

@@ -1,0 +1,313 @@
+//! Room of deleted bodies: how much they still take in the files, and getting it back.
+//!
+//! Bodies lie in tiers (see [`Family`]), which rewrite a byte only a few times in its life: a body
+//! that was deleted could take its room for weeks. So what is deleted is counted, and once it is half
+//! of what there is, the files are merged into one run without it: those of one column family at a time,
+//! which needs room for an eighth of all. That writes one byte for each one deleted, at most. Where the
+//! disk has little room left, less is enough, so that there is always room for merging.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use rocksdb::CompactOptions;
+
+use super::family::BODIES;
+use super::{Db, DbError, Family, Key, Read};
+
+/// Octets that are written while files are merged, besides mail.
+const MEANWHILE: u64 = 64 << 20;
+
+/// What is known of deleted bodies. Each column family has as many of them as the others.
+#[derive(Default)]
+pub(super) struct Deleted {
+    /// Octets of all that there ever were.
+    octets: AtomicU64,
+    /// What the database knows of it.
+    saved: AtomicU64,
+    /// How many octets it were when the files of each column family were merged last.
+    merged: [AtomicU64; BODIES.len()],
+    /// RocksDB's sequence number when it was last looked whether to merge.
+    looked: AtomicU64,
+    merging: AtomicBool,
+}
+
+/// Whether deleted bodies are to be cut out of the files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    /// They are few.
+    Wait,
+    /// They are many.
+    Merge,
+    /// They are many, and the disk has no room for what may be left of the files beside these.
+    NoRoom,
+}
+
+/// `is_full` is a disk that has no room for anything new: there the first `least` octets count.
+fn judge(deleted: u64, files: u64, free: u64, least: u64, is_full: bool) -> Verdict {
+    let many = match is_full {
+        true => least,
+        // Whoever waits longer may wait until there is no room for it.
+        false if free / 2 < files => least.max(files / 8),
+        false => least.max(files / 2),
+    };
+    if least == 0 || deleted < many {
+        Verdict::Wait
+    // All may be left: bodies are counted as they were before they were compressed, and also if they
+    // never came into a file.
+    } else if free < files.saturating_add(MEANWHILE) {
+        Verdict::NoRoom
+    } else {
+        Verdict::Merge
+    }
+}
+
+fn deleted_key() -> Key {
+    Key::new().bytes(b"deleted-bodies")
+}
+
+fn merged_key(column: &str) -> Key {
+    Key::new().bytes(b"merged/").bytes(column.as_bytes())
+}
+
+impl Db {
+    /// Takes down that bodies of so many octets were deleted. Their number need not be exact.
+    pub fn count_deleted(&self, octets: u64) {
+        let deleted = &self.inner.deleted.octets;
+        deleted.fetch_add(octets, Ordering::Relaxed);
+    }
+
+    /// Octets that were taken down; for tests.
+    #[cfg(any(test, feature = "faults"))]
+    pub fn counted_deleted(&self) -> u64 {
+        self.inner.deleted.octets.load(Ordering::Relaxed)
+    }
+
+    /// Reads what an earlier process has counted.
+    pub(super) fn load_deleted(&self) -> Result<(), DbError> {
+        let known = &self.inner.deleted;
+        let octets = self.octets_at(deleted_key())?;
+        known.octets.store(octets, Ordering::Relaxed);
+        known.saved.store(octets, Ordering::Relaxed);
+        for (column, merged) in BODIES.iter().zip(&known.merged) {
+            merged.store(self.octets_at(merged_key(column))?, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    fn octets_at(&self, key: Key) -> Result<u64, DbError> {
+        let Some(row) = self.get(Family::Meta, key)? else {
+            return Ok(0);
+        };
+        let octets = row.as_ref().try_into().map(u64::from_be_bytes);
+        octets.map_err(|_| DbError::corrupt("how much was deleted"))
+    }
+
+    fn save_deleted(&self) -> Result<(), DbError> {
+        let octets = self.inner.deleted.octets.load(Ordering::Relaxed);
+        if self.inner.deleted.saved.swap(octets, Ordering::Relaxed) == octets {
+            return Ok(());
+        }
+        let mut batch = self.batch();
+        batch.put(Family::Meta, deleted_key(), octets.to_be_bytes());
+        self.write(batch)
+    }
+
+    /// Merges the files of that column family of the bodies that was not merged for longest, if there are
+    /// many deleted ones in them; `least` octets in all, at least, and 0 is never. Returns the octets
+    /// that this gave back. Blocks for as long as that takes, which may be minutes.
+    pub fn merge_deleted(&self, least: u64) -> Result<Option<u64>, DbError> {
+        self.save_deleted()?;
+        let inner = &self.inner;
+        let now = inner.rocks.latest_sequence_number();
+        let before = inner.deleted.looked.swap(now, Ordering::Relaxed);
+        // A backup keeps the files that are merged, and in the new ones what was deleted since it began:
+        // that would take room, and give none back.
+        if self.has_view_before(before)? {
+            return Ok(None);
+        }
+        let all = inner.deleted.octets.load(Ordering::Relaxed);
+        let columns = BODIES.iter().zip(&inner.deleted.merged);
+        let Some((column, merged)) = columns.min_by_key(|(_, at)| at.load(Ordering::Relaxed))
+        else {
+            return Ok(None);
+        };
+        let share = BODIES.len() as u64;
+        let deleted = all.saturating_sub(merged.load(Ordering::Relaxed)) / share;
+        let least = least.div_ceil(share);
+        let files = self.octets_of(column)?;
+        let is_full = !inner.room.borrow().is_ample();
+        match judge(deleted, files, self.disk()?.free, least, is_full) {
+            Verdict::Wait => return Ok(None),
+            Verdict::NoRoom => {
+                let (deleted, files) = (deleted >> 20, files >> 20);
+                tracing::warn!(
+                    deleted_mib = deleted,
+                    files_mib = files,
+                    column,
+                    "no room to get back that of deleted mail: give the disk as much more as these files have"
+                );
+                return Ok(None);
+            }
+            Verdict::Merge => {}
+        }
+        let mut options = CompactOptions::default();
+        // Others go on meanwhile.
+        options.set_exclusive_manual_compaction(false);
+        inner.deleted.merging.store(true, Ordering::Relaxed);
+        let handle = self.column(column);
+        inner
+            .rocks
+            .compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
+        if !inner.deleted.merging.swap(false, Ordering::Relaxed) {
+            // It was broken off.
+            return Ok(None);
+        }
+        merged.store(all, Ordering::Relaxed);
+        let mut batch = self.batch();
+        batch.put(Family::Meta, merged_key(column), all.to_be_bytes());
+        self.write(batch)?;
+        Ok(Some(files.saturating_sub(self.octets_of(column)?)))
+    }
+
+    /// Breaks a merge off, if there is one: for the end of the process. Nothing may be written any
+    /// more then.
+    pub fn break_off_merge(&self) {
+        if self.inner.deleted.merging.swap(false, Ordering::Relaxed) {
+            self.inner.rocks.cancel_all_background_work(false);
+        }
+    }
+
+    /// Octets of the files of a column family.
+    pub(super) fn octets_of(&self, column: &str) -> Result<u64, DbError> {
+        let (rocks, handle) = (&self.inner.rocks, self.column(column));
+        let files = rocks.property_int_value_cf(handle, "rocksdb.live-sst-files-size")?;
+        Ok(files.unwrap_or(0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_types::ShardId;
+
+    use super::*;
+    use crate::{DbSettings, Space};
+
+    const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn files_are_merged_once_half_of_them_is_deleted_or_room_runs_short() {
+        let table = [
+            // deleted, files, free, least, is_full
+            ((49, 100, 1000, 10, false), Verdict::Wait),
+            ((50, 100, 1000, 10, false), Verdict::Merge),
+            ((50, 100, 1000, 60, false), Verdict::Wait),
+            ((50, 100, 1000, 0, false), Verdict::Wait),
+            // There is room for it now, and may not be later.
+            ((13, 100, 190, 10, false), Verdict::Merge),
+            ((12, 100, 190, 10, false), Verdict::Wait),
+            ((13, 100, 200, 10, false), Verdict::Wait),
+            // A full disk cannot wait at all.
+            ((10, 100, 1000, 10, true), Verdict::Merge),
+            ((9, 100, 1000, 10, true), Verdict::Wait),
+            // Much was deleted that never came into files: what is there may all be left.
+            ((500, 100, 1000, 10, false), Verdict::Merge),
+            ((500, 100, 100, 10, false), Verdict::NoRoom),
+        ];
+        for ((deleted, files, free, least, is_full), expected) in table {
+            let found = judge(deleted * GIB, files * GIB, free * GIB, least * GIB, is_full);
+            assert_eq!(found, expected, "{deleted} of {files}, {free} free");
+        }
+    }
+
+    #[test]
+    fn a_disk_two_thirds_full_of_mail_that_comes_and_goes_never_fills_up() {
+        const DISK: u64 = 100 * GIB;
+        /// What comes to each column family, and is deleted there, between two looks.
+        const NEW: u64 = GIB / 16;
+        let mail = DISK * 2 / 3 / BODIES.len() as u64;
+        let mut deleted = [0; BODIES.len()];
+        let (mut came, mut written) = (0, 0);
+        for _ in 0..10_000 {
+            for deleted in &mut deleted {
+                *deleted += NEW;
+                came += NEW;
+            }
+            let files = deleted.map(|deleted| mail + deleted);
+            let free = DISK - files.iter().sum::<u64>();
+            let (column, largest) = (0..BODIES.len())
+                .map(|at| (at, files[at]))
+                .max_by_key(|of| of.1)
+                .unwrap();
+            assert!(free > largest + GIB, "{} MiB are free", free >> 20);
+            match judge(deleted[column], largest, free, GIB / 32, false) {
+                Verdict::Wait => {}
+                Verdict::Merge => {
+                    deleted[column] = 0;
+                    written += mail;
+                }
+                Verdict::NoRoom => panic!("no room with {} MiB free", free >> 20),
+            }
+        }
+        assert!(written < 4 * came, "{written} for {came}");
+    }
+
+    #[test]
+    fn nothing_is_merged_while_somebody_reads_an_old_view() {
+        const BODY: u64 = 1 << 20;
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open_still(directory.path()).unwrap();
+        let key = || Space::new(ShardId::new(2), 1).key().u64(0);
+        let noise: Vec<u8> = (0..BODY).map(|_| fastrand::u8(..)).collect();
+        let mut batch = db.batch();
+        batch.put(Family::Bodies, key(), noise);
+        db.write(batch).unwrap();
+        db.flush().unwrap();
+        let view = db.snapshot();
+        let mut batch = db.batch();
+        batch.delete(Family::Bodies, key());
+        db.write(batch).unwrap();
+        // As much in each column family.
+        db.count_deleted(BODY * BODIES.len() as u64);
+        assert_eq!(db.merge_deleted(100 << 20).unwrap(), None);
+        assert_eq!(db.merge_deleted(1).unwrap(), None);
+        drop(view);
+        let back = db.merge_deleted(1).unwrap();
+        assert!(back.is_some_and(|back| back >= BODY), "{back:?}");
+    }
+
+    #[test]
+    fn the_room_of_deleted_bodies_comes_back_also_after_a_restart() {
+        const BODY: usize = 1 << 20;
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        // Two in each column family.
+        let key = |number: u64| Space::new(ShardId::new(2), 1).key().u64(16 * number);
+        for number in 0..16 {
+            let noise: Vec<u8> = (0..BODY).map(|_| fastrand::u8(..)).collect();
+            let mut batch = db.batch();
+            batch.put(Family::Bodies, key(number), noise);
+            db.write(batch).unwrap();
+        }
+        db.flush().unwrap();
+        assert_eq!(db.merge_deleted(1).unwrap(), None);
+        for number in 0..12 {
+            let mut batch = db.batch();
+            batch.delete(Family::Bodies, key(number));
+            db.write(batch).unwrap();
+            db.count_deleted(BODY as u64);
+        }
+        assert_eq!(db.merge_deleted(100 << 20).unwrap(), None);
+        drop(db);
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let mut merges = Vec::new();
+        while let Some(back) = db.merge_deleted(1).unwrap() {
+            merges.push(back);
+        }
+        assert_eq!(merges.len(), BODIES.len());
+        let back = merges.iter().sum::<u64>();
+        assert!(back > 11 * BODY as u64, "{back} of {merges:?}");
+        assert!(db.contains(Family::Bodies, key(15)).unwrap());
+        drop(db);
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        assert_eq!(db.merge_deleted(1).unwrap(), None);
+    }
+}

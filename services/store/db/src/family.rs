@@ -1,0 +1,223 @@
+//! The column families: what each holds, and how RocksDB is to treat it.
+
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompactionStyle,
+    DBCompressionType, Options, UniversalCompactOptions,
+};
+
+use super::DbSettings;
+
+/// The kinds of rows, each stored the way it is used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Family {
+    /// The node itself: its identity, the generations of its shards.
+    Meta,
+    /// Raft's own state: votes, purge floors, how far a shard has applied.
+    Raft,
+    /// Log entries without their bodies.
+    Log,
+    /// Mail bodies and chunks, under the log index that brought them.
+    Bodies,
+    /// Domains, aliases, accounts, nodes.
+    Directory,
+    /// The delivery queue: envelopes, recipients, leases.
+    Spool,
+    /// Mailbox rows and the small row of each message.
+    Mailbox,
+    /// Immutable email records: ENVELOPE, BODYSTRUCTURE, part offsets.
+    Email,
+    /// The modseq index, the change log, tombstones.
+    Change,
+    /// Which deliveries have been filed.
+    Dedupe,
+}
+
+/// The column families of RocksDB that bodies are spread over, whose names must never change. It merges
+/// the files of one at a time, and needs as much room as they have, without asking whether there is any.
+pub(super) const BODIES: [&str; 8] = [
+    "bodies-0", "bodies-1", "bodies-2", "bodies-3", "bodies-4", "bodies-5", "bodies-6", "bodies-7",
+];
+
+/// How a family's files are laid out.
+enum Layout {
+    /// Rows that change and are looked up: levels.
+    Rows,
+    /// Rows that rise with the log index and are written once. Levels would
+    /// rewrite the lower level of every shard with each flush, since each flush
+    /// spans all shards; tiers rewrite a byte once many files lie side by side.
+    Journal,
+}
+
+impl Family {
+    /// Every family.
+    pub const ALL: [Self; 10] = [
+        Self::Meta,
+        Self::Raft,
+        Self::Log,
+        Self::Bodies,
+        Self::Directory,
+        Self::Spool,
+        Self::Mailbox,
+        Self::Email,
+        Self::Change,
+        Self::Dedupe,
+    ];
+
+    /// Those that hold a shard's state: what apply writes, and replicas agree on.
+    pub const STATE: [Self; 6] = [
+        Self::Directory,
+        Self::Spool,
+        Self::Mailbox,
+        Self::Email,
+        Self::Change,
+        Self::Dedupe,
+    ];
+
+    /// The family of this name.
+    pub fn by_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|family| family.name() == name)
+    }
+
+    /// Its name in snapshots and backups, and on disk but for [`BODIES`]; it must never change.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Meta => "meta",
+            Self::Raft => "raft",
+            Self::Log => "log",
+            Self::Bodies => "bodies",
+            Self::Directory => "directory",
+            Self::Spool => "spool",
+            Self::Mailbox => "mailbox",
+            Self::Email => "email",
+            Self::Change => "change",
+            Self::Dedupe => "dedupe",
+        }
+    }
+
+    /// The column family of RocksDB that a row lies in. Bodies change theirs after every 16 entries of
+    /// their log, so that each has an eighth of them, whoever gets the mail.
+    pub(super) fn column(self, key: &[u8]) -> &'static str {
+        match self {
+            Self::Bodies => {
+                // Shard, generation and index come first.
+                let index = key.get(15).copied().unwrap_or(0);
+                BODIES[usize::from(index / 16) % BODIES.len()]
+            }
+            _ => self.name(),
+        }
+    }
+
+    /// All column families of RocksDB that its rows lie in.
+    pub(super) fn columns(self) -> Vec<&'static str> {
+        match self {
+            Self::Bodies => BODIES.to_vec(),
+            _ => vec![self.name()],
+        }
+    }
+
+    const fn layout(self) -> Layout {
+        match self {
+            Self::Log | Self::Bodies => Layout::Journal,
+            _ => Layout::Rows,
+        }
+    }
+
+    /// How much a memory table of a column family may hold, in bytes. The sum over
+    /// all is bounded by [`DbSettings::write_buffer`]: larger ones of bodies would
+    /// not get full.
+    const fn memory_table(self) -> usize {
+        match self {
+            Self::Bodies => 7 << 20,
+            Self::Meta | Self::Raft | Self::Directory => 2 << 20,
+            _ => 16 << 20,
+        }
+    }
+
+    /// Files of a journal's column family that lie side by side when some are merged, when writes are
+    /// slowed down since merging lags, and when they wait. Bodies are nearly all that a store writes: the
+    /// more files of them there may be, the fewer times each is written again.
+    const fn files(self) -> [i32; 3] {
+        match self {
+            Self::Bodies => [48, 96, 144],
+            _ => [8, 32, 48],
+        }
+    }
+
+    const fn block_size(self) -> usize {
+        match self {
+            Self::Bodies => 32 << 10,
+            Self::Email | Self::Log => 16 << 10,
+            _ => 8 << 10,
+        }
+    }
+
+    pub(super) fn options(self, cache: &Cache) -> Options {
+        let mut table = BlockBasedOptions::default();
+        table.set_block_cache(cache);
+        // Index and filter blocks count towards the cache, or memory would grow with the data.
+        table.set_cache_index_and_filter_blocks(true);
+        table.set_cache_index_and_filter_blocks_with_high_priority(true);
+        table.set_pin_l0_filter_and_index_blocks_in_cache(true);
+        // In small parts, of which a lookup needs one: whole ones grow with the file, to megabytes, and
+        // would push each other out.
+        table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+        table.set_partition_filters(true);
+        table.set_metadata_block_size(4 << 10);
+        table.set_pin_top_level_index_and_filter(true);
+        table.set_block_size(self.block_size());
+        table.set_format_version(5);
+        // A row is looked for in many files, and in a journal most have others around its key.
+        table.set_bloom_filter(10.0, false);
+
+        let mut options = Options::default();
+        options.set_write_buffer_size(self.memory_table());
+        options.set_max_write_buffer_number(3);
+        options.set_compression_type(DBCompressionType::Lz4);
+        match self.layout() {
+            Layout::Rows => {
+                options.set_level_compaction_dynamic_level_bytes(true);
+                options.set_bottommost_compression_type(DBCompressionType::Zstd);
+            }
+            Layout::Journal => {
+                let mut tiers = UniversalCompactOptions::default();
+                tiers.set_min_merge_width(4);
+                // With more at once, files that were merged before would come along too often.
+                tiers.set_max_merge_width(24);
+                // Old bodies that nobody refers to any more may wait: rewriting
+                // the whole family to reclaim them costs more than the space.
+                tiers.set_max_size_amplification_percent(400);
+                options.set_compaction_style(DBCompactionStyle::Universal);
+                options.set_universal_compaction_options(&tiers);
+                let [merge, slow_down, wait] = self.files();
+                options.set_level_zero_file_num_compaction_trigger(merge);
+                options.set_level_zero_slowdown_writes_trigger(slow_down);
+                options.set_level_zero_stop_writes_trigger(wait);
+            }
+        }
+        options.set_block_based_table_factory(&table);
+        options
+    }
+}
+
+/// Whether files are merged in the background.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Merging {
+    Automatic,
+    /// For tests that must know which files there are.
+    #[cfg(any(test, feature = "faults"))]
+    Never,
+}
+
+/// What RocksDB needs to open every family.
+pub(super) fn descriptors(settings: &DbSettings, merging: Merging) -> Vec<ColumnFamilyDescriptor> {
+    let cache = Cache::new_lru_cache(settings.block_cache);
+    let mut descriptors = Vec::new();
+    for family in Family::ALL {
+        for column in family.columns() {
+            let mut options = family.options(&cache);
+            options.set_disable_auto_compactions(merging != Merging::Automatic);
+            descriptors.push(ColumnFamilyDescriptor::new(column, options));
+        }
+    }
+    descriptors
+}

@@ -1,0 +1,324 @@
+//! One RocksDB per node: every shard's log, bodies and state, behind one write-ahead log.
+//!
+//! [`Db`] is a cheap handle. Everything that belongs to a shard lies under its
+//! [`Space`], so that a shard is a range; everything of one kind lies in its
+//! [`Family`], so that each kind is stored the way it is used. Reads go through
+//! [`Read`], which the database and a consistent [`Snapshot`] share.
+//!
+//! ```
+//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! use postino_store_db::{Db, DbSettings, Family, KeyRange, Read};
+//! use postino_types::ShardId;
+//! # let dir = tempfile::tempdir()?;
+//! let db = Db::open(dir.path(), &DbSettings::default())?;
+//! let space = db.space(ShardId::new(3))?;
+//!
+//! let mut batch = db.batch();
+//! batch.put(Family::Mailbox, space.key().u64(7).text("INBOX"), b"row");
+//! db.write(batch)?; // all of it or none; durable with the next sync_wal
+//!
+//! let snapshot = db.snapshot();
+//! let mut rows = snapshot.scan(Family::Mailbox, KeyRange::prefix(space.key().u64(7)));
+//! while let Some((key, value)) = rows.advance()? {
+//!     println!("{key:?} {value:?}");
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Writes are never synced one by one: a row is durable once the group commit of
+//! `postino-store-raft` has synced the log past it, and rows become durable in the
+//! order in which they were written.
+
+mod batch;
+mod deleted;
+mod error;
+mod family;
+mod fault;
+mod generation;
+pub mod identity;
+mod ingest;
+mod number;
+mod range;
+mod read;
+mod room;
+mod settings;
+mod space;
+mod synced;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rocksdb::DBRecoveryMode;
+use tokio::sync::watch;
+
+pub use batch::WriteBatch;
+use deleted::Deleted;
+pub use error::DbError;
+pub use family::Family;
+use family::Merging;
+#[cfg(any(test, feature = "faults"))]
+pub(crate) use fault::Faults;
+pub use fault::Step;
+#[cfg(any(test, feature = "faults"))]
+pub use fault::{Image, Point};
+use generation::Generations;
+pub use generation::NewGeneration;
+pub use ingest::{SortedFile, SortedFiles};
+pub use number::{last_u32, last_u64};
+pub use range::{Direction, KeyRange};
+pub use read::{LentRow, Read, Row, Scan, Snapshot};
+pub use room::{Disk, Room, RoomSettings, RoomWatch};
+pub use settings::DbSettings;
+pub use space::{Key, Space};
+use synced::Synced;
+
+/// The node's database. Clones share it; the last one closes it.
+#[derive(Clone)]
+pub struct Db {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    rocks: rocksdb::DB,
+    path: PathBuf,
+    /// Which generation of each shard is the current one (see [`Space`]).
+    generations: Generations,
+    deleted: Deleted,
+    /// How much room the disk has, as the last look found it.
+    room: watch::Sender<Room>,
+    /// What was found to be damaged, once something was.
+    damage: watch::Sender<Option<String>>,
+    /// How far the write-ahead log is synced.
+    synced: Synced,
+    /// Why a write or a sync failed, once one did.
+    failure: watch::Sender<Option<String>>,
+    #[cfg(any(test, feature = "faults"))]
+    faults: Faults,
+}
+
+impl Db {
+    /// Opens the database in `directory`, which is made if it is missing.
+    ///
+    /// Replays the write-ahead log. One that is damaged, or ends, before what was synced ends is an
+    /// error: what was synced must be there, or the replica is not the one that voted.
+    pub fn open(directory: &Path, settings: &DbSettings) -> Result<Self, DbError> {
+        Self::open_merging(directory, settings, Merging::Automatic)
+    }
+
+    /// The same, without anything that goes on in the background.
+    #[cfg(any(test, feature = "faults"))]
+    pub fn open_still(directory: &Path) -> Result<Self, DbError> {
+        Self::open_merging(directory, &DbSettings::default(), Merging::Never)
+    }
+
+    fn open_merging(
+        directory: &Path,
+        settings: &DbSettings,
+        merging: Merging,
+    ) -> Result<Self, DbError> {
+        let rocks = open_rocks(directory, settings, merging)?;
+        let synced = Synced::check(directory, &rocks)?;
+        let db = Self {
+            inner: Arc::new(Inner {
+                rocks,
+                path: directory.to_owned(),
+                generations: Generations::default(),
+                deleted: Deleted::default(),
+                room: watch::Sender::new(Room::Ample),
+                damage: watch::Sender::new(None),
+                synced,
+                failure: watch::Sender::new(None),
+                #[cfg(any(test, feature = "faults"))]
+                faults: Faults::default(),
+            }),
+        };
+        db.load_deleted()?;
+        Ok(db)
+    }
+
+    /// Where the database lies.
+    pub fn path(&self) -> &Path {
+        &self.inner.path
+    }
+
+    /// A new, empty batch of writes.
+    pub fn batch(&self) -> WriteBatch {
+        WriteBatch::new(self.clone())
+    }
+
+    /// Writes a batch, all of it or nothing, without waiting for the disk.
+    pub fn write(&self, batch: WriteBatch) -> Result<(), DbError> {
+        self.written(self.inner.rocks.write(batch.into_rocks()))
+    }
+
+    /// Writes a batch and returns once it is durable, by RocksDB's own means. The store never does
+    /// this: it is what the group commit is measured against.
+    pub fn write_synced(&self, batch: WriteBatch) -> Result<(), DbError> {
+        let mut synced = rocksdb::WriteOptions::default();
+        synced.set_sync(true);
+        Ok(self.inner.rocks.write_opt(batch.into_rocks(), &synced)?)
+    }
+
+    /// Makes everything written so far durable. Not to be tried again if it fails: [`Db::failure`] tells,
+    /// and the process ends.
+    pub fn sync_wal(&self) -> Result<(), DbError> {
+        let number = self.number_sync();
+        let flush = || {
+            let flushed = self.inner.rocks.flush_wal(true);
+            flushed.map(|()| self.inner.synced.made(number))
+        };
+        self.written(self.step(Step::Sync, |db| db.sync_by(flush)))
+    }
+
+    /// A view of the database as it is now, which later writes do not change.
+    pub fn snapshot(&self) -> Snapshot<'_> {
+        Snapshot::new(self)
+    }
+
+    /// Writes the memory tables to files; for tests and for an orderly stop.
+    pub fn flush(&self) -> Result<(), DbError> {
+        let families = Family::ALL.into_iter();
+        let handles: Vec<_> = families.flat_map(|family| self.handles(family)).collect();
+        Ok(self
+            .inner
+            .rocks
+            .flush_cfs_opt(&handles, &rocksdb::FlushOptions::default())?)
+    }
+
+    /// A number that RocksDB keeps about one family, such as
+    /// `rocksdb.estimate-live-data-size`; `None` if it knows no such number. Of bodies it is the sum
+    /// over their column families.
+    pub fn property(&self, family: Family, name: &str) -> Result<Option<u64>, DbError> {
+        let mut sum = Some(0);
+        for handle in self.handles(family) {
+            let number = self.inner.rocks.property_int_value_cf(handle, name)?;
+            sum = sum.zip(number).map(|(sum, number)| sum + number);
+        }
+        Ok(sum)
+    }
+
+    /// Why a write or a sync failed, once one did, and not for damage. Groups whose write it was go no
+    /// further, in this process.
+    pub fn failure(&self) -> watch::Receiver<Option<String>> {
+        self.inner.failure.subscribe()
+    }
+
+    /// Lets whoever waits for [`Db::damage`] know of a row that this node cannot be itself without.
+    pub fn report_damage(&self, error: DbError) -> DbError {
+        first(&self.inner.damage, &error);
+        error
+    }
+
+    /// Whether something was found to be damaged on the disk.
+    pub fn is_damaged(&self) -> bool {
+        self.inner.damage.borrow().is_some()
+    }
+
+    /// What was found to be damaged on the disk: nothing at first.
+    pub fn damage(&self) -> watch::Receiver<Option<String>> {
+        self.inner.damage.subscribe()
+    }
+
+    /// Lets whoever waits for [`Db::failure`] know if a write or a sync failed. Where damage is the
+    /// reason, as after a merge that has found some, only [`Db::damage`] tells: that has to be written
+    /// down before the process ends.
+    fn written<T>(&self, outcome: Result<T, rocksdb::Error>) -> Result<T, DbError> {
+        let written = self.checked(outcome);
+        if let Err(error) = &written
+            && !error.is_damage()
+        {
+            first(&self.inner.failure, error);
+        }
+        written
+    }
+
+    /// Lets whoever waits for [`Db::damage`] know if something did not have its checksum.
+    fn checked<T>(&self, outcome: Result<T, rocksdb::Error>) -> Result<T, DbError> {
+        outcome.map_err(|error| {
+            let error = DbError::from(error);
+            if error.is_damage() {
+                first(&self.inner.damage, &error);
+            }
+            error
+        })
+    }
+
+    /// What RocksDB tells of itself in words, such as `rocksdb.dbstats`; `None` if it knows no such
+    /// text.
+    pub fn statistics(&self, name: &str) -> Result<Option<String>, DbError> {
+        Ok(self.inner.rocks.property_value(name)?)
+    }
+
+    /// Where the row of this key lies.
+    fn handle(&self, family: Family, key: &[u8]) -> &rocksdb::ColumnFamily {
+        self.column(family.column(key))
+    }
+
+    /// Wherever rows of a family lie.
+    fn handles(&self, family: Family) -> Vec<&rocksdb::ColumnFamily> {
+        let columns = family.columns().into_iter();
+        columns.map(|column| self.column(column)).collect()
+    }
+
+    fn column(&self, name: &str) -> &rocksdb::ColumnFamily {
+        self.inner
+            .rocks
+            .cf_handle(name)
+            .expect("every family was opened with the database")
+    }
+}
+
+/// A power cut may tear what was written last, so that its beginning is there and the rest is blank, which
+/// RocksDB takes for damage. Such a log ends where it is torn, if everything that was synced comes before.
+/// That is looked at first, since what comes behind goes when it is opened so.
+fn open_rocks(
+    directory: &Path,
+    settings: &DbSettings,
+    merging: Merging,
+) -> Result<rocksdb::DB, DbError> {
+    let mut options = settings.database_options();
+    let families = || family::descriptors(settings, merging);
+    let damage = match rocksdb::DB::open_cf_descriptors(&options, directory, families()) {
+        Err(error) if error.kind() == rocksdb::ErrorKind::Corruption => error,
+        opened => return Ok(opened?),
+    };
+    let look = |mode| {
+        let mut options = settings.database_options();
+        options.set_wal_recovery_mode(mode);
+        rocksdb::DB::open_cf_descriptors_read_only(&options, directory, families(), false)
+    };
+    let synced = look(DBRecoveryMode::PointInTime).map_err(DbError::from);
+    let synced = synced.and_then(|rocks| Synced::check(directory, &rocks));
+    let Some(synced) = synced.ok().filter(Synced::is_known) else {
+        return Err(damage.into());
+    };
+    // Where RocksDB finds nothing to go on with behind the damage, nothing is known of that.
+    if let Ok(rocks) = look(DBRecoveryMode::SkipAnyCorruptedRecord) {
+        synced.check_behind(&rocks)?;
+    }
+    options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
+    tracing::warn!(%damage, "the log is torn behind what was synced, and ends there");
+    let opened = rocksdb::DB::open_cf_descriptors(&options, directory, families());
+    Ok(opened?)
+}
+
+/// Tells of an error, if it is the first.
+fn first(told: &watch::Sender<Option<String>>, error: &DbError) {
+    told.send_if_modified(|known| {
+        let is_first = known.is_none();
+        known.get_or_insert_with(|| error.to_string());
+        is_first
+    });
+}
+
+impl std::fmt::Debug for Db {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Db")
+            .field("path", &self.inner.path)
+            .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests;

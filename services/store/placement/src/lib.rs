@@ -1,0 +1,166 @@
+//! Where replicas and leads are, and how they move.
+//!
+//! Every node reports about once a second to the leader of the control group (`reporter`), and
+//! learns in return who leads what: a node that holds no replica of a shard knows it from there.
+//! The leader keeps the reports in memory (`reports`) and the nodes, the members of shards and the
+//! moves in the control group's rows (`facts`). From both it draws a picture (`picture`), plans the
+//! next few steps (`plan`, of `leads` and `replicas`: pure functions), and has them done
+//! (`conductor`): leads are given away at once, moves are recorded, so that the next leader goes on
+//! with them, and driven to their end (`driver`). The feature levels of shards are raised on the
+//! way, once every node supports more (`levels`).
+//!
+//! What a shard's members are is decided in its own log alone. A move is one exchange of members
+//! (`raft/exchange`): learner, caught up, one joint change.
+
+mod conductor;
+mod driver;
+mod facts;
+mod health;
+mod leads;
+mod levels;
+mod overview;
+mod picture;
+mod plan;
+mod renewal;
+mod replicas;
+mod reporter;
+mod reports;
+mod service;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use postino_types::ShardId;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+pub use conductor::conduct;
+use facts::Facts;
+pub use health::Health;
+pub use reporter::run as report;
+use reports::Reports;
+
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
+
+/// What placement works with on one node; it also serves the `Placement` gRPC service.
+#[derive(Clone)]
+pub struct Context {
+    config: Arc<StoreConfig>,
+    shards: Shards,
+    placement: Arc<Placement>,
+}
+
+impl Context {
+    /// `placement` is shared with the rest of the node, which reads its health and stops it.
+    pub fn new(config: Arc<StoreConfig>, shards: Shards, placement: Arc<Placement>) -> Self {
+        Self {
+            config,
+            shards,
+            placement,
+        }
+    }
+}
+
+/// What a node keeps in memory for placement.
+#[derive(Default)]
+pub struct Placement {
+    /// What nodes reported to this one, while it leads the control group.
+    reports: Reports,
+    /// The rows as the conductor last saw them.
+    facts: Mutex<Arc<Facts>>,
+    /// How the cluster is, while this node leads the control group and knows it.
+    health: Mutex<Option<Health>>,
+    /// Something is to be reported before its time.
+    report_now: Notify,
+    /// Something is to be planned before its time.
+    plan_now: Notify,
+    /// The latest term in which somebody who led the control group gave orders.
+    control_term: AtomicU64,
+    /// This node is about to stop: it wants no leads.
+    stopping: AtomicBool,
+    /// Somebody asked to even out; until that is done.
+    rebalancing: AtomicBool,
+    /// Shards in which this node has a vote, as the leader of the control group last said.
+    votes: Mutex<Option<BTreeSet<ShardId>>>,
+    /// Shards whose last move got nowhere, and until when the others have their turn.
+    resting: Mutex<BTreeMap<ShardId, Instant>>,
+}
+
+impl Placement {
+    /// From now on this node gives its leads away, and wants no more.
+    pub fn stop(&self) {
+        self.stopping.store(true, Ordering::Relaxed);
+        self.report_soon();
+    }
+
+    /// Whether an order of this term of the control group is the latest that was heard of: one that
+    /// leads no longer may not know it.
+    fn is_latest(&self, term: u64) -> bool {
+        self.control_term.fetch_max(term, Ordering::Relaxed) <= term
+    }
+
+    /// There is news to report.
+    pub fn report_soon(&self) {
+        self.report_now.notify_one();
+    }
+
+    /// Takes down in which shards this node has a vote.
+    fn take_on(&self, votes: Vec<u32>) {
+        let votes = votes.into_iter().map(ShardId::new).collect();
+        *self.votes.lock().unwrap_or_else(PoisonError::into_inner) = Some(votes);
+    }
+
+    /// Whether this node has a vote in a shard, or may have one: a replica that begins anew does not know.
+    pub fn may_vote(&self, shard: ShardId) -> bool {
+        let votes = self.votes.lock().unwrap_or_else(PoisonError::into_inner);
+        votes.as_ref().is_none_or(|votes| votes.contains(&shard))
+    }
+
+    /// Other shards have their turn until then.
+    fn rest(&self, shard: ShardId, until: Instant) {
+        let mut resting = self.resting.lock().unwrap_or_else(PoisonError::into_inner);
+        resting.insert(shard, until);
+    }
+
+    /// Shards that let others have their turn now.
+    fn resting(&self, now: Instant) -> BTreeSet<ShardId> {
+        let mut resting = self.resting.lock().unwrap_or_else(PoisonError::into_inner);
+        resting.retain(|_, until| *until > now);
+        resting.keys().copied().collect()
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
+    }
+
+    fn rebalance(&self) {
+        self.rebalancing.store(true, Ordering::Relaxed);
+    }
+
+    fn rebalanced(&self) {
+        self.rebalancing.store(false, Ordering::Relaxed);
+    }
+
+    fn is_rebalancing(&self) -> bool {
+        self.rebalancing.load(Ordering::Relaxed)
+    }
+
+    fn remember(&self, facts: Facts) {
+        *self.facts.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(facts);
+    }
+
+    /// How the cluster is; `None` unless this node leads the control group.
+    pub fn health(&self) -> Option<Health> {
+        *self.health.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn judge(&self, health: Option<Health>) {
+        *self.health.lock().unwrap_or_else(PoisonError::into_inner) = health;
+    }
+
+    fn facts(&self) -> Arc<Facts> {
+        Arc::clone(&self.facts.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}

@@ -1,0 +1,152 @@
+//! The cluster as the planner sees it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use postino_proto::store::v1::MoveCause;
+use postino_types::{NodeId, ShardId};
+
+/// Nodes, and the shards on them.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Picture {
+    pub nodes: BTreeMap<NodeId, Node>,
+    pub shards: BTreeMap<ShardId, Shard>,
+}
+
+/// A node that is not removed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Node {
+    pub(crate) zone: String,
+    pub standing: Standing,
+    /// It reports, and is not about to stop.
+    pub(crate) alive: bool,
+    /// Its disk has no room for anything new.
+    pub(crate) full: bool,
+}
+
+/// What a node is there for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// It takes replicas and leads.
+    Active,
+    /// It has none and gets none yet.
+    Joining,
+    /// Its replicas move away, by command: what the others do without needs no new home.
+    Draining,
+    /// Its replicas move away, since another node came in its place. None is given up for that.
+    Replaced,
+}
+
+/// A shard, as its leader told.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Shard {
+    /// `None`: not known; then nothing about the shard is certain.
+    pub leader: Option<NodeId>,
+    pub replicas: BTreeMap<NodeId, Replica>,
+    /// Its members are changing, or about to.
+    pub(crate) changing: bool,
+    /// The nodes that it is on after that; `None`: those that it is on now.
+    pub(crate) next_homes: Option<BTreeSet<NodeId>>,
+}
+
+/// A member of a shard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Replica {
+    pub voter: bool,
+    /// It works, and has nearly everything that the leader has.
+    pub(crate) caught_up: bool,
+}
+
+/// A replica to be moved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Move {
+    pub shard: ShardId,
+    /// `None`: the shard gets one more.
+    pub from: Option<NodeId>,
+    /// `None`: the shard gets one less.
+    pub to: Option<NodeId>,
+    pub(crate) cause: MoveCause,
+}
+
+/// A lead to be given away.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Lead {
+    pub shard: ShardId,
+    pub from: NodeId,
+    pub to: NodeId,
+}
+
+impl Picture {
+    /// Leaves these shards as they are.
+    pub(crate) fn let_rest(&mut self, resting: &BTreeSet<ShardId>) {
+        let shards = self.shards.iter_mut();
+        for (_, shard) in shards.filter(|(id, _)| resting.contains(id)) {
+            shard.changing = true;
+        }
+    }
+
+    /// Whether a node may get replicas and leads.
+    pub(crate) fn takes(&self, node: NodeId) -> bool {
+        let node = self.nodes.get(&node);
+        node.is_some_and(|node| node.alive && !node.full && node.standing == Standing::Active)
+    }
+
+    /// Nodes that replicas may be on in the long run, whether they are up or not.
+    pub(crate) fn active(&self) -> usize {
+        let active = |node: &&Node| node.standing == Standing::Active;
+        self.nodes.values().filter(active).count()
+    }
+
+    /// Nodes that replicas were on, or may be: also those that go, until they are removed.
+    pub(crate) fn members(&self) -> usize {
+        let joined = |node: &&Node| node.standing != Standing::Joining;
+        self.nodes.values().filter(joined).count()
+    }
+
+    /// Whether the replicas of a node move away.
+    pub(crate) fn is_draining(&self, node: NodeId) -> bool {
+        let node = self.nodes.get(&node);
+        node.is_some_and(|node| matches!(node.standing, Standing::Draining | Standing::Replaced))
+    }
+
+    /// Whether they do so for another node that came in its place.
+    pub(crate) fn is_replaced(&self, node: NodeId) -> bool {
+        let node = self.nodes.get(&node);
+        node.is_some_and(|node| node.standing == Standing::Replaced)
+    }
+
+    pub(crate) fn zone(&self, node: NodeId) -> &str {
+        self.nodes.get(&node).map_or("", |node| &node.zone)
+    }
+
+    fn is_alive(&self, node: NodeId) -> bool {
+        self.nodes.get(&node).is_some_and(|node| node.alive)
+    }
+
+    /// Voters that could vote at once, and hold what they would have to.
+    pub(crate) fn fit_voters(&self, shard: &Shard) -> usize {
+        let fit = shard
+            .replicas
+            .iter()
+            .filter(|(node, replica)| replica.voter && replica.caught_up && self.is_alive(**node));
+        fit.count()
+    }
+}
+
+impl Shard {
+    /// The nodes that it is on once its members do not change any more.
+    pub(crate) fn homes(&self) -> BTreeSet<NodeId> {
+        let next = self.next_homes.clone();
+        next.unwrap_or_else(|| self.replicas.keys().copied().collect())
+    }
+
+    pub(crate) fn voters(&self) -> impl Iterator<Item = NodeId> {
+        let voters = self.replicas.iter().filter(|(_, replica)| replica.voter);
+        voters.map(|(node, _)| *node)
+    }
+
+    /// Members that only follow.
+    pub(crate) fn learners(&self) -> impl Iterator<Item = NodeId> {
+        let learners = self.replicas.iter().filter(|(_, replica)| !replica.voter);
+        learners.map(|(node, _)| *node)
+    }
+}

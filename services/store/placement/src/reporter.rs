@@ -1,0 +1,145 @@
+//! What this node tells the leader of the control group, and what it learns from the answer.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use postino_proto::cluster::v1 as proto;
+use postino_proto::cluster::v1::{ReportRequest, ReportResponse};
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::{group_out, node_in, node_out};
+use postino_store_raft::{Group, NodeAddress, RaftNode};
+use postino_types::ShardId;
+use tokio_util::sync::CancellationToken;
+use tonic::{Request, Status};
+
+use super::Context;
+use super::renewal;
+use super::service::hear;
+
+/// How long one node may take to answer.
+pub(super) const ANSWER: Duration = Duration::from_secs(2);
+/// Nodes that are asked before the next report is due.
+const TRIES: usize = 6;
+
+/// Reports at every interval, and at once when there is news, until the node stops.
+pub async fn run(context: Context, node: RaftNode, stop: CancellationToken) {
+    let interval = context.config.placement.interval.get();
+    loop {
+        if let Err(status) = tell(&context, &node).await {
+            tracing::debug!(%status, "nobody took the report");
+        }
+        tokio::select! {
+            () = stop.cancelled() => return,
+            () = tokio::time::sleep(interval) => {}
+            () = context.placement.report_now.notified() => {}
+        }
+    }
+}
+
+async fn tell(context: &Context, node: &RaftNode) -> Result<(), Status> {
+    let control = node.group(ShardId::CONTROL);
+    let control = control.ok_or_else(|| Status::internal("there is no control group"))?;
+    let report = report(context, node);
+    let was_newcomer = report.newcomer;
+    let answer = match control.is_leader() {
+        true => hear(context, report)?,
+        false => tell_leader(context, node, &control, report).await?,
+    };
+    for leader in answer.leaders {
+        let group = node.group(ShardId::new(leader.shard));
+        if let (Some(group), Some(leading)) = (group, leader.node) {
+            group.hear(leader.term, node_in(leading));
+        }
+    }
+    if answer.clock_ms > 0 {
+        postino_clock::agree(answer.clock_ms);
+    }
+    if let Some(duties) = answer.duties {
+        if was_newcomer && !duties.awaits {
+            context.shards.cluster().newcomer().end();
+        }
+        context.placement.take_on(duties.votes);
+    }
+    let nodes = answer.nodes.into_iter().map(node_in).collect();
+    context.shards.cluster().peers().learn(nodes);
+    // Beside the reports, which others wait for.
+    if let Some(shard) = answer.left.first() {
+        let shard = ShardId::new(*shard);
+        tokio::spawn(renewal::release(context.clone(), node.clone(), shard));
+    }
+    for group in node.groups().into_iter().filter(Group::wants_rows) {
+        let (context, node) = (context.clone(), node.clone());
+        tokio::spawn(async move { renewal::begin_anew(&context, &node, group.shard()).await });
+    }
+    Ok(())
+}
+
+fn report(context: &Context, node: &RaftNode) -> ReportRequest {
+    let cluster = context.shards.cluster();
+    let levels = cluster.levels();
+    let groups = node.groups().into_iter().map(|group| proto::Group {
+        level: cluster.level(group.shard()),
+        ..group_out(group.status())
+    });
+    ReportRequest {
+        cluster_id: node.identity().cluster.to_bytes(),
+        node: Some(node_out(node.address())),
+        zone: context.config.zone.clone(),
+        stopping: context.placement.is_stopping(),
+        groups: groups.collect(),
+        full: node.groups().iter().any(|group| !group.has_room()),
+        lowest_level: levels.lowest,
+        highest_level: levels.highest,
+        clock_ms: postino_clock::wall_ms(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        newcomer: cluster.newcomer().is_one(),
+    }
+}
+
+/// Asks who is likely to lead, and then everybody that is known, for a while.
+async fn tell_leader(
+    context: &Context,
+    node: &RaftNode,
+    control: &Group,
+    report: ReportRequest,
+) -> Result<ReportResponse, Status> {
+    let mut candidates: VecDeque<String> = candidates(context, node, control).into();
+    let mut asked = vec![node.address().endpoint];
+    let mut outcome = Status::unavailable("no other node is known");
+    while let Some(endpoint) = candidates.pop_front() {
+        if asked.contains(&endpoint) || asked.len() > TRIES {
+            continue;
+        }
+        let mut request = Request::new(report.clone());
+        request.set_timeout(ANSWER);
+        let answer = context.placement_at(&endpoint)?.report(request).await;
+        asked.push(endpoint);
+        outcome = match answer {
+            Ok(answer) => return Ok(answer.into_inner()),
+            Err(status) => status,
+        };
+        if let Some(Fault {
+            kind: FaultKind::NotLeader,
+            leader: Some(leader),
+            ..
+        }) = Fault::of(&outcome)
+        {
+            candidates.push_front(leader);
+        }
+    }
+    Err(outcome)
+}
+
+/// The control group's leader as far as this node knows, its members, and all nodes it heard of.
+fn candidates(context: &Context, node: &RaftNode, control: &Group) -> Vec<String> {
+    let mut others: Vec<NodeAddress> = context.shards.cluster().peers().all();
+    for group in node.groups() {
+        let status = group.status();
+        others.extend(status.voters);
+        others.extend(status.learners);
+    }
+    // Not always the same one first: it may be down.
+    fastrand::shuffle(&mut others);
+    let first = control.leader().into_iter();
+    first.chain(others).map(|node| node.endpoint).collect()
+}

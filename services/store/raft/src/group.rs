@@ -1,0 +1,577 @@
+//! One shard on this node: proposing commands, reading linearizably, knowing the leader.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
+use postino_store_db::Room;
+use postino_types::{NodeId, ShardId};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+
+use super::address::{AddressBook, NodeAddress};
+use super::barrier;
+use super::batcher::{Batcher, Pending};
+use super::counters::Counters;
+use super::error::{ProposeError, ReadError};
+use super::halt::Halted;
+use super::log::SyncTimes;
+use super::release::{Place, log_end};
+use super::retention::Retention;
+use super::settings::RaftSettings;
+use super::shipments::Shipments;
+use super::types::{Config, LogId, Raft};
+use crate::shares::Shares;
+
+/// A command to be replicated and applied.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proposal {
+    /// The command, in the store's own encoding.
+    pub command: Bytes,
+    /// A body that goes with it, written beside the log and never through apply.
+    pub body: Option<Bytes>,
+    /// It makes room, or what is acknowledged depends on it: taken while the disk has little room,
+    /// too.
+    pub urgent: bool,
+    /// The account that it is for, if it is for one, which may take a part of the budget only.
+    pub account: Option<u64>,
+}
+
+impl Proposal {
+    /// A command without a body.
+    pub fn new(command: impl Into<Bytes>) -> Self {
+        Self {
+            command: command.into(),
+            body: None,
+            urgent: false,
+            account: None,
+        }
+    }
+
+    /// The command with this body.
+    #[must_use]
+    pub fn with_body(mut self, body: impl Into<Bytes>) -> Self {
+        self.body = Some(body.into());
+        self
+    }
+
+    /// The same, to be taken while the disk has little room, too.
+    #[must_use]
+    pub fn urgently(mut self, urgent: bool) -> Self {
+        self.urgent = urgent;
+        self
+    }
+
+    /// The same, for one account.
+    #[must_use]
+    pub fn of(mut self, account: Option<u64>) -> Self {
+        self.account = account;
+        self
+    }
+
+    pub(crate) fn size(&self) -> usize {
+        self.command.len() + self.body.as_ref().map_or(0, Bytes::len)
+    }
+}
+
+/// A command that has been committed by a majority and applied on this node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Applied {
+    /// The log index of its entry, which it may share with other commands.
+    pub index: u64,
+    /// The term of that entry.
+    pub term: u64,
+    /// What [`super::Machine::apply`] answered.
+    pub answer: Bytes,
+    /// How long the sync took that made the entry durable on this node; `None` if
+    /// a majority of other nodes was faster.
+    pub fsync: Option<Duration>,
+}
+
+/// Who leads a shard, as far as this node knows.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Leadership {
+    /// The highest term that this node has seen.
+    pub term: u64,
+    /// Its leader, if one is known.
+    pub leader: Option<NodeAddress>,
+    /// Whether that is this node.
+    pub is_leader: bool,
+}
+
+/// One shard's state of affairs on this node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupStatus {
+    /// The shard.
+    pub shard: ShardId,
+    /// Who leads it.
+    pub leadership: Leadership,
+    /// The members that vote.
+    pub voters: Vec<NodeAddress>,
+    /// The members that only follow.
+    pub learners: Vec<NodeAddress>,
+    /// The last index in this node's log.
+    pub last_index: u64,
+    /// The last index applied on this node.
+    pub applied_index: u64,
+    /// The last index that this node has, and may apply.
+    pub applicable_index: u64,
+    /// The last index that a majority has, as this node last heard of its leader; `None` if it has
+    /// heard of none since it started.
+    pub committed_index: Option<u64>,
+    /// The last index that is no longer in this node's log.
+    pub purged_index: u64,
+    /// Why this replica has stopped, if it has.
+    pub halted: Option<String>,
+    /// Where in the log the membership stands.
+    pub membership_index: u64,
+    /// Whether a change of the members is under way: the last one is not committed, or joint.
+    pub changing: bool,
+    /// How far the other members have come; only on the leader.
+    pub progress: Vec<MemberProgress>,
+    /// How often this node has seen another leader take over since it started.
+    pub lead_changes: u64,
+    /// Bytes of proposals that wait or are on their way.
+    pub proposed_bytes: usize,
+}
+
+impl GroupStatus {
+    /// Entries that a majority has and that are not applied on this node; `None` if that is not
+    /// known.
+    pub fn lag(&self) -> Option<u64> {
+        Some(self.committed_index?.saturating_sub(self.applied_index))
+    }
+}
+
+/// How far a member has come, as the leader knows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MemberProgress {
+    /// The member.
+    pub node: NodeId,
+    /// The last index that it is known to have on disk.
+    pub matched: u64,
+    /// Bytes of a snapshot that it was sent so far; 0 when none is on its way.
+    pub snapshot_bytes: u64,
+}
+
+/// One shard on this node. Clones share it.
+#[derive(Clone)]
+pub struct Group {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    shard: ShardId,
+    raft: Raft,
+    settings: Arc<RaftSettings>,
+    addresses: Arc<AddressBook>,
+    halted: Halted,
+    room: watch::Receiver<Room>,
+    budget: Arc<Semaphore>,
+    shares: Shares,
+    retention: Arc<Retention>,
+    proposals: mpsc::UnboundedSender<Pending>,
+    barriers: mpsc::UnboundedSender<barrier::Waiter>,
+    leadership: watch::Receiver<Leadership>,
+    lead_changes: Arc<AtomicU64>,
+    counters: Arc<Counters>,
+    shipments: Arc<Shipments>,
+    /// Held while a snapshot of the shard is received.
+    receiving: tokio::sync::Mutex<()>,
+    /// Who leads, as other nodes said: for a shard that this node holds no replica of.
+    heard: Mutex<Option<(u64, NodeAddress)>>,
+    removed_at: Place,
+    ended: tokio::sync::Mutex<mpsc::Receiver<()>>,
+}
+
+/// What a proposal takes from the budget besides its bytes.
+const OVERHEAD: usize = 256;
+
+pub(crate) struct Parts {
+    pub shard: ShardId,
+    pub raft: Raft,
+    pub settings: Arc<RaftSettings>,
+    pub addresses: Arc<AddressBook>,
+    pub halted: Halted,
+    pub room: watch::Receiver<Room>,
+    pub(crate) sync_times: Arc<SyncTimes>,
+    pub counters: Arc<Counters>,
+    pub(crate) shipments: Arc<Shipments>,
+    pub(crate) retention: Arc<Retention>,
+    /// Where the log must be again before this node votes, since it let its rows go.
+    pub(crate) removed_at: Place,
+    /// Ends when nothing of the replica writes any more.
+    pub ended: mpsc::Receiver<()>,
+}
+
+impl Group {
+    pub(crate) fn start(parts: Parts) -> Self {
+        let (proposals, queue) = mpsc::unbounded_channel();
+        let batcher = Batcher {
+            raft: parts.raft.clone(),
+            settings: Arc::clone(&parts.settings),
+            sync_times: parts.sync_times,
+            addresses: Arc::clone(&parts.addresses),
+        };
+        tokio::spawn(batcher.run(queue));
+        let (barriers, queue) = mpsc::unbounded_channel();
+        let addresses = Arc::clone(&parts.addresses);
+        tokio::spawn(barrier::run(parts.raft.clone(), addresses, queue));
+        let lead_changes = Arc::default();
+        let addresses = Arc::clone(&parts.addresses);
+        let leadership = watch_leadership(&parts.raft, addresses, Arc::clone(&lead_changes));
+        let budget = parts.settings.queued_bytes.min(Semaphore::MAX_PERMITS);
+        let shares = Shares::new(parts.settings.account_bytes);
+        Self {
+            inner: Arc::new(Inner {
+                shard: parts.shard,
+                raft: parts.raft,
+                settings: parts.settings,
+                addresses: parts.addresses,
+                halted: parts.halted,
+                room: parts.room,
+                budget: Arc::new(Semaphore::new(budget)),
+                shares,
+                retention: parts.retention,
+                proposals,
+                barriers,
+                leadership,
+                lead_changes,
+                counters: parts.counters,
+                shipments: parts.shipments,
+                receiving: tokio::sync::Mutex::default(),
+                heard: Mutex::default(),
+                removed_at: parts.removed_at,
+                ended: tokio::sync::Mutex::new(parts.ended),
+            }),
+        }
+    }
+
+    /// Ends the replica. What was acknowledged is on disk.
+    pub(super) async fn end(&self) {
+        if let Err(error) = self.inner.raft.shutdown().await {
+            tracing::error!(shard = %self.inner.shard, %error, "the group ended badly");
+        }
+    }
+
+    /// Returns when nothing of the replica writes any more.
+    pub(super) async fn ended(&self) {
+        // Nothing is ever sent; it ends with the last sender.
+        let _ = self.inner.ended.lock().await.recv().await;
+    }
+
+    /// Whether this node must vote for nobody, nor lead: it let its rows go, and its log does not
+    /// reach yet what it had.
+    pub fn is_mute(&self) -> bool {
+        log_end(&self.inner.raft) < self.inner.removed_at
+    }
+
+    /// Whether this replica has more of the log than it may have without having applied it. Only what will
+    /// be applied without further entries counts, or it could refuse them for ever: what is committed, and
+    /// known to be the same on the present leader. Behind that openraft applies nothing.
+    pub(super) fn is_glutted(&self) -> bool {
+        let taken = self.inner.raft.watch_log_progress().get();
+        let taken = taken.and_then(|flushed| flushed.last_log_id);
+        let (applied, committed) = {
+            let metrics = self.inner.raft.data_metrics();
+            let now = metrics.borrow_watched();
+            (now.last_applied, now.local_committed)
+        };
+        let index = |id: Option<LogId>| id.map_or(0, |id| id.index);
+        let upto = index(committed).min(index(taken));
+        let waiting = self.inner.retention.bytes_between(index(applied), upto);
+        waiting > self.inner.settings.unapplied_bytes
+    }
+
+    /// Why the replica goes no further, if it does not: it answers nobody then.
+    pub fn halted(&self) -> &Halted {
+        &self.inner.halted
+    }
+
+    /// Whether the replica has halted, and would go on if it had its rows anew.
+    pub fn wants_rows(&self) -> bool {
+        self.inner.halted.wants_rows()
+    }
+
+    pub(crate) fn raft(&self) -> &Raft {
+        &self.inner.raft
+    }
+
+    pub(super) fn settings(&self) -> &RaftSettings {
+        &self.inner.settings
+    }
+
+    pub(crate) fn addresses(&self) -> &AddressBook {
+        &self.inner.addresses
+    }
+
+    /// The shard.
+    pub fn shard(&self) -> ShardId {
+        self.inner.shard
+    }
+
+    /// Has a command committed by a majority and applied here, and returns its answer.
+    ///
+    /// Proposals that wait at the same time share an entry and a sync. Dropping
+    /// the future does not take the command back.
+    pub async fn propose(&self, proposal: Proposal) -> Result<Applied, ProposeError> {
+        let began = Instant::now();
+        let outcome = self.submit(proposal).await;
+        self.inner.counters.proposed(&outcome, began);
+        outcome
+    }
+
+    async fn submit(&self, proposal: Proposal) -> Result<Applied, ProposeError> {
+        let room = *self.inner.room.borrow();
+        if !(room.is_ample() || proposal.urgent && room == Room::Low) {
+            return Err(ProposeError::DiskFull);
+        }
+        let size = proposal.size();
+        let limit = self.inner.settings.proposal_bytes;
+        if size > limit {
+            return Err(ProposeError::TooLarge { size, limit });
+        }
+        let needed = size.saturating_add(OVERHEAD);
+        let permits = u32::try_from(needed.min(self.inner.settings.queued_bytes));
+        let permits = permits.map_err(|_| ProposeError::TooLarge { size, limit })?;
+        let take = |account| self.inner.shares.try_take(account, needed);
+        let share = match proposal.account.map(take) {
+            Some(None) => return Err(ProposeError::Overloaded),
+            share => share.flatten(),
+        };
+        let budget = Arc::clone(&self.inner.budget);
+        let budget = budget
+            .try_acquire_many_owned(permits)
+            .map_err(|_| ProposeError::Overloaded)?;
+        let (answer, answered) = oneshot::channel();
+        let pending = Pending {
+            proposal,
+            answer,
+            budget: (budget, share),
+        };
+        let queued = self.inner.proposals.send(pending);
+        queued.map_err(|_| ProposeError::Stopped)?;
+        // The batcher answers everything that it takes, unless the runtime ends.
+        answered.await.unwrap_or(Err(ProposeError::Unknown))
+    }
+
+    /// Returns once a read on this node sees every write that was acknowledged, on
+    /// whatever node, before this call. Only the leader can do it; callers that wait
+    /// at the same time share one round, and a group of one node asks nobody.
+    pub async fn read_barrier(&self) -> Result<(), ReadError> {
+        self.read_index().await.map(drop)
+    }
+
+    /// The same; returns the index that a replica must have applied for a read on it to see every
+    /// write that was acknowledged before this call.
+    pub async fn read_index(&self) -> Result<u64, ReadError> {
+        let (waiter, passed) = oneshot::channel();
+        let queued = self.inner.barriers.send(waiter);
+        queued.map_err(|_| ReadError::Stopped)?;
+        passed.await.unwrap_or(Err(ReadError::Stopped))
+    }
+
+    /// Returns once this replica has applied `index`.
+    pub async fn applied(&self, index: u64) -> Result<(), ReadError> {
+        let mut metrics = self.inner.raft.data_metrics();
+        while metrics
+            .borrow_watched()
+            .last_applied
+            .is_none_or(|applied| applied.index < index)
+        {
+            let changed = metrics.changed().await;
+            changed.map_err(|_| ReadError::Stopped)?;
+        }
+        Ok(())
+    }
+
+    /// Whether this node has a vote in the shard, and more than so many entries to apply that a
+    /// majority has; or if it does not know, since it has heard of no leader since it started.
+    pub fn is_behind(&self, entries: u64) -> bool {
+        let is_voter = {
+            let metrics = self.inner.raft.server_metrics();
+            let now = metrics.borrow_watched();
+            now.membership_config.voter_ids().any(|id| id == now.id)
+        };
+        let metrics = self.inner.raft.data_metrics();
+        let now = metrics.borrow_watched();
+        let applied = now.last_applied.map_or(0, |id| id.index);
+        let committed = now.cluster_committed.map(|id| id.index);
+        is_voter && committed.is_none_or(|committed| committed.saturating_sub(applied) > entries)
+    }
+
+    /// Whether this node holds a replica of the shard, as far as it knows.
+    pub fn is_member(&self) -> bool {
+        let metrics = self.inner.raft.server_metrics();
+        let now = metrics.borrow_watched();
+        now.membership_config
+            .membership()
+            .get_node(&now.id)
+            .is_some()
+    }
+
+    /// Whether this node's disk has room for anything new.
+    pub fn has_room(&self) -> bool {
+        self.inner.room.borrow().is_ample()
+    }
+
+    /// Whether this node believes that it leads the shard.
+    pub fn is_leader(&self) -> bool {
+        self.inner.leadership.borrow().is_leader
+    }
+
+    /// The leader that this node knows of: as its own replica sees it, or as it heard, whichever
+    /// is of the later term.
+    pub fn leader(&self) -> Option<NodeAddress> {
+        self.known_leader().map(|(_, leader)| leader)
+    }
+
+    /// The leader that this node knows of, and its term.
+    pub fn known_leader(&self) -> Option<(u64, NodeAddress)> {
+        let own = self.inner.leadership.borrow().clone();
+        let heard = self.heard().clone();
+        match heard {
+            Some((term, leader))
+                if term > own.term || (term == own.term && own.leader.is_none()) =>
+            {
+                Some((term, leader))
+            }
+            _ => own.leader.map(|leader| (own.term, leader)),
+        }
+    }
+
+    /// Takes down who leads, as another node said. A replica knows better, unless it was left
+    /// behind.
+    pub fn hear(&self, term: u64, leader: NodeAddress) {
+        let mut heard = self.heard();
+        if heard.as_ref().is_none_or(|(known, _)| *known <= term) {
+            *heard = Some((term, leader));
+        }
+    }
+
+    fn heard(&self) -> MutexGuard<'_, Option<(u64, NodeAddress)>> {
+        self.inner
+            .heard
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn receiving(&self) -> &tokio::sync::Mutex<()> {
+        &self.inner.receiving
+    }
+
+    /// Who leads, as it changes.
+    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+        self.inner.leadership.clone()
+    }
+
+    fn proposed_bytes(&self) -> usize {
+        let most = self.inner.settings.queued_bytes.min(Semaphore::MAX_PERMITS);
+        most.saturating_sub(self.inner.budget.available_permits())
+    }
+
+    /// This node's view of the shard.
+    pub fn status(&self) -> GroupStatus {
+        let metrics = self.inner.raft.metrics();
+        let now = metrics.borrow_watched();
+        let membership = now.membership_config.membership();
+        let voters: Vec<u64> = membership.voter_ids().collect();
+        let member = |(id, node): (&u64, &openraft::BasicNode)| NodeAddress {
+            id: NodeId::new(*id),
+            endpoint: self.inner.addresses.resolve(NodeId::new(*id), &node.addr),
+        };
+        let (voters, learners): (Vec<_>, Vec<_>) =
+            membership.nodes().partition(|(id, _)| voters.contains(id));
+        let progress = now.replication.iter().flatten();
+        let progress = progress
+            .filter(|(id, _)| **id != now.id)
+            .map(|(id, matched)| {
+                let node = NodeId::new(*id);
+                MemberProgress {
+                    node,
+                    matched: matched.as_ref().map_or(0, |matched| matched.index),
+                    snapshot_bytes: self.inner.shipments.sent(self.inner.shard, node),
+                }
+            });
+        let committed = now.committed_membership_config.log_id();
+        let effective = now.membership_config.log_id();
+        let halted = self.inner.halted.why().map(str::to_owned);
+        let stopped = now.running_state.as_ref().err().map(ToString::to_string);
+        GroupStatus {
+            shard: self.inner.shard,
+            leadership: self.inner.leadership.borrow().clone(),
+            voters: voters.into_iter().map(member).collect(),
+            learners: learners.into_iter().map(member).collect(),
+            last_index: now.last_log_index.unwrap_or(0),
+            applied_index: now.last_applied.map_or(0, |id| id.index),
+            applicable_index: now.local_committed.map_or(0, |id| id.index),
+            committed_index: now.cluster_committed.map(|id| id.index),
+            purged_index: now.purged.map_or(0, |id| id.index),
+            halted: halted.or(stopped),
+            membership_index: effective.as_ref().map_or(0, |id| id.index),
+            changing: effective != committed || membership.get_joint_config().len() > 1,
+            progress: progress.collect(),
+            lead_changes: self.inner.lead_changes.load(Ordering::Relaxed),
+            proposed_bytes: self.proposed_bytes(),
+        }
+    }
+}
+
+/// Follows openraft's metrics for as long as the group runs.
+fn watch_leadership(
+    raft: &Raft,
+    addresses: Arc<AddressBook>,
+    changes: Arc<AtomicU64>,
+) -> watch::Receiver<Leadership> {
+    let mut metrics = raft.server_metrics();
+    let (sender, receiver) = watch::channel(Leadership::default());
+    tokio::spawn(async move {
+        let mut last_leader = None;
+        loop {
+            let now = leadership(&metrics.borrow_watched(), &addresses);
+            if let Some(leader) = &now.leader {
+                let leader = Some((now.term, leader.id));
+                // The first one that is heard of took over from nobody.
+                if last_leader.is_some() && last_leader != leader {
+                    changes.fetch_add(1, Ordering::Relaxed);
+                }
+                last_leader = leader;
+            }
+            sender.send_if_modified(|known| {
+                let changed = *known != now;
+                *known = now;
+                changed
+            });
+            tokio::select! {
+                changed = metrics.changed() => if changed.is_err() { break },
+                () = sender.closed() => break,
+            }
+        }
+        // A group that has stopped leads nothing.
+        sender.send_modify(|known| {
+            known.is_leader = false;
+            known.leader = None;
+        });
+    });
+    receiver
+}
+
+fn leadership(now: &RaftServerMetrics<Config>, addresses: &AddressBook) -> Leadership {
+    let leader = now.current_leader.and_then(|id| {
+        let membership = now.membership_config.membership();
+        let recorded = membership.get_node(&id).map_or("", |node| &node.addr);
+        let endpoint = addresses.resolve(NodeId::new(id), recorded);
+        (!endpoint.is_empty()).then_some(NodeAddress {
+            id: NodeId::new(id),
+            endpoint,
+        })
+    });
+    Leadership {
+        term: now.vote.leader_id.term,
+        leader,
+        is_leader: now.state == ServerState::Leader,
+    }
+}

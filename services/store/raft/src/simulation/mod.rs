@@ -1,0 +1,194 @@
+//! A deterministic simulation: replicas of a shard in one thread, on virtual time, with everything
+//! that is drawn coming from one seed. The same seed gives the same history, event for event.
+//!
+//! Real: openraft, the log and its rows, votes, group commit, the messages and their encoding, apply,
+//! the database with its write-ahead log, and what a power cut leaves of it. Clients send letters
+//! through the spool into a mailbox, and change what is in it; the feature level rises meanwhile.
+//! The log is short, and purged as it is in production: whoever was away for some seconds gets a
+//! snapshot. Now and then a new node takes the place of one that lives, or that lost its disk, or a
+//! replica lets its rows go and begins anew under its id.
+//!
+//! Simulated: the clock, which task goes on next, the network, when a sync is made and told of, and
+//! the pauses between the steps of a change of members (`members`). Snapshots travel whole (`parcel`).
+//! Left out: more than one shard, and the threads that production runs apply, snapshots and syncs in.
+//!
+//! A seed should take about a second, 40 s of virtual time; the tests say how long theirs took.
+//!
+//! `tests/simulate.sh` runs more seeds, and one seed again.
+
+mod bridge;
+mod chance;
+mod executor;
+mod faults;
+mod history;
+mod members;
+mod parcel;
+mod replica;
+mod runtime;
+mod wire;
+mod world;
+
+pub(crate) use executor::is_simulated;
+pub(crate) use runtime::Runtime;
+
+use std::time::{Duration, Instant};
+
+use history::{Broken, Event, History};
+use world::{Mutant, Plan, simulate, simulate_fault};
+
+/// Seeds that every run of the tests takes.
+const SEEDS: std::ops::Range<u64> = 0..8;
+/// Seeds with which a mutant must be found.
+const MUTANT_SEEDS: std::ops::Range<u64> = 0..40;
+
+const PLAN: Plan = Plan {
+    nodes: 3,
+    length: Duration::from_secs(40),
+    mutant: None,
+};
+
+/// A number in an environment variable.
+fn number(variable: &str) -> Option<u64> {
+    let text = std::env::var(variable).ok()?;
+    Some(text.parse().expect("a number"))
+}
+
+fn sound(seed: u64, plan: Plan) -> History {
+    let history = simulate(seed, plan);
+    let broken = history.check();
+    assert!(
+        broken.is_empty(),
+        "seed {seed} of {} nodes (tests/simulate.sh --seed {seed}): {broken:#?}",
+        plan.nodes
+    );
+    history
+}
+
+#[test]
+fn no_seed_breaks_a_promise() {
+    let seeds = match (number("POSTINO_SEED"), number("POSTINO_SEEDS")) {
+        (Some(seed), _) => seed..seed + 1,
+        (None, Some(count)) => 0..count,
+        (None, None) => SEEDS,
+    };
+    let (mut told, mut read, mut crashed) = (0, 0, 0);
+    let (mut installed, mut replaced, mut renewed) = (0, 0, 0);
+    let (mut letters, mut changed, mut raised) = (0, 0, 0);
+    let began = Instant::now();
+    for seed in seeds.clone() {
+        let nodes = if seed % 4 == 3 { 5 } else { 3 };
+        let history = sound(seed, Plan { nodes, ..PLAN });
+        told += history.count(|event| matches!(event, Event::Acknowledged { .. }));
+        read += history.count(|event| matches!(event, Event::Read { .. }));
+        crashed += history.count(|event| matches!(event, Event::Crashed { .. }));
+        installed += history.count(|event| matches!(event, Event::Installed { .. }));
+        replaced += history.count(|event| matches!(event, Event::Replaced { .. }));
+        renewed += history.count(|event| matches!(event, Event::BegunAnew { .. }));
+        letters += history.count(|event| matches!(event, Event::Accepted { .. }));
+        changed += history.count(|event| matches!(event, Event::Changed { .. }));
+        raised += history.count(|event| matches!(event, Event::Raised));
+    }
+    println!(
+        "seeds {seeds:?} in {:?}: {told} commands, {letters} letters, {changed} changes, \
+         {read} reads, {crashed} crashes, {installed} snapshots, {replaced} nodes replaced, \
+         {renewed} replicas begun anew, {raised} shards raised to the highest level",
+        began.elapsed()
+    );
+    // A simulation in which nothing happens proves nothing.
+    assert!(told > 20 && read > 20 && crashed > 0 && letters > 0 && changed > 0);
+    // One seed alone need not have everything.
+    let rare = [installed, replaced, renewed, raised];
+    assert!(seeds.end - seeds.start == 1 || !rare.contains(&0));
+}
+
+#[test]
+fn a_seed_gives_the_same_history_again() {
+    for seed in 1..4 {
+        let first = sound(seed, PLAN);
+        assert_eq!(first.difference(&sound(seed, PLAN)), None, "seed {seed}");
+        assert_ne!(first.difference(&sound(seed + 1, PLAN)), None);
+    }
+}
+
+/// Whether some seed shows that one of these promises is broken.
+fn found(mutant: Mutant, promises: &[Broken]) -> bool {
+    MUTANT_SEEDS.into_iter().any(|seed| {
+        let plan = Plan {
+            mutant: Some(mutant),
+            ..PLAN
+        };
+        let broken = simulate_fault(seed, plan).check();
+        promises.iter().any(|promise| broken.contains_key(promise))
+    })
+}
+
+#[test]
+fn a_log_that_is_not_synced_is_found() {
+    let lost = [Broken::OnceAndKept, Broken::SameEntries, Broken::OneVote];
+    assert!(found(Mutant::UnsyncedLog, &lost));
+}
+
+#[test]
+fn a_vote_that_is_forgotten_is_found() {
+    assert!(found(
+        Mutant::ForgottenVote,
+        &[Broken::OneVote, Broken::OneLeader]
+    ));
+}
+
+#[test]
+fn a_read_that_asks_nobody_is_found() {
+    assert!(found(Mutant::UnaskedReads, &[Broken::FreshReads]));
+}
+
+#[test]
+fn an_apply_that_looks_around_is_found() {
+    assert!(found(Mutant::ImpureApply, &[Broken::SameState]));
+}
+
+#[test]
+fn a_snapshot_that_misses_what_was_applied_last_is_found() {
+    assert!(found(Mutant::ShortSnapshots, &[Broken::SameState]));
+}
+
+#[test]
+fn a_purge_of_what_others_need_is_found() {
+    assert!(found(Mutant::UnsentSnapshots, &[Broken::Alive]));
+}
+
+#[test]
+fn an_empty_disk_under_an_old_id_is_found() {
+    let lost = [
+        Broken::OnceAndKept,
+        Broken::SameEntries,
+        Broken::OneVote,
+        Broken::OneLeader,
+    ];
+    assert!(found(Mutant::OldIdentity, &lost));
+}
+
+#[test]
+fn a_replica_that_begins_anew_and_votes_at_once_is_found() {
+    let lost = [Broken::OnceAndKept, Broken::SameEntries, Broken::FreshReads];
+    assert!(found(Mutant::ForgottenPlace, &lost));
+}
+
+#[test]
+fn a_letter_that_is_lost_from_the_spool_is_found() {
+    assert!(found(Mutant::LostLetters, &[Broken::LettersKept]));
+}
+
+#[test]
+fn a_letter_that_is_filed_twice_is_found() {
+    assert!(found(Mutant::ForgottenFilings, &[Broken::LettersKept]));
+}
+
+#[test]
+fn a_uid_that_is_given_twice_is_found() {
+    assert!(found(Mutant::ReusedUids, &[Broken::RisingUids]));
+}
+
+#[test]
+fn a_mod_sequence_that_is_given_twice_is_found() {
+    assert!(found(Mutant::ReusedModSeqs, &[Broken::RisingModSeqs]));
+}

@@ -1,0 +1,74 @@
+//! The audit log: a record is added behind the others, and the oldest ones go.
+
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{Done, RecordActCommand};
+use postino_store_db::Family;
+
+use super::commit::{Commit, Outcome};
+use crate::levels::FIRST_AUDIT;
+use crate::model::{Flow, Rows, directory, fixed};
+
+/// Old records that a new one takes away at most: after a lower limit is set, the rest goes with the
+/// next ones.
+const AT_ONCE: usize = 100;
+/// Among how many of the latest records one is looked for that comes a second time.
+const LATEST: usize = 100;
+
+/// Adds a record, unless it is there: whoever got no answer proposes it again.
+pub(super) fn record(commit: &mut Commit<'_>, command: &RecordActCommand) -> Outcome {
+    let (space, now) = (commit.space(), commit.now_ms());
+    let log = directory::audits(space);
+    let row = fixed(&[&command.event]);
+    let latest = log.clone().reverse();
+    let latest = commit.rows.page(Family::Directory, &latest, LATEST)?;
+    // Each names its act, by a random number.
+    if latest.iter().any(|(_, known)| *known == row) {
+        return Ok(Answer::Done(Done {}));
+    }
+    bring_back(commit, now)?;
+    let mut control = commit.control()?;
+    control.last_audit += 1;
+    let last = control.last_audit;
+    let key = directory::audit(space, now, last);
+    commit.rows.put(Family::Directory, key, row);
+
+    // What was deleted before the first one would be read again each time.
+    let first_ms = control.first_audit_ms.min(now);
+    let log = log.from(directory::audit(space, first_ms, 0));
+    let (mut old, mut first_ms) = (Vec::new(), now);
+    commit.rows.visit(Family::Directory, &log, &mut |key, _| {
+        let (at_ms, number) = directory::parse_audit(key)?;
+        let is_late = now.saturating_sub(at_ms) > command.keep_ms;
+        let is_surplus = last.saturating_sub(number) >= command.keep_records;
+        // The new one stays, whatever the limits say.
+        if number == last || old.len() == AT_ONCE || !(is_late || is_surplus) {
+            first_ms = at_ms;
+            return Ok(Flow::Break(()));
+        }
+        old.push(key.to_vec());
+        Ok(Flow::Continue(()))
+    })?;
+    for key in old {
+        commit.rows.delete_raw(Family::Directory, key);
+    }
+    if commit.shard.level() >= FIRST_AUDIT {
+        control.first_audit_ms = first_ms;
+    }
+    commit.put(Family::Directory, directory::control(space), &control);
+    Ok(Answer::Done(Done {}))
+}
+
+/// Gives the present time to records from the future, of a clock that was far ahead. So records lie in the
+/// order of their numbers, and none outlives its time.
+fn bring_back(commit: &mut Commit<'_>, now: u64) -> Outcome<()> {
+    let space = commit.space();
+    let future = directory::audit(space, now.saturating_add(1), 0);
+    let future = directory::audits(space).from(future);
+    for (key, row) in commit.rows.page(Family::Directory, &future, usize::MAX)? {
+        let (_, number) = directory::parse_audit(&key)?;
+        commit.rows.delete_raw(Family::Directory, key);
+        let key = directory::audit(space, now, number);
+        commit.rows.put(Family::Directory, key, row);
+    }
+    Ok(())
+}

@@ -1,0 +1,135 @@
+//! STORE: flags of messages, conditional if asked (RFC 7162 section 3.1.3).
+
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{FlagOperation, RefusalKind, StoreFlagsAnswer, StoreFlagsCommand};
+use postino_store_db::{DbError, Family, Space};
+
+use super::append::{system_flags, too_many_keywords};
+use super::commit::{Commit, Outcome, refuse};
+use super::filing::{read_ranges, runs_of};
+use crate::model::keywords::KeywordSet;
+use crate::model::mailbox::{self, MailboxRow};
+use crate::model::message::{self, MessageRow};
+use crate::model::{Rows, last_u32};
+
+/// Messages that are looked at to see whether a command would change nothing.
+const LOOK: u32 = 100;
+
+/// Changes flags; messages that have them already keep their mod-sequence.
+pub(super) fn store(commit: &mut Commit<'_>, command: &StoreFlagsCommand) -> Outcome {
+    let mut opened = commit.open(command.account, command.mailbox)?;
+    let room = KeywordSet::room(commit.shard.level());
+    let change = Change::of(&mut opened.mailbox, command, room)?;
+    let (messages, next_uid) = commit.messages(&opened, &command.uids, command.limit)?;
+    let mut mod_seq = None;
+    let mut shown = Vec::with_capacity(messages.len());
+    let mut modified = Vec::new();
+    for (uid, old) in messages {
+        if command
+            .unchanged_since
+            .is_some_and(|since| old.mod_seq > since)
+        {
+            modified.push(uid);
+            continue;
+        }
+        let (system_flags, keywords) = change.apply(&old);
+        let mut row = old;
+        if (system_flags, keywords) != (old.system_flags, old.keywords) {
+            row = MessageRow {
+                system_flags,
+                keywords,
+                mod_seq: *mod_seq.get_or_insert_with(|| opened.next_mod_seq()),
+                ..old
+            };
+            commit.replace(&mut opened, uid, &old, &row);
+        }
+        shown.push(row.shown(uid, &opened.mailbox));
+    }
+    if mod_seq.is_some() {
+        commit.close(&opened);
+    }
+    Ok(Answer::Flags(StoreFlagsAnswer {
+        messages: shown,
+        modified: runs_of(modified),
+        highest_mod_seq: opened.mailbox.highest_mod_seq,
+        next_uid,
+    }))
+}
+
+/// What a command would answer that changes nothing now, since all messages have their flags already:
+/// it need not be in the log. `None` if it would do something, or refuse, or if there is much to look at.
+pub fn unchanged_flags(
+    rows: &impl Rows,
+    space: Space,
+    command: &StoreFlagsCommand,
+) -> Result<Option<StoreFlagsAnswer>, DbError> {
+    let (account, id) = (command.account, command.mailbox);
+    let Some(mut mailbox) = mailbox::find(rows, space, account, id)? else {
+        return Ok(None);
+    };
+    // No message has a keyword yet that would need room.
+    let Ok(change) = Change::of(&mut mailbox, command, 0) else {
+        return Ok(None);
+    };
+    let ranges = command.uids.iter();
+    let ranges = ranges.map(|uids| message::between(space, account, id, uids.first, uids.last));
+    let read = |key: &[u8], value: &[u8]| Ok((last_u32(key)?, MessageRow::decode(value)?));
+    let limit = LOOK.min(command.limit);
+    let (messages, next_uid) = read_ranges(rows, Family::Mailbox, ranges, limit, read)?;
+    let is_left = |row: &MessageRow| {
+        let has_changed = command
+            .unchanged_since
+            .is_some_and(|since| row.mod_seq > since);
+        !has_changed && change.apply(row) == (row.system_flags, row.keywords)
+    };
+    if next_uid != 0 || !messages.iter().all(|(_, row)| is_left(row)) {
+        return Ok(None);
+    }
+    let shown = messages.iter().map(|(uid, row)| row.shown(*uid, &mailbox));
+    Ok(Some(StoreFlagsAnswer {
+        messages: shown.collect(),
+        highest_mod_seq: mailbox.highest_mod_seq,
+        ..StoreFlagsAnswer::default()
+    }))
+}
+
+/// What is done to each message's flags.
+struct Change {
+    operation: FlagOperation,
+    system_flags: u8,
+    keywords: KeywordSet,
+}
+
+impl Change {
+    /// A mailbox has room for `room` keywords.
+    fn of(mailbox: &mut MailboxRow, command: &StoreFlagsCommand, room: usize) -> Outcome<Self> {
+        let operation = command.operation();
+        let keywords = match operation {
+            FlagOperation::Unspecified => {
+                return Err(refuse(RefusalKind::Invalid, "no operation on flags"));
+            }
+            // No message has a keyword that the mailbox does not know.
+            FlagOperation::Remove => mailbox.known_keywords(&command.keywords),
+            FlagOperation::Add | FlagOperation::Replace => {
+                let set = mailbox.keyword_set(&command.keywords, room);
+                set.ok_or_else(too_many_keywords)?
+            }
+        };
+        Ok(Self {
+            operation,
+            system_flags: system_flags(command.system_flags),
+            keywords,
+        })
+    }
+
+    fn apply(&self, row: &MessageRow) -> (u8, KeywordSet) {
+        let (system, keywords) = (row.system_flags, row.keywords);
+        match self.operation {
+            FlagOperation::Add => (system | self.system_flags, keywords | self.keywords),
+            FlagOperation::Remove => (system & !self.system_flags, keywords.without(self.keywords)),
+            FlagOperation::Replace | FlagOperation::Unspecified => {
+                (self.system_flags, self.keywords)
+            }
+        }
+    }
+}

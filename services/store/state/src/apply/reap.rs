@@ -1,0 +1,181 @@
+//! What is old goes: uploads nobody finished, marks nobody will ask for, messages of mailboxes
+//! that were removed. The leader proposes it with the times; each command does a page.
+
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{ReapAnswer, ReapCommand};
+use postino_store_db::{DbError, Family, Key};
+
+use super::commit::{Commit, Outcome};
+use super::upload;
+use crate::levels;
+use crate::model::message::{self, MessageRow};
+use crate::model::spool::{self, DoomedRow, UploadRow};
+use crate::model::{Flow, Range, Rows, decode, last_u64, mailbox};
+
+/// One page of reaping.
+pub(super) fn reap(commit: &mut Commit<'_>, command: &ReapCommand) -> Outcome {
+    let limit = usize::try_from(command.limit).unwrap_or(usize::MAX).max(1);
+    come_back(commit, command);
+    let more = [
+        uploads(commit, command.uploads_before_ms)?,
+        accepted(commit, command.accepted_before_ms, limit)?,
+        filed(commit, command.filed_before_ms, limit)?,
+        appended(commit, command.appended_before_ms, limit)?,
+        doomed(commit, limit)?,
+    ];
+    Ok(Answer::Reaped(ReapAnswer {
+        more: more.contains(&true),
+    }))
+}
+
+/// Floors that lie in the future were set by a clock that was ahead. No letter of now can have been
+/// forgotten, and marks of now must go one day.
+fn come_back(commit: &mut Commit<'_>, command: &ReapCommand) {
+    if commit.shard.level() < levels::SOUND_TIME {
+        return;
+    }
+    // Not the leader's: the next one's clock may be a little behind, and what was forgotten stays so.
+    let now_ms = commit.now_ms();
+    let shard = &mut commit.shard;
+    shard.filed_forgotten_ms = shard.filed_forgotten_ms.min(now_ms);
+    if shard.filed_floor_ms > now_ms {
+        shard.filed_floor_ms = command.filed_before_ms;
+    }
+    if shard.accepted_floor_ms > now_ms {
+        shard.accepted_floor_ms = command.accepted_before_ms;
+    }
+}
+
+fn uploads(commit: &mut Commit<'_>, before_ms: u64) -> Result<bool, DbError> {
+    let space = commit.space();
+    let range = spool::uploads(space);
+    // Uploads under way are few.
+    for (key, row) in commit.rows.page(Family::Spool, &range, usize::MAX)? {
+        let row: UploadRow = decode(row)?;
+        if row.last_ms < before_ms {
+            let id = spool::parse_upload(space, &key)?;
+            upload::discard(commit, &id)?;
+        }
+    }
+    Ok(false)
+}
+
+/// Removes the rows of a range, up to `limit`; true if there may be more.
+fn clear(
+    commit: &mut Commit<'_>,
+    family: Family,
+    range: &Range,
+    limit: usize,
+) -> Result<bool, DbError> {
+    // Without the values: of stories, a page of them may be large.
+    let mut keys = Vec::new();
+    commit.rows.visit(family, range, &mut |key, _| {
+        keys.push(key.to_vec());
+        Ok(match keys.len() < limit {
+            true => Flow::Continue(()),
+            false => Flow::Break(()),
+        })
+    })?;
+    let more = keys.len() == limit;
+    for key in keys {
+        commit.rows.delete_raw(family, key);
+    }
+    Ok(more)
+}
+
+fn accepted(commit: &mut Commit<'_>, before_ms: u64, limit: usize) -> Result<bool, DbError> {
+    let range = spool::marks_between(commit.space(), commit.shard.accepted_floor_ms, before_ms);
+    let more = clear(commit, Family::Spool, &range, limit)?;
+    if !more {
+        commit.shard.accepted_floor_ms = commit.shard.accepted_floor_ms.max(before_ms);
+    }
+    Ok(more)
+}
+
+fn filed(commit: &mut Commit<'_>, before_ms: u64, limit: usize) -> Result<bool, DbError> {
+    commit.shard.filed_forgotten_ms = commit.shard.filed_forgotten_ms.max(before_ms);
+    let (space, from_ms) = (commit.space(), commit.shard.filed_floor_ms);
+    let marks = spool::filed_between(space, from_ms, before_ms);
+    let stories = spool::stories_between(space, from_ms, before_ms);
+    let more = [
+        clear(commit, Family::Dedupe, &marks, limit)?,
+        clear(commit, Family::Spool, &stories, limit)?,
+    ];
+    let more = more.contains(&true);
+    if !more {
+        commit.shard.filed_floor_ms = commit.shard.filed_floor_ms.max(before_ms);
+    }
+    Ok(more)
+}
+
+fn appended(commit: &mut Commit<'_>, before_ms: u64, limit: usize) -> Result<bool, DbError> {
+    let space = commit.space();
+    let range = spool::appended_before(space, before_ms);
+    let rows = commit.rows.page(Family::Dedupe, &range, limit)?;
+    let more = rows.len() == limit;
+    for (key, _) in rows {
+        let (account, upload) = spool::parse_appended_at(space, &key)?;
+        commit
+            .rows
+            .delete(Family::Dedupe, spool::appended(space, account, &upload));
+        commit.rows.delete_raw(Family::Dedupe, key);
+    }
+    Ok(more)
+}
+
+/// What the rows of one kind refer to.
+#[derive(PartialEq, Eq)]
+enum RefersTo {
+    /// Each to an email, which goes with its last message.
+    Email,
+    Nothing,
+}
+
+/// Empties one mailbox that was removed, up to `limit` messages.
+fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
+    use Family::{Change, Mailbox};
+    use RefersTo::{Email, Nothing};
+    let space = commit.space();
+    let all = spool::doomed_from(space, commit.shard.doomed_floor);
+    let Some((doomed, progress)) = commit.rows.head(Family::Spool, &all)? else {
+        return Ok(false);
+    };
+    let (account, id) = (last_u64(&doomed[..doomed.len() - 8])?, last_u64(&doomed)?);
+    let kinds = [
+        (Mailbox, message::all(space, account, id), Email),
+        (Mailbox, mailbox::deleted_all(space, account, id), Nothing),
+        (Mailbox, mailbox::runs(space, account, id), Nothing),
+        (Change, mailbox::changed_all(space, account, id), Nothing),
+        (Change, mailbox::expunged_all(space, account, id), Nothing),
+    ];
+    let mut progress: DoomedRow = decode(progress)?;
+    progress.gone.resize(kinds.len(), Vec::new());
+    let mut more = false;
+    for (kind, (family, range, refers_to)) in kinds.into_iter().enumerate() {
+        let (prefix, gone) = (range.start.clone(), &mut progress.gone[kind]);
+        let rest = range.after(Key::new().bytes(&prefix).bytes(gone));
+        let rows = commit.rows.page(family, &rest, limit)?;
+        more |= rows.len() == limit;
+        if let Some((last, _)) = rows.last() {
+            *gone = last[prefix.len()..].to_vec();
+        }
+        for (key, row) in rows {
+            if refers_to == Email {
+                commit.drop_email(MessageRow::decode(&row)?.email)?;
+            }
+            commit.rows.delete_raw(family, key);
+        }
+    }
+    let keeps_progress = commit.shard.level() >= levels::DOOM_PROGRESS;
+    if keeps_progress {
+        commit.shard.doomed_floor = account;
+    }
+    if !more {
+        commit.rows.delete_raw(Family::Spool, doomed);
+        // Another one may wait.
+        more = commit.rows.head(Family::Spool, &all)?.is_some();
+    } else if keeps_progress {
+        commit.put(Family::Spool, spool::doomed(space, account, id), &progress);
+    }
+    Ok(more)
+}

@@ -1,0 +1,79 @@
+//! Letters that an operator takes out of the queue. The legal moves are the table in `spool`.
+//!
+//! This needs no lease. Its holder may be trying such a letter: what it settles then finds no recipient
+//! that waits, and changes nothing.
+
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{
+    RecipientState, RecipientStatus, RemoveLettersAnswer, RemoveLettersCommand, RemovedLetter,
+};
+use postino_store_db::Family;
+
+use super::commit::{Commit, Outcome};
+use super::settle::close_or_plan;
+use super::spool::{make_due, queue_id};
+use super::story;
+use crate::model::Rows;
+use crate::model::spool::{self, ProgressRow};
+
+pub(super) fn remove_letters(commit: &mut Commit<'_>, command: &RemoveLettersCommand) -> Outcome {
+    let mut answer = RemoveLettersAnswer::default();
+    for letter in &command.letters {
+        let recipients = remove_letter(commit, letter, command.bounce)?;
+        if recipients > 0 {
+            answer.queue_ids.push(letter.queue_id.clone());
+            answer.recipients += recipients;
+        }
+    }
+    Ok(Answer::Removed(answer))
+}
+
+/// Removes the chosen recipients that still wait, or has the letter returned for them; returns how many
+/// they were.
+fn remove_letter(commit: &mut Commit<'_>, letter: &RemovedLetter, bounce: bool) -> Outcome<u64> {
+    let (space, id) = (commit.space(), queue_id(&letter.queue_id)?);
+    let key = spool::progress(space, &id);
+    let Some(old) = commit.rows.row::<ProgressRow>(Family::Spool, key)? else {
+        return Ok(0);
+    };
+    let mut chosen = spool::recipient_states(&commit.rows, space, &id)?;
+    chosen.retain(|state| is_chosen(letter, state));
+    for state in &mut chosen {
+        match bounce {
+            true => cancel(state, commit.stamp_ms()),
+            false => remove(state),
+        }
+        let key = spool::recipient(space, &id, state.recipient);
+        commit.put(Family::Spool, key, state);
+    }
+    if chosen.is_empty() {
+        return Ok(0);
+    }
+    if bounce {
+        make_due(commit, &id, old);
+    } else {
+        let told = story::told(commit, &chosen, &[]);
+        close_or_plan(commit, &id, &old, told)?;
+    }
+    Ok(chosen.len() as u64)
+}
+
+fn is_chosen(letter: &RemovedLetter, state: &RecipientState) -> bool {
+    let named = &letter.recipients;
+    let is_named = named.is_empty() || named.binary_search(&state.recipient).is_ok();
+    is_named && state.status() == RecipientStatus::Pending
+}
+
+/// The queue returns it, since it makes the notification. An attempt that is under way may still put it
+/// off, or deliver it.
+fn cancel(state: &mut RecipientState, now_ms: u64) {
+    state.cancelled = true;
+    state.next_attempt_ms = state.next_attempt_ms.min(now_ms);
+}
+
+fn remove(state: &mut RecipientState) {
+    state.set_status(RecipientStatus::Removed);
+    // What a host said last was not the reason.
+    state.last_reply.clear();
+    state.last_remote.clear();
+}

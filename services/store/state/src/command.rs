@@ -1,0 +1,139 @@
+//! The commands of the replicated log, as bytes and back.
+//!
+//! `proto/postino/store/v1/command.proto` lists them; `apply/` says what each one does.
+
+use bytes::{BufMut, Bytes, BytesMut};
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{Command, CommandAnswer, DeliverTarget};
+use prost::Message;
+
+/// The version in front of each command. A change that an older replica would misread raises it.
+const VERSION: u8 = 1;
+
+/// What a mark for checksums starts with: the version, and the key of the field.
+const MARK: [u8; 3] = [VERSION, 0x82, 0x04];
+
+/// What the commands start with that accept a letter, and file it.
+const LETTERS: [&[u8]; 2] = [&[VERSION, 0x0a], &[VERSION, 0x82, 0x01]];
+
+/// Bytes of such a command that has no room for hundreds of recipients.
+const FEW_RECIPIENTS: usize = 2048;
+
+/// Bytes that are no command of this version. The replica that meets them halts: it is older than
+/// whoever wrote them.
+#[derive(Debug, thiserror::Error)]
+pub enum CommandError {
+    /// The version byte is missing or unknown.
+    #[error("a command of version {0:?}")]
+    Version(Option<u8>),
+    /// The kind is unknown.
+    #[error("a command of a kind that this version does not know")]
+    Kind,
+    /// The bytes are no protobuf message.
+    #[error(transparent)]
+    Prost(#[from] prost::DecodeError),
+}
+
+/// A command's bytes.
+pub fn encode(kind: Kind) -> Bytes {
+    let command = Command { kind: Some(kind) };
+    let mut bytes = BytesMut::with_capacity(1 + command.encoded_len());
+    bytes.put_u8(VERSION);
+    command
+        .encode(&mut bytes)
+        .expect("a buffer grows as far as it has to");
+    bytes.freeze()
+}
+
+/// Reads what [`encode`] wrote, without copying the byte fields.
+pub fn decode(bytes: Bytes) -> Result<Kind, CommandError> {
+    match bytes.first() {
+        Some(&VERSION) => {}
+        version => return Err(CommandError::Version(version.copied())),
+    }
+    let command = Command::decode(bytes.slice(1..))?;
+    command.kind.ok_or(CommandError::Kind)
+}
+
+/// Whether a command is to be taken while the disk has little room: all but those that bring
+/// something new. What makes room, and what settles what was done, must go on.
+pub fn is_urgent(kind: &Kind) -> bool {
+    !matches!(
+        kind,
+        Kind::Accept(_)
+            | Kind::UploadChunk(_)
+            | Kind::Deliver(_)
+            | Kind::Append(_)
+            | Kind::CreateMailbox(_)
+            | Kind::InitAccount(_)
+            | Kind::CreateAccount(_)
+            | Kind::AddDomain(_)
+            | Kind::SetAlias(_)
+            | Kind::BeginAccountMove(_)
+            | Kind::OpenImport(_)
+            | Kind::ImportEmail(_)
+            | Kind::ImportRows(_)
+    )
+}
+
+/// The account that a command is for, if its users or their correspondents sent it and it is for one
+/// only. What the store does by itself is for nobody.
+pub fn account(kind: &Kind) -> Option<u64> {
+    let only = |targets: &[DeliverTarget]| match targets {
+        [target] => Some(target.account),
+        _ => None,
+    };
+    match kind {
+        Kind::Accept(command) if command.recipients == 1 => only(&command.local),
+        Kind::Deliver(command) => only(&command.targets),
+        Kind::Append(command) => Some(command.account),
+        Kind::CreateMailbox(command) => Some(command.account),
+        Kind::DeleteMailbox(command) => Some(command.account),
+        Kind::RenameMailbox(command) => Some(command.account),
+        Kind::Subscribe(command) => Some(command.account),
+        Kind::StoreFlags(command) => Some(command.account),
+        Kind::Transfer(command) => Some(command.account),
+        Kind::Expunge(command) => Some(command.account),
+        Kind::ClaimRecent(command) => Some(command.account),
+        _ => None,
+    }
+}
+
+/// Whether a command is a mark for checksums: told by its first bytes, since every command that is
+/// applied is asked.
+pub(crate) fn is_mark(bytes: &[u8]) -> bool {
+    bytes.starts_with(&MARK)
+}
+
+/// Whether a command is applied in some tens of microseconds: it brings a letter for a few. Told by its first
+/// bytes, too.
+pub(crate) fn is_brief(bytes: &[u8]) -> bool {
+    bytes.len() <= FEW_RECIPIENTS && LETTERS.iter().any(|start| bytes.starts_with(start))
+}
+
+/// Up to which entry bodies are to be summed up at a mark; 0 if all are, or if this is no mark.
+pub fn bodies_upto(command: &Bytes) -> u64 {
+    match is_mark(command).then(|| decode(command.clone())) {
+        Some(Ok(Kind::Checksum(mark))) => mark.bodies_upto,
+        _ => 0,
+    }
+}
+
+/// An answer's bytes, which only this node's own service reads.
+pub(crate) fn encode_answer(answer: Answer) -> Bytes {
+    let answer = CommandAnswer {
+        result: Some(answer),
+    };
+    answer.encode_to_vec().into()
+}
+
+/// Reads what [`encode_answer`] wrote.
+pub fn decode_answer(bytes: Bytes) -> Result<Answer, CommandError> {
+    CommandAnswer::decode(bytes)?
+        .result
+        .ok_or(CommandError::Kind)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,141 @@
+//! The small row of a message: `Mailbox account, 6, mailbox, UID`.
+
+use bytes::Bytes;
+use postino_proto::store::v1 as proto;
+use postino_store_db::{DbError, Key, Space};
+
+use super::Range;
+use super::keywords::{KeywordSet, WORDS};
+use super::mailbox::MailboxRow;
+
+pub(crate) const MESSAGE: u8 = 6;
+
+/// `\Seen` in the system flags.
+pub const SEEN: u8 = 1;
+/// `\Deleted` in the system flags.
+pub const DELETED: u8 = 8;
+/// Every system flag.
+pub(crate) const SYSTEM: u8 = 31;
+
+/// The format of a row whose keywords fit one word, as all did once.
+const NARROW: u8 = 1;
+/// The format of a row with all words of its keywords.
+const WIDE: u8 = 2;
+/// Octets of a row beside its keywords.
+const OTHERS: usize = 36;
+
+/// A message in a mailbox.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct MessageRow {
+    pub email: u64,
+    pub system_flags: u8,
+    pub keywords: KeywordSet,
+    pub mod_seq: u64,
+    pub size: u64,
+    /// INTERNALDATE, Unix milliseconds, and its zone in minutes.
+    pub date_ms: i64,
+    pub date_offset: i16,
+}
+
+impl MessageRow {
+    pub fn encode(&self) -> Bytes {
+        let keywords = self.keywords.words();
+        let mut row = Vec::with_capacity(OTHERS + size_of_val(keywords));
+        row.push(match keywords.len() {
+            1 => NARROW,
+            _ => WIDE,
+        });
+        row.extend_from_slice(&self.email.to_be_bytes());
+        row.push(self.system_flags);
+        for word in keywords {
+            row.extend_from_slice(&word.to_be_bytes());
+        }
+        row.extend_from_slice(&self.mod_seq.to_be_bytes());
+        row.extend_from_slice(&self.size.to_be_bytes());
+        row.extend_from_slice(&self.date_ms.to_be_bytes());
+        row.extend_from_slice(&self.date_offset.to_be_bytes());
+        row.into()
+    }
+
+    pub fn decode(row: &[u8]) -> Result<Self, DbError> {
+        let words = match row.first() {
+            Some(&NARROW) => 1,
+            Some(&WIDE) => WORDS,
+            _ => return Err(DbError::corrupt("the format of a message's row")),
+        };
+        if row.len() != OTHERS + words * size_of::<u64>() {
+            return Err(DbError::corrupt("the row of a message"));
+        }
+        let (email, row) = number(&row[1..]);
+        let (system_flags, mut row) = (row[0], &row[1..]);
+        let mut keywords = [0; WORDS];
+        for word in &mut keywords[..words] {
+            let (octets, rest) = number(row);
+            *word = u64::from_be_bytes(octets);
+            row = rest;
+        }
+        let (mod_seq, row) = number(row);
+        let (size, row) = number(row);
+        let (date_ms, row) = number(row);
+        Ok(Self {
+            email: u64::from_be_bytes(email),
+            system_flags,
+            keywords: KeywordSet::from_words(keywords),
+            mod_seq: u64::from_be_bytes(mod_seq),
+            size: u64::from_be_bytes(size),
+            date_ms: i64::from_be_bytes(date_ms),
+            date_offset: i16::from_be_bytes([row[0], row[1]]),
+        })
+    }
+
+    pub fn is_unseen(&self) -> bool {
+        self.system_flags & SEEN == 0
+    }
+
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.system_flags & DELETED != 0
+    }
+
+    /// As the API shows it; keywords are those of `mailbox`.
+    pub fn shown(&self, uid: u32, mailbox: &MailboxRow) -> proto::MessageRow {
+        proto::MessageRow {
+            uid,
+            email: self.email,
+            system_flags: u32::from(self.system_flags),
+            keywords: mailbox.keyword_names(self.keywords),
+            mod_seq: self.mod_seq,
+            size: self.size,
+            internal_date_ms: self.date_ms,
+            internal_date_offset: i32::from(self.date_offset),
+        }
+    }
+}
+
+/// The next eight bytes of a row whose length is known to suffice.
+fn number(row: &[u8]) -> ([u8; 8], &[u8]) {
+    let (number, rest) = row
+        .split_first_chunk()
+        .expect("the row has its fixed length");
+    (*number, rest)
+}
+
+pub fn message(space: Space, account: u64, mailbox: u64, uid: u32) -> Key {
+    prefix(space, account, mailbox).u32(uid)
+}
+
+fn prefix(space: Space, account: u64, mailbox: u64) -> Key {
+    space.key().u64(account).u8(MESSAGE).u64(mailbox)
+}
+
+pub fn all(space: Space, account: u64, mailbox: u64) -> Range {
+    Range::prefix(prefix(space, account, mailbox))
+}
+
+/// Messages with UIDs from `first` to `last`, both included.
+pub fn between(space: Space, account: u64, mailbox: u64, first: u32, last: u32) -> Range {
+    let range = all(space, account, mailbox).from(message(space, account, mailbox, first));
+    match last.checked_add(1) {
+        Some(end) => range.below(message(space, account, mailbox, end)),
+        None => range,
+    }
+}

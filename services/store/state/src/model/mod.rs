@@ -1,0 +1,32 @@
+//! What the rows of a shard's state are: their keys, their values, and how they are found.
+//!
+//! Keys are big-endian behind the shard's space, and those of mailboxes start with the account,
+//! so that an account is a few ranges. Values are one byte of format, then a prost message or
+//! fixed fields. Both are golden: an upgrade reads what the last version wrote.
+//!
+//! | module      | family              | rows                                                    |
+//! |-------------|---------------------|---------------------------------------------------------|
+//! | `spool`     | Spool, Dedupe       | letters and their stories, due times, marks, uploads    |
+//! | `account`   | Mailbox             | account with quota, credential                          |
+//! | `mailbox`   | Mailbox, Change     | mailboxes, names, subscriptions, UID runs, mod-sequences|
+//! | `message`   | Mailbox             | the small row of each message                           |
+//! | `keywords`  |                     | its keywords, in that row                               |
+//! | `email`     | Email               | immutable emails, counts of references                  |
+//! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
+
+pub mod account;
+pub mod directory;
+pub mod email;
+pub mod keywords;
+pub mod mailbox;
+pub mod message;
+mod rows;
+pub mod spool;
+
+pub(crate) use rows::Visitor;
+pub use rows::{Flow, Range, Rows, decode, encode, fixed};
+
+pub use postino_store_db::{last_u32, last_u64};
+
+#[cfg(test)]
+mod tests;
