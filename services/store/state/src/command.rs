@@ -58,27 +58,75 @@ pub fn decode(bytes: Bytes) -> Result<Kind, CommandError> {
 
 /// Whether a command is to be taken while the disk has little room: all but those that bring
 /// something new. What makes room, and what settles what was done, must go on.
+// No catch-all: every new command needs a decision here.
+#[deny(clippy::wildcard_enum_match_arm)]
 pub fn is_urgent(kind: &Kind) -> bool {
-    !matches!(
-        kind,
+    match kind {
         Kind::Accept(_)
-            | Kind::UploadChunk(_)
-            | Kind::Deliver(_)
-            | Kind::Append(_)
-            | Kind::CreateMailbox(_)
-            | Kind::InitAccount(_)
-            | Kind::CreateAccount(_)
-            | Kind::AddDomain(_)
-            | Kind::SetAlias(_)
-            | Kind::BeginAccountMove(_)
-            | Kind::OpenImport(_)
-            | Kind::ImportEmail(_)
-            | Kind::ImportRows(_)
-    )
+        | Kind::UploadChunk(_)
+        | Kind::Deliver(_)
+        | Kind::Append(_)
+        | Kind::CreateMailbox(_)
+        | Kind::InitAccount(_)
+        | Kind::CreateAccount(_)
+        | Kind::AddDomain(_)
+        | Kind::SetAlias(_)
+        | Kind::BeginAccountMove(_)
+        | Kind::OpenImport(_)
+        | Kind::ImportEmail(_)
+        | Kind::ImportRows(_) => false,
+        Kind::Settle(_)
+        | Kind::Retry(_)
+        | Kind::AcquireLease(_)
+        | Kind::ReleaseLease(_)
+        | Kind::Reap(_)
+        | Kind::ResolveAccept(_)
+        | Kind::Hold(_)
+        | Kind::EndHold(_)
+        | Kind::ReleaseRemote(_)
+        | Kind::RemoveLetters(_)
+        | Kind::DeleteMailbox(_)
+        | Kind::RenameMailbox(_)
+        | Kind::Subscribe(_)
+        | Kind::StoreFlags(_)
+        | Kind::Transfer(_)
+        | Kind::Expunge(_)
+        | Kind::ClaimRecent(_)
+        | Kind::DropAccount(_)
+        | Kind::SetCredential(_)
+        | Kind::FinishImport(_)
+        | Kind::CloseForMove(_)
+        | Kind::LeaveAccount(_)
+        | Kind::AbandonImport(_)
+        | Kind::ReopenAccount(_)
+        | Kind::AddAppPassword(_)
+        | Kind::RevokeAppPassword(_)
+        | Kind::SetQuota(_)
+        | Kind::RemoveDomain(_)
+        | Kind::ActivateAccount(_)
+        | Kind::CloseAccount(_)
+        | Kind::ForgetAccount(_)
+        | Kind::RemoveAlias(_)
+        | Kind::AllocateNode(_)
+        | Kind::RecordNode(_)
+        | Kind::RecordReplicas(_)
+        | Kind::BeginMove(_)
+        | Kind::EndMove(_)
+        | Kind::SwitchAccount(_)
+        | Kind::EndAccountMove(_)
+        | Kind::Checksum(_)
+        | Kind::RaiseLevel(_)
+        | Kind::CallOffAccountMove(_)
+        | Kind::RecordQuota(_)
+        | Kind::RecordAct(_)
+        | Kind::RecordBackup(_) => true,
+    }
 }
 
 /// The account that a command is for, if its users or their correspondents sent it and it is for one
 /// only. What the store does by itself is for nobody.
+// No catch-all: every new command needs a decision here.
+#[deny(clippy::wildcard_enum_match_arm)]
 pub fn account(kind: &Kind) -> Option<u64> {
     let only = |targets: &[DeliverTarget]| match targets {
         [target] => Some(target.account),
@@ -96,7 +144,54 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::Transfer(command) => Some(command.account),
         Kind::Expunge(command) => Some(command.account),
         Kind::ClaimRecent(command) => Some(command.account),
-        _ => None,
+        Kind::Accept(_)
+        | Kind::Settle(_)
+        | Kind::Retry(_)
+        | Kind::AcquireLease(_)
+        | Kind::ReleaseLease(_)
+        | Kind::UploadChunk(_)
+        | Kind::Reap(_)
+        | Kind::ResolveAccept(_)
+        | Kind::Hold(_)
+        | Kind::EndHold(_)
+        | Kind::ReleaseRemote(_)
+        | Kind::RemoveLetters(_)
+        | Kind::InitAccount(_)
+        | Kind::DropAccount(_)
+        | Kind::SetCredential(_)
+        | Kind::OpenImport(_)
+        | Kind::ImportEmail(_)
+        | Kind::ImportRows(_)
+        | Kind::FinishImport(_)
+        | Kind::CloseForMove(_)
+        | Kind::LeaveAccount(_)
+        | Kind::AbandonImport(_)
+        | Kind::ReopenAccount(_)
+        | Kind::AddAppPassword(_)
+        | Kind::RevokeAppPassword(_)
+        | Kind::SetQuota(_)
+        | Kind::AddDomain(_)
+        | Kind::RemoveDomain(_)
+        | Kind::CreateAccount(_)
+        | Kind::ActivateAccount(_)
+        | Kind::CloseAccount(_)
+        | Kind::ForgetAccount(_)
+        | Kind::SetAlias(_)
+        | Kind::RemoveAlias(_)
+        | Kind::AllocateNode(_)
+        | Kind::RecordNode(_)
+        | Kind::RecordReplicas(_)
+        | Kind::BeginMove(_)
+        | Kind::EndMove(_)
+        | Kind::BeginAccountMove(_)
+        | Kind::SwitchAccount(_)
+        | Kind::EndAccountMove(_)
+        | Kind::Checksum(_)
+        | Kind::RaiseLevel(_)
+        | Kind::CallOffAccountMove(_)
+        | Kind::RecordQuota(_)
+        | Kind::RecordAct(_)
+        | Kind::RecordBackup(_) => None,
     }
 }
 

@@ -111,6 +111,8 @@ impl Levels {
 }
 
 /// The level that a command needs.
+// No catch-all: every new command needs a decision here.
+#[deny(clippy::wildcard_enum_match_arm)]
 pub fn needed(kind: &Kind) -> u32 {
     match kind {
         Kind::Checksum(mark) if mark.bodies_upto > 0 => PARTIAL_MARKS,
@@ -138,7 +140,40 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::ForgetAccount(forget) if forget.last_uid_validity > 0 => UID_VALIDITY_FLOORS,
         Kind::RecordAct(_) => AUDIT,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
-        _ => LOWEST,
+        Kind::Accept(_)
+        | Kind::Settle(_)
+        | Kind::Retry(_)
+        | Kind::AcquireLease(_)
+        | Kind::ReleaseLease(_)
+        | Kind::UploadChunk(_)
+        | Kind::Reap(_)
+        | Kind::ResolveAccept(_)
+        | Kind::Deliver(_)
+        | Kind::Append(_)
+        | Kind::CreateMailbox(_)
+        | Kind::DeleteMailbox(_)
+        | Kind::RenameMailbox(_)
+        | Kind::Subscribe(_)
+        | Kind::StoreFlags(_)
+        | Kind::Transfer(_)
+        | Kind::Expunge(_)
+        | Kind::ClaimRecent(_)
+        | Kind::InitAccount(_)
+        | Kind::DropAccount(_)
+        | Kind::SetCredential(_)
+        | Kind::AddDomain(_)
+        | Kind::RemoveDomain(_)
+        | Kind::CreateAccount(_)
+        | Kind::ActivateAccount(_)
+        | Kind::CloseAccount(_)
+        | Kind::ForgetAccount(_)
+        | Kind::SetAlias(_)
+        | Kind::RemoveAlias(_)
+        | Kind::AllocateNode(_)
+        | Kind::RecordNode(_)
+        | Kind::RecordReplicas(_)
+        | Kind::BeginMove(_)
+        | Kind::EndMove(_) => LOWEST,
     }
 }
 
