@@ -6,9 +6,9 @@
 
 use bytes::Bytes;
 use postino_store_db::{DbError, Family};
-use postino_store_state::model::email::{self, EmailRow};
-use postino_store_state::model::spool::{self, BodyPart, LetterRow};
-use postino_store_state::model::{decode, last_u32, last_u64};
+use postino_store_state::model::email::EmailRow;
+use postino_store_state::model::spool::{BodyPart, LetterRow};
+use postino_store_state::model::{RowKind, decode, last_u32, last_u64};
 
 /// References held at once: 24 bytes each.
 const AT_ONCE: usize = 4 << 20;
@@ -153,11 +153,39 @@ pub(super) fn place(key: &[u8]) -> Result<Place, DbError> {
 
 /// What a row refers to.
 fn parts(family: Family, key: &[u8], value: &Bytes) -> Result<Vec<BodyPart>, DbError> {
-    Ok(match (family, key.first()) {
-        (Family::Spool, Some(&spool::LETTER)) => decode::<LetterRow>(value.clone())?.body,
-        (Family::Spool, Some(&spool::CHUNK)) => vec![decode(value.clone())?],
-        (Family::Email, Some(&email::EMAIL)) => decode::<EmailRow>(value.clone())?.body,
-        _ => Vec::new(),
+    let Some(kind) = RowKind::of(family, key) else {
+        return Ok(Vec::new());
+    };
+    Ok(match kind {
+        RowKind::Letter => decode::<LetterRow>(value.clone())?.body,
+        RowKind::Chunk => vec![decode(value.clone())?],
+        RowKind::Email => decode::<EmailRow>(value.clone())?.body,
+        RowKind::Credential
+        | RowKind::Name
+        | RowKind::Subscription
+        | RowKind::Mailbox
+        | RowKind::Filed
+        | RowKind::Appended
+        | RowKind::AppendedAt
+        | RowKind::Message
+        | RowKind::Deleted
+        | RowKind::Run
+        | RowKind::Changed
+        | RowKind::Expunged
+        | RowKind::Account
+        | RowKind::EmailRefs
+        | RowKind::BodyRefs
+        | RowKind::BodyPieces
+        | RowKind::Ahead
+        | RowKind::Recipient
+        | RowKind::Due
+        | RowKind::Mark
+        | RowKind::Progress
+        | RowKind::Lease
+        | RowKind::Upload
+        | RowKind::Shard
+        | RowKind::Doomed
+        | RowKind::Story => Vec::new(),
     })
 }
 

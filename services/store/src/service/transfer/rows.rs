@@ -4,7 +4,7 @@ use bytes::Bytes;
 use postino_proto::store::v1::{ImportedRow, RowsPlace};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_state::model::message::{self, MessageRow};
-use postino_store_state::model::{Flow, Range, Rows, account, mailbox, spool};
+use postino_store_state::model::{Flow, Range, RowKind, Rows, mailbox, spool};
 
 /// Rows that are looked at for one page, and octets after which it is full.
 const LOOKED_AT: usize = 20_000;
@@ -37,28 +37,12 @@ pub(super) fn ranges(
     space: Space,
     id: u64,
 ) -> Result<Vec<(Family, Range)>, DbError> {
-    let mut ranges = vec![
-        (
-            Family::Mailbox,
-            Range::prefix(account::credential(space, id)),
-        ),
-        (Family::Mailbox, mailbox::names(space, id)),
-        (Family::Mailbox, mailbox::subscriptions(space, id)),
-        (Family::Mailbox, mailbox::mailboxes(space, id)),
-        (Family::Dedupe, spool::filed_all(space)),
-        (Family::Dedupe, spool::appended_of(space, id)),
-        (Family::Dedupe, spool::appended_at_all(space)),
-    ];
+    let mut ranges: Vec<_> = RowKind::moving_first(space, id).collect();
     for (mailbox, _) in mailbox::all(rows, space, id)? {
-        ranges.extend([
-            (Family::Mailbox, message::all(space, id, mailbox)),
-            (Family::Mailbox, mailbox::deleted_all(space, id, mailbox)),
-            (Family::Mailbox, mailbox::runs(space, id, mailbox)),
-            (Family::Change, mailbox::changed_all(space, id, mailbox)),
-            (Family::Change, mailbox::expunged_all(space, id, mailbox)),
-        ]);
+        ranges.extend(RowKind::of_mailbox(space, id, mailbox));
     }
-    Ok(ranges)
+    let ranges = ranges.into_iter();
+    Ok(ranges.map(|(kind, range)| (kind.family(), range)).collect())
 }
 
 /// Some rows of one family.

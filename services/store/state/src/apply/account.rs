@@ -14,7 +14,7 @@ use super::{hold, mailbox};
 use crate::levels;
 use crate::model::account::{self, AccountRow};
 use crate::model::mailbox as rows;
-use crate::model::{Rows, last_u64};
+use crate::model::{RowKind, Rows, last_u64};
 
 /// The mailboxes of a new account beside INBOX, all subscribed.
 const MAILBOXES: [(&str, SpecialUse); 4] = [
@@ -109,13 +109,11 @@ pub(super) fn clear(
     for (key, _) in commit.rows.page(Family::Mailbox, &range, usize::MAX)? {
         mailbox::doom(commit, id, &mut row, last_u64(&key)?)?;
     }
-    let range = rows::subscriptions(space, id);
-    for (key, _) in commit.rows.page(Family::Mailbox, &range, usize::MAX)? {
-        commit.rows.delete_raw(Family::Mailbox, key);
+    for (kind, range) in RowKind::of_account(space, id) {
+        for (key, _) in commit.rows.page(kind.family(), &range, usize::MAX)? {
+            commit.rows.delete_raw(kind.family(), key);
+        }
     }
-    commit
-        .rows
-        .delete(Family::Mailbox, account::credential(space, id));
     commit.put_account(id, mark);
     Ok(())
 }

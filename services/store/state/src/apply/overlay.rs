@@ -6,7 +6,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 use postino_store_db::{Db, DbError, Direction, Family, Key, Space, WriteBatch};
 
-use crate::model::{Flow, Range, Rows, Visitor};
+use crate::model::{Flow, Range, RowKind, Rows, Visitor};
 
 /// A row as it will be: `None` is removed.
 type Pending = BTreeMap<Vec<u8>, Option<Bytes>>;
@@ -47,6 +47,13 @@ impl<'a> Overlay<'a> {
     }
 
     pub(crate) fn put(&mut self, family: Family, key: Key, value: Bytes) {
+        debug_assert!(
+            family == Family::Directory || {
+                let tail = &key.as_slice()[self.space.key().as_slice().len()..];
+                RowKind::of(family, tail).is_some()
+            },
+            "this kind of row is missing in model/kinds.rs: {family:?}, {key:?}"
+        );
         self.set(family, key.into_vec(), Some(value));
     }
 
@@ -159,6 +166,17 @@ mod tests {
     use super::*;
     use postino_store_db::DbSettings;
     use postino_types::ShardId;
+
+    #[test]
+    #[cfg(debug_assertions)]
+    #[should_panic(expected = "missing in model/kinds.rs")]
+    fn a_row_that_moves_and_removals_do_not_know_is_not_written() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let space = db.space(ShardId::new(1)).unwrap();
+        let key = space.key().u64(7).u8(200);
+        Overlay::new(&db, space).put(Family::Mailbox, key, Bytes::new());
+    }
 
     #[test]
     fn a_range_shows_the_batch_on_top_of_the_database() {

@@ -8,9 +8,9 @@ use postino_store_db::{DbError, Family, Key};
 use super::commit::{Commit, Outcome};
 use super::upload;
 use crate::levels;
-use crate::model::message::{self, MessageRow};
+use crate::model::message::MessageRow;
 use crate::model::spool::{self, DoomedRow, UploadRow};
-use crate::model::{Flow, Range, Rows, decode, last_u64, mailbox};
+use crate::model::{Flow, Range, RowKind, Rows, decode, last_u64};
 
 /// One page of reaping.
 pub(super) fn reap(commit: &mut Commit<'_>, command: &ReapCommand) -> Outcome {
@@ -123,36 +123,21 @@ fn appended(commit: &mut Commit<'_>, before_ms: u64, limit: usize) -> Result<boo
     Ok(more)
 }
 
-/// What the rows of one kind refer to.
-#[derive(PartialEq, Eq)]
-enum RefersTo {
-    /// Each to an email, which goes with its last message.
-    Email,
-    Nothing,
-}
-
 /// Empties one mailbox that was removed, up to `limit` messages.
 fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
-    use Family::{Change, Mailbox};
-    use RefersTo::{Email, Nothing};
     let space = commit.space();
     let all = spool::doomed_from(space, commit.shard.doomed_floor);
     let Some((doomed, progress)) = commit.rows.head(Family::Spool, &all)? else {
         return Ok(false);
     };
     let (account, id) = (last_u64(&doomed[..doomed.len() - 8])?, last_u64(&doomed)?);
-    let kinds = [
-        (Mailbox, message::all(space, account, id), Email),
-        (Mailbox, mailbox::deleted_all(space, account, id), Nothing),
-        (Mailbox, mailbox::runs(space, account, id), Nothing),
-        (Change, mailbox::changed_all(space, account, id), Nothing),
-        (Change, mailbox::expunged_all(space, account, id), Nothing),
-    ];
+    let kinds: Vec<_> = RowKind::of_mailbox(space, account, id).collect();
     let mut progress: DoomedRow = decode(progress)?;
     progress.gone.resize(kinds.len(), Vec::new());
     let mut more = false;
-    for (kind, (family, range, refers_to)) in kinds.into_iter().enumerate() {
-        let (prefix, gone) = (range.start.clone(), &mut progress.gone[kind]);
+    for (place, (kind, range)) in kinds.into_iter().enumerate() {
+        let family = kind.family();
+        let (prefix, gone) = (range.start.clone(), &mut progress.gone[place]);
         let rest = range.after(Key::new().bytes(&prefix).bytes(gone));
         let rows = commit.rows.page(family, &rest, limit)?;
         more |= rows.len() == limit;
@@ -160,7 +145,8 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
             *gone = last[prefix.len()..].to_vec();
         }
         for (key, row) in rows {
-            if refers_to == Email {
+            // An email goes with its last message.
+            if kind == RowKind::Message {
                 commit.drop_email(MessageRow::decode(&row)?.email)?;
             }
             commit.rows.delete_raw(family, key);

@@ -12,7 +12,7 @@ use postino_types::ShardId;
 use super::Rows;
 
 pub const ACCOUNT: u8 = 1;
-const CREDENTIAL: u8 = 2;
+pub(super) const CREDENTIAL: u8 = 2;
 
 /// An account: what it uses, what it may use, and its counters.
 #[derive(Clone, PartialEq, prost::Message)]

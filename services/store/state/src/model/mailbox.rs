@@ -20,12 +20,12 @@ use super::keywords::KeywordSet;
 use super::{Range, Rows, decode, last_u32, last_u64};
 
 pub const MAILBOX: u8 = 3;
-const NAME: u8 = 4;
-const SUBSCRIBED: u8 = 5;
-const DELETED: u8 = 7;
-const RUN: u8 = 8;
-const CHANGED: u8 = 1;
-const EXPUNGED: u8 = 2;
+pub(super) const NAME: u8 = 4;
+pub(super) const SUBSCRIBED: u8 = 5;
+pub(super) const DELETED: u8 = 7;
+pub(super) const RUN: u8 = 8;
+pub(super) const CHANGED: u8 = 1;
+pub(super) const EXPUNGED: u8 = 2;
 
 /// The id of every account's INBOX, which is never renamed away.
 pub const INBOX: u64 = 1;

@@ -12,17 +12,20 @@
 //! | `message`   | Mailbox             | the small row of each message                           |
 //! | `keywords`  |                     | its keywords, in that row                               |
 //! | `email`     | Email               | immutable emails, counts of references                  |
+//! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
 
 pub mod account;
 pub mod directory;
 pub mod email;
 pub mod keywords;
+mod kinds;
 pub mod mailbox;
 pub mod message;
 mod rows;
 pub mod spool;
 
+pub use kinds::RowKind;
 pub(crate) use rows::Visitor;
 pub use rows::{Flow, Range, Rows, decode, encode, fixed};
 

@@ -30,17 +30,17 @@ use super::{Range, Rows, decode};
 pub use super::email::BodyPart;
 
 pub const LETTER: u8 = 1;
-const RECIPIENT: u8 = 2;
-const DUE: u8 = 3;
-const MARK: u8 = 4;
-const PROGRESS: u8 = 5;
+pub(super) const RECIPIENT: u8 = 2;
+pub(super) const DUE: u8 = 3;
+pub(super) const MARK: u8 = 4;
+pub(super) const PROGRESS: u8 = 5;
 pub const LEASE: u8 = 6;
 pub const UPLOAD: u8 = 7;
 pub const CHUNK: u8 = 8;
 pub const SHARD: u8 = 9;
-const DOOMED: u8 = 10;
-const STORY: u8 = 11;
-const FILED: u8 = 1;
+pub(super) const DOOMED: u8 = 10;
+pub(super) const STORY: u8 = 11;
+pub(super) const FILED: u8 = 1;
 pub const APPENDED: u8 = 2;
 pub const APPENDED_AT: u8 = 3;
 
