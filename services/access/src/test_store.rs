@@ -9,13 +9,11 @@ use postino_client::{Channels, StoreClient, StoreClientConfig};
 use postino_config::{AuthConfig, ByteSize, Duration as Setting, GrpcConfig};
 use postino_proto::admin::v1::admin_client::AdminClient;
 use postino_proto::admin::v1::{AddAccountRequest, AddDomainRequest};
-use postino_proto::cluster::v1::StatusRequest;
-use postino_proto::cluster::v1::cluster_client::ClusterClient;
 use postino_proto::store::v1::Credential;
 use postino_store::{Store, StoreConfig};
 use postino_types::{AccountId, ShardId};
 use tokio::net::TcpListener;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Channel, Endpoint, Server};
 
@@ -35,7 +33,6 @@ pub(crate) struct TestStore {
     /// A new account, with the mailboxes that the store creates for it.
     pub(crate) account: MailAccount,
     pub(crate) faults: Faults,
-    channel: Channel,
 }
 
 impl TestStore {
@@ -94,30 +91,12 @@ impl TestStore {
 
         let endpoint = Endpoint::from_shared(endpoint).expect("a URL");
         let channel = endpoint.connect_lazy();
-        let (id, shard) = add_account(channel.clone()).await;
+        let (id, shard) = add_account(channel).await;
         Self {
             account: MailAccount::new(client.clone(), id, shard),
             client,
             faults,
-            channel,
         }
-    }
-
-    /// Waits until every shard has the highest feature level.
-    pub(crate) async fn highest_level(&self) {
-        let mut cluster = ClusterClient::new(self.channel.clone());
-        let raised = async {
-            loop {
-                let status = cluster.status(StatusRequest {}).await;
-                let status = status.expect("a status").into_inner();
-                let mut levels = status.groups.iter().map(|group| group.level);
-                if levels.all(|level| level == status.highest_level) {
-                    return;
-                }
-                sleep(Duration::from_millis(10)).await;
-            }
-        };
-        timeout(DEADLINE, raised).await.expect("raised in time");
     }
 }
 

@@ -89,7 +89,8 @@ pub enum Readiness {
     NoCluster,
     /// These shards have no leader that this node knows of.
     NoLeader(Vec<u32>),
-    /// This node's replicas of these shards have not caught up yet, or go no further.
+    /// This node's replicas of these shards have not caught up yet, or go no further. In a new cluster,
+    /// all shards are behind until they have reached the feature level of this build.
     Behind(Vec<u32>),
     /// It has joined, and shards lack replicas that are still to come.
     Newcomer,
@@ -255,6 +256,9 @@ impl Store {
         }
         if self.cluster.newcomer().is_one() {
             return Readiness::Newcomer;
+        }
+        if !self.context.placement.has_risen() {
+            return Readiness::Behind(shards(&|_| true));
         }
         // One that is on its way here to spread the load holds nothing up: the others do without it.
         let behind = shards(&|group| {

@@ -349,7 +349,6 @@ async fn many_changes() {
 #[tokio::test]
 async fn many_keywords() {
     let stage = Stage::start(PlaintextPolicy::Loopback, None).await;
-    stage.store.highest_level().await;
     let script = include_str!("tests/many_keywords.txt").replace("<keywords>", &all_keywords(4));
     play(&script, &stage).await;
 }
@@ -445,7 +444,6 @@ async fn large_messages_are_refused_while_others_have_the_memory() {
 #[tokio::test]
 async fn rows_with_many_keywords_are_not_all_held_at_once() {
     let stage = Stage::start(PlaintextPolicy::Loopback, None).await;
-    stage.store.highest_level().await;
     let keywords = all_keywords(100);
     let mut script = inbox_of([append(&keywords, &["Subject: a", "", "some text"])]);
     script += &copied_up_to(128);

@@ -155,6 +155,8 @@ impl Conductor<'_> {
         let raised: usize = join_all(raises).await.into_iter().sum();
         self.acted = Instant::now();
         self.raises.tried(raised, self.acted);
+        // The next rise, and the readiness of a new cluster, wait for a report.
+        context.placement.report_soon();
         raised
     }
 

@@ -66,6 +66,17 @@ fn next(facts: &Facts, heard: &Heard) -> Option<Raise> {
     (!shards.is_empty()).then_some(Raise { level, shards })
 }
 
+/// Whether some shard is still at the first level, although the nodes support more. The first rise goes
+/// straight to the highest level that all of them support.
+pub(super) fn is_first_rise_pending(heard: &Heard) -> bool {
+    let has_risen = |shard: ShardId| {
+        let mut groups = heard.nodes.keys().filter_map(|node| heard.of(*node, shard));
+        groups.any(|group| group.level >= MARKS)
+    };
+    let can_rise = heard.nodes.values().all(|node| node.highest_level >= MARKS);
+    can_rise && !heard.shards().into_iter().all(has_risen)
+}
+
 #[cfg(test)]
 mod tests {
     use postino_proto::cluster::v1::{Group, Node, ReportRequest};
@@ -144,5 +155,16 @@ mod tests {
         let removed = facts.nodes.get_mut(&NodeId::new(3)).unwrap();
         removed.state = NodeState::Removed.into();
         assert!(next(&facts, &heard).is_some());
+    }
+
+    #[test]
+    fn only_a_new_cluster_waits_for_its_first_rise() {
+        let pending = |highest, shards| is_first_rise_pending(&cluster(highest, shards).1);
+        assert!(pending(&[7, 7], &[1, 0]));
+        assert!(pending(&[7, 7], &[7, 0]));
+        assert!(!pending(&[7, 7], &[7, 7]));
+        // A rolling upgrade must not make nodes wait.
+        assert!(!pending(&[8, 8], &[7, 7]));
+        assert!(!pending(&[7, 1], &[1, 1]));
     }
 }

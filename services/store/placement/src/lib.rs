@@ -80,6 +80,9 @@ pub struct Placement {
     control_term: AtomicU64,
     /// This node is about to stop: it wants no leads.
     stopping: AtomicBool,
+    /// The shards have had their first rise of the feature level. Never unset: an upgrade must not make
+    /// a node unready.
+    risen: AtomicBool,
     /// Somebody asked to even out; until that is done.
     rebalancing: AtomicBool,
     /// Shards in which this node has a vote, as the leader of the control group last said.
@@ -99,6 +102,15 @@ impl Placement {
     /// leads no longer may not know it.
     fn is_latest(&self, term: u64) -> bool {
         self.control_term.fetch_max(term, Ordering::Relaxed) <= term
+    }
+
+    /// Whether the cluster is past its first rise of the feature level, so that every feature works.
+    pub fn has_risen(&self) -> bool {
+        self.risen.load(Ordering::Relaxed)
+    }
+
+    fn rise(&self) {
+        self.risen.store(true, Ordering::Relaxed);
     }
 
     /// There is news to report.

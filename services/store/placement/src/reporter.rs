@@ -8,6 +8,7 @@ use postino_proto::cluster::v1::{ReportRequest, ReportResponse};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::{group_out, node_in, node_out};
 use postino_store_raft::{Group, NodeAddress, RaftNode};
+use postino_store_state::levels::MARKS;
 use postino_types::ShardId;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Status};
@@ -24,6 +25,10 @@ const TRIES: usize = 6;
 /// Reports at every interval, and at once when there is news, until the node stops.
 pub async fn run(context: Context, node: RaftNode, stop: CancellationToken) {
     let interval = context.config.placement.interval.get();
+    // A restart does not wait for an answer.
+    if context.shards.level(ShardId::CONTROL) >= MARKS {
+        context.placement.rise();
+    }
     loop {
         if let Err(status) = tell(&context, &node).await {
             tracing::debug!(%status, "nobody took the report");
@@ -50,6 +55,9 @@ async fn tell(context: &Context, node: &RaftNode) -> Result<(), Status> {
         if let (Some(group), Some(leading)) = (group, leader.node) {
             group.hear(leader.term, node_in(leading));
         }
+    }
+    if !answer.first_rise_pending {
+        context.placement.rise();
     }
     if answer.clock_ms > 0 {
         postino_clock::agree(answer.clock_ms);

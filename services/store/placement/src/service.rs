@@ -22,6 +22,7 @@ use super::Context;
 use super::conductor::GIVE_LEAD;
 use super::driver::WORK;
 use super::facts::{Facts, members, record};
+use super::levels::is_first_rise_pending;
 use super::overview::overview;
 use super::renewal;
 
@@ -38,6 +39,10 @@ pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportRes
     context.placement.reports.take(report, now);
     let heard = context.heard();
     let facts = context.placement.facts();
+    let first_rise_pending = is_first_rise_pending(&heard);
+    if first_rise_pending && !context.placement.has_risen() {
+        context.placement.plan_now.notify_one();
+    }
     let left = id.map_or_else(Vec::new, |id| facts.left(id, &heard));
     let recorded = id.filter(|id| facts.nodes.contains_key(id));
     let duties = recorded.map(|id| Duties {
@@ -60,6 +65,7 @@ pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportRes
         left: left.into_iter().map(ShardId::get).collect(),
         clock_ms: heard.clock_ms(now).unwrap_or(0),
         duties,
+        first_rise_pending,
     })
 }
 
