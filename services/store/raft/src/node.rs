@@ -207,6 +207,17 @@ impl RaftNode {
         &self.inner.counters
     }
 
+    /// Waits until everything that was written before this call is durable.
+    pub(crate) async fn synced(&self) -> std::io::Result<()> {
+        self.inner.starter.sync.synced().await
+    }
+
+    /// The connections to the peers, for tests that send what openraft would.
+    #[cfg(test)]
+    pub(crate) fn shared_network(&self) -> Arc<Network> {
+        Arc::clone(&self.inner.starter.network)
+    }
+
     /// Writes that wait for the next sync.
     pub fn waiting_writes(&self) -> usize {
         self.inner.starter.sync.waiting()

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use super::link::{Link, LinkError, Receipt};
 use super::snapshot::{self, Shipment};
-use super::{Network, message};
+use super::{Network, guard, message};
 use crate::codec::CodecError;
 use crate::retention::Retention;
 use crate::snapshot::ShardSnapshot;
@@ -128,6 +128,7 @@ async fn send_append(
     shard: ShardId,
     request: AppendEntriesRequest<Config>,
 ) -> Result<Sent, RPCError<Config>> {
+    guard::check_commit(&request)?;
     let previous = request.prev_log_id;
     let last = request.entries.last().map_or(previous, |e| Some(e.log_id));
     let append = message::append_out(&request).map_err(codec_error)?;
@@ -178,6 +179,7 @@ impl RaftNetworkV2<Config> for Client {
         request: AppendEntriesRequest<Config>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Config>, RPCError<Config>> {
+        guard::check_commit(&request)?;
         let append = message::append_out(&request).map_err(codec_error)?;
         match self.ask(Kind::Append(append), &option).await? {
             Kind::Appended(response) => {

@@ -10,6 +10,7 @@
 
 mod client;
 mod frame;
+mod guard;
 mod link;
 pub(super) mod message;
 mod pacer;

@@ -17,7 +17,7 @@ use tonic::{Status, Streaming};
 
 use super::link::Link;
 use super::service::{HELLO, check};
-use super::{Network, message};
+use super::{Network, guard, message};
 use crate::Group;
 use crate::codec::{vote_in, vote_out};
 use crate::node::RaftNode;
@@ -126,6 +126,7 @@ pub(super) async fn receive(
     };
     let installed = group.raft().install_full_snapshot(vote, snapshot).await;
     let installed = installed.map_err(|error| Status::unavailable(error.to_string()))?;
+    guard::sync_before_acknowledging(node).await?;
     Ok(response(&installed.vote))
 }
 

@@ -2,6 +2,7 @@ mod catching_up;
 mod cluster;
 mod crashes;
 mod full_disk;
+mod guards;
 mod load;
 mod releasing;
 mod repairing;
