@@ -11,7 +11,7 @@ eval "$settings"
 unset CARGO_INCREMENTAL
 ours=(opt-level=1 codegen-units=16 debug-assertions=true)
 if [ "$1" = --dev ]; then
-    ours=(opt-level=0 codegen-units=256 debug-assertions=true incremental=true)
+    ours=(opt-level=0 codegen-units=256 debug=0 debug-assertions=true incremental=true)
     # Unoptimised futures need more stack.
     export RUST_MIN_STACK=${RUST_MIN_STACK:-16777216}
     shift
