@@ -2,8 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-/// Messages with a password in them. What they print is in `src/secret.rs`.
-const SECRET: [&str; 4] = [
+/// Messages with a password or a key in them. What they print is in `src/secret.rs`.
+const SECRET: &[&str] = &[
+    ".postino.store.v1.Record",
+    ".postino.store.v1.PutRecordRequest",
     ".postino.account.v1.Proof",
     ".postino.account.v1.SetPasswordRequest",
     ".postino.account.v1.AddAppPasswordResponse",

@@ -4,6 +4,7 @@
 //! The `.proto` files below `proto/postino/` are the documentation of each call.
 
 pub mod convert;
+mod destination;
 mod email;
 pub mod fault;
 mod secret;
@@ -43,3 +44,6 @@ generated! {
     /// Raft between store nodes.
     raft = "postino.raft.v1";
 }
+
+/// The key of the `RecordKind::Cluster` record that has the cluster's first feature level.
+pub const CREATED_AT_LEVEL: &str = "created-at-level";

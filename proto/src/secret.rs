@@ -1,8 +1,27 @@
-//! Messages that carry a password print all but that.
+//! Messages that carry a password or a key print all but that.
 
 use std::fmt;
 
-use crate::{account, admin};
+use crate::{account, admin, store};
+
+impl fmt::Debug for store::v1::Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Record")
+            .field("key", &self.key)
+            .field("version", &self.version)
+            .field("expires_ms", &self.expires_ms)
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for store::v1::PutRecordRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PutRecordRequest")
+            .field("kind", &self.kind)
+            .field("key", &self.key)
+            .finish_non_exhaustive()
+    }
+}
 
 impl fmt::Debug for account::v1::Proof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -50,6 +50,7 @@ fn envelopes_are_golden() {
         accepted_ms: 7,
         origin: Some(origin),
         message_id: "<m>".into(),
+        spam: false,
     };
     check(
         envelope,

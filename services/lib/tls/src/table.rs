@@ -75,6 +75,12 @@ const TABLE: &[Row] = &[
         &[ROUTING, INGRESS, ACCESS, STORE],
     ),
     ("postino.store.v1.Directory", &["Announce"], &[QUEUE]),
+    // The store checks the role again for each kind of record.
+    (
+        "postino.store.v1.Records",
+        &["GetRecord", "ListRecords", "PutRecord"],
+        &[ROUTING, QUEUE, INGRESS],
+    ),
     // The spool: ingress brings letters, the queue works them off.
     (
         "postino.store.v1.Spool",

@@ -456,7 +456,10 @@ impl Store for MemoryStore {
         let id: QueueId = begin.queue_id.parse().expect("an id");
         let message = state.letters[&id].1.clone();
         let mut results = Vec::new();
-        for DeliverTarget { recipient, account } in begin.targets {
+        for DeliverTarget {
+            recipient, account, ..
+        } in begin.targets
+        {
             let exile = state.exiled.contains(&account).then_some(99);
             if let Some(shard) = exile.or(state.left.get(&begin.shard).copied()) {
                 results.push(DeliverResult {

@@ -27,6 +27,7 @@ mod mover;
 mod nodes;
 mod pages;
 mod propose;
+mod records;
 mod removal;
 mod saga;
 mod same_cluster;
@@ -54,6 +55,7 @@ use postino_proto::store::v1::directory_server::DirectoryServer;
 use postino_proto::store::v1::logins_server::LoginsServer;
 use postino_proto::store::v1::mail_store_server::MailStoreServer;
 use postino_proto::store::v1::marks_server::MarksServer;
+use postino_proto::store::v1::records_server::RecordsServer;
 use postino_proto::store::v1::shards_server::ShardsServer;
 use postino_proto::store::v1::spool_server::SpoolServer;
 use postino_proto::store::v1::transfer_server::TransferServer;
@@ -202,6 +204,8 @@ impl Context {
         let (accounts, comparer) = (&self.accounts, &self.comparer);
         add!(accounts: TransferServer);
         add!(comparer: ChecksumsServer);
+        let records = records::SharedRecords(self.shards.clone());
+        add!(records: RecordsServer);
         add!(cluster: ClusterServer);
         // Its streams begin with the cluster's id.
         routes.add_service(cluster.raft_service().into_server())

@@ -440,8 +440,11 @@ fn letter_command(
         };
         any_local = true;
         if target.shard == id.shard().get() {
-            let account = target.account;
-            local.push(DeliverTarget { recipient, account });
+            local.push(DeliverTarget {
+                recipient,
+                account: target.account,
+                destination: envelope.destination(),
+            });
         }
     }
     if any_local && email.is_none() {

@@ -254,6 +254,7 @@ fn deliver(id: &QueueId) -> Kind {
         targets: vec![DeliverTarget {
             recipient: 0,
             account: 1,
+            destination: None,
         }],
         email: email(),
         email_size: 6,

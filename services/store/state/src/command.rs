@@ -75,6 +75,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::OpenImport(_)
         | Kind::ImportEmail(_)
         | Kind::ImportRows(_) => false,
+        Kind::PutRecord(command) => command.value.is_empty(),
         Kind::Settle(_)
         | Kind::Retry(_)
         | Kind::AcquireLease(_)
@@ -191,7 +192,8 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::CallOffAccountMove(_)
         | Kind::RecordQuota(_)
         | Kind::RecordAct(_)
-        | Kind::RecordBackup(_) => None,
+        | Kind::RecordBackup(_)
+        | Kind::PutRecord(_) => None,
     }
 }
 

@@ -9,6 +9,7 @@
 //! | 5     | the control group knows where the audit log begins                |
 //! | 6     | a removed mailbox knows how far it is emptied                     |
 //! | 7     | `RemoveLetters`: operators take letters out of the queue          |
+//! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk   |
 //!
 //! A build supports some levels and reports which. Each shard stores its level, which only rises:
 //! by a command, once every node supports more (`placement/levels`). A command that needs more than
@@ -25,7 +26,7 @@ use crate::model::spool::{self, ShardRow};
 /// The lowest level of a shard that this build can go on from.
 const LOWEST: u32 = 1;
 /// The highest level that this build knows.
-const HIGHEST: u32 = 7;
+const HIGHEST: u32 = 8;
 /// The level that brings marks for checksums.
 pub const MARKS: u32 = 2;
 /// The level at which a mark can leave out the latest bodies.
@@ -62,6 +63,10 @@ pub(crate) const FIRST_AUDIT: u32 = 5;
 pub(crate) const DOOM_PROGRESS: u32 = 6;
 /// The level at which operators can take letters out of the queue.
 const REMOVED_LETTERS: u32 = 7;
+/// The level that brings shared records.
+pub const RECORDS: u32 = 8;
+/// The level at which a delivery can name another mailbox than INBOX.
+pub(crate) const DESTINATIONS: u32 = 8;
 
 /// Lowers the highest level of a process; only in builds for tests, which run two builds side by
 /// side with it.
@@ -140,6 +145,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::ForgetAccount(forget) if forget.last_uid_validity > 0 => UID_VALIDITY_FLOORS,
         Kind::RecordAct(_) => AUDIT,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
+        Kind::PutRecord(_) => RECORDS,
         Kind::Accept(_)
         | Kind::Settle(_)
         | Kind::Retry(_)

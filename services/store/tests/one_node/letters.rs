@@ -217,6 +217,7 @@ async fn a_letter_waits_in_the_spool_until_it_is_settled() {
         targets: vec![DeliverTarget {
             recipient: 1,
             account: bob.account,
+            destination: None,
         }],
         email: letter.email,
         size: letter.size,
@@ -390,6 +391,7 @@ async fn a_letter_as_large_as_may_be_reaches_a_mailbox_on_another_shard() {
         targets: vec![DeliverTarget {
             recipient: 0,
             account: bob.account,
+            destination: None,
         }],
         email: Some(email(size)),
         size,

@@ -168,6 +168,7 @@ async fn try_deliver(
             targets: vec![DeliverTarget {
                 recipient: 0,
                 account,
+                destination: None,
             }],
             email: Some(email(octets.len() as u64)),
             size: octets.len() as u64,

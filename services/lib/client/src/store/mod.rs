@@ -6,6 +6,7 @@ mod directory;
 mod homes;
 mod logins;
 mod mailbox;
+mod records;
 mod settings;
 mod spool;
 

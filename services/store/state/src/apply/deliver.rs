@@ -1,18 +1,18 @@
-//! Filing letters into INBOX, exactly once per (queue-id, recipient).
+//! Delivery into INBOX or Junk, exactly once per (queue-id, recipient).
 
 use bytes::Bytes;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     DeliverCommand, DeliverResponse, DeliverResult, DeliverStatus, DeliverTarget, RefusalKind,
 };
-use postino_store_db::Family;
+use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
 use super::spool::queue_id;
 use crate::levels;
 use crate::model::email::BodyPart;
-use crate::model::mailbox::INBOX;
+use crate::model::mailbox::{self, INBOX};
 use crate::model::message::MessageRow;
 use crate::model::{Rows, fixed, spool};
 
@@ -61,7 +61,7 @@ impl<'a> Filing<'a> {
         if commit.rows.get(Family::Dedupe, key)?.is_some() {
             return Ok(Fate::Settled(DeliverStatus::Duplicate));
         }
-        let mut inbox = match commit.open(target.account, INBOX) {
+        let mut inbox = match commit.open(target.account, destination(commit, target)?) {
             Ok(inbox) => inbox,
             Err(Rejection::Refused(refused)) => {
                 return Ok(match refused.kind() {
@@ -107,6 +107,17 @@ impl<'a> Filing<'a> {
         }
         self.filed
     }
+}
+
+/// The mailbox that a target names. Below the level, all builds ignore it alike.
+fn destination(commit: &Commit<'_>, target: &DeliverTarget) -> Result<u64, DbError> {
+    let wanted = target.destination.as_ref().map_or(0, |to| to.special_use);
+    if wanted == 0 || commit.shard.level() < levels::DESTINATIONS {
+        return Ok(INBOX);
+    }
+    let mailboxes = mailbox::all(&commit.rows, commit.space(), target.account)?;
+    let found = mailboxes.iter().find(|(_, row)| row.special_use == wanted);
+    Ok(found.map_or(INBOX, |(id, _)| *id))
 }
 
 /// Files a letter from some shard's spool for accounts of this one.

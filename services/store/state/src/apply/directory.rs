@@ -16,8 +16,8 @@ use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AccountEntry, AccountState, ActivateAccountCommand, AddDomainCommand, AllocateNodeCommand,
     AllocatedNode, CloseAccountCommand, CreateAccountCommand, Done, ForgetAccountCommand,
-    NodeState, RecordBackupCommand, RefusalKind, RemoveAliasCommand, RemoveDomainCommand,
-    SetAliasCommand, SetQuotaCommand,
+    NodeState, RecordBackupCommand, RecordKind, RefusalKind, RemoveAliasCommand,
+    RemoveDomainCommand, SetAliasCommand, SetQuotaCommand,
 };
 use postino_store_db::Family;
 
@@ -103,6 +103,7 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
     }
     let key = directory::domain(commit.space(), &command.domain);
     commit.rows.delete(Family::Directory, key);
+    super::records::delete(commit, RecordKind::Dkim, &command.domain)?;
     Ok(Answer::Done(Done {}))
 }
 

@@ -1,8 +1,11 @@
 //! The feature level of the shard: what it allows, and how it rises.
 
+use postino_proto::CREATED_AT_LEVEL;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::{ChecksumAnswer, Done, RaiseLevelCommand, RefusalKind};
+use postino_proto::store::v1::{
+    ChecksumAnswer, Done, PutRecordRequest, RaiseLevelCommand, RecordKind, RefusalKind,
+};
 use postino_store_raft::ApplyHalt;
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
@@ -30,6 +33,17 @@ pub(super) fn check(commit: &Commit<'_>, known: Levels, kind: &Kind) -> Result<(
 
 /// Raising it to what it is, or was before, changes nothing.
 pub(super) fn raise(commit: &mut Commit<'_>, command: &RaiseLevelCommand) -> Outcome {
+    // A new cluster goes from the first level straight to that of its build.
+    let is_new = commit.space().shard().is_control() && commit.shard.level() < levels::MARKS;
+    if is_new && command.level >= levels::RECORDS {
+        let created = PutRecordRequest {
+            kind: RecordKind::Cluster.into(),
+            key: CREATED_AT_LEVEL.to_owned(),
+            value: command.level.to_string().into(),
+            ..PutRecordRequest::default()
+        };
+        super::records::put(commit, created)?;
+    }
     if command.level > commit.shard.level() {
         commit.shard.feature_level = command.level;
     }

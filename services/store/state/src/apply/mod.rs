@@ -25,6 +25,7 @@ mod mailbox;
 mod overlay;
 mod placement;
 mod reap;
+mod records;
 mod relocate;
 mod remove;
 mod settle;
@@ -213,6 +214,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::Checksum(_) => level::mark(commit),
         Kind::RaiseLevel(command) => level::raise(commit, &command),
         Kind::RecordAct(command) => audit::record(commit, &command),
+        Kind::PutRecord(command) => records::put(commit, command),
     }
 }
 

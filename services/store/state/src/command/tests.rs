@@ -17,6 +17,7 @@ fn target() -> proto::DeliverTarget {
     proto::DeliverTarget {
         recipient: 1,
         account: 2,
+        destination: None,
     }
 }
 
@@ -626,6 +627,28 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 keep_ms: 3,
             }),
             "01c204070a014510021803",
+        ),
+        (
+            Kind::PutRecord(proto::PutRecordRequest {
+                kind: proto::RecordKind::Dkim.into(),
+                key: "k".into(),
+                value: bytes("v"),
+                if_version: Some(0),
+                ttl_ms: 5,
+            }),
+            "01d2040c080212016b1a017620002805",
+        ),
+        (
+            Kind::Deliver(proto::DeliverCommand {
+                targets: vec![proto::DeliverTarget {
+                    destination: Some(proto::Destination {
+                        special_use: proto::SpecialUse::Junk.into(),
+                    }),
+                    ..target()
+                }],
+                ..proto::DeliverCommand::default()
+            }),
+            "0182010a1208080110021a020803",
         ),
     ]
 }

@@ -12,6 +12,7 @@
 //! | Directory 8, shard                  | [`ReplicasRow`]                                |
 //! | Directory 9, shard                  | [`MoveRow`]: a replica that is moving          |
 //! | Directory 10, time, number          | `postino.admin.v1.AuditEvent`, never changed   |
+//! | Directory 11, 12                    | see `records`                                  |
 //!
 //! Domains and local parts are folded; an empty local part is the domain's catch-all. One row per
 //! address, so that no address is both account and alias.

@@ -13,6 +13,7 @@
 //! | `keywords`  |                     | its keywords, in that row                               |
 //! | `email`     | Email               | immutable emails, counts of references                  |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
+//! | `records`   | Directory           | shared records, and when they expire                    |
 //! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
 
 pub mod account;
@@ -22,6 +23,7 @@ pub mod keywords;
 mod kinds;
 pub mod mailbox;
 pub mod message;
+pub mod records;
 mod rows;
 pub mod spool;
 

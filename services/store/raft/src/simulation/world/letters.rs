@@ -72,6 +72,7 @@ impl World {
             targets: vec![DeliverTarget {
                 recipient: 0,
                 account: 1,
+                destination: None,
             }],
             email,
             body: Some(BodySource {

@@ -10,6 +10,7 @@ mod mailboxes;
 mod moving;
 mod placement;
 mod reaping;
+mod records;
 mod removing;
 mod settling;
 mod spooling;
@@ -273,6 +274,7 @@ fn accept_command(number: u64, local: &[(u32, u64)], recipients: u32) -> AcceptC
     let target = |(recipient, account): &(u32, u64)| DeliverTarget {
         recipient: *recipient,
         account: *account,
+        destination: None,
     };
     AcceptCommand {
         queue_id: id(number).to_string(),
