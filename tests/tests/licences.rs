@@ -6,12 +6,14 @@ use postino_tests::process::top;
 use spdx::{Expression, ParseMode};
 
 /// Licences that ask for no more than a notice. Of several that one may choose from, one is enough.
-const PERMISSIVE: [&str; 10] = [
+const PERMISSIVE: [&str; 11] = [
     "Apache-2.0",
     "BSD-2-Clause",
     "BSD-3-Clause",
     "BSL-1.0",
     "CC0-1.0",
+    // Data: the root certificates of some platforms.
+    "CDLA-Permissive-2.0",
     "ISC",
     "MIT",
     "Unicode-3.0",
