@@ -202,6 +202,10 @@ impl DataReceiver {
                         break;
                     }
                     LineStart::Stuffed => {
+                        let line = &buffer[read + 1..];
+                        if self.section == Section::Header && !self.header_line(line) {
+                            break;
+                        }
                         written = keep(buffer, segment, read, written);
                         read += 1;
                         segment = read;
@@ -421,6 +425,16 @@ mod tests {
             whole(&wire).end,
             Some(Err(DataFault::TooManyHops { limit: 50 }))
         );
+    }
+
+    #[test]
+    fn a_received_field_after_a_transparency_dot_is_counted() {
+        let wire = b".Received: a\r\n..Received: b\r\n.\r\n";
+        for chunk in 1..=wire.len() {
+            let outcome = receive(wire, chunk, DataLimits::default());
+            assert_eq!(outcome.content, b"Received: a\r\n.Received: b\r\n");
+            assert_eq!(outcome.end.unwrap().unwrap().received_fields, 1);
+        }
     }
 
     #[test]

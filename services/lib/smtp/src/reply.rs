@@ -106,7 +106,9 @@ impl ReplyParser {
     pub fn next_reply(&mut self, input: &mut BytesMut) -> Option<Result<Reply, ReplyError>> {
         loop {
             let Some(end) = memchr(b'\n', input) else {
-                return (input.len() > self.limits.line).then_some(Err(ReplyError::LineTooLong));
+                // A CR at the end may be the start of the line end, which does not count.
+                let line = input.strip_suffix(b"\r").unwrap_or(input);
+                return (line.len() > self.limits.line).then_some(Err(ReplyError::LineTooLong));
             };
             let line = input.split_to(end + 1);
             let line = line[..end].strip_suffix(b"\r").unwrap_or(&line[..end]);
@@ -150,7 +152,9 @@ impl ReplyParser {
         Ok(last.then(|| {
             (self.seen, self.kept) = (0, 0);
             let lines = std::mem::take(&mut self.lines);
-            Reply::from_lines(code, self.status.take(), lines)
+            // An earlier line may have had a code of another class.
+            let status = self.status.take().filter(|status| fits(*status, code));
+            Reply::from_lines(code, status, lines)
         }))
     }
 }
@@ -170,12 +174,16 @@ fn split_code(line: &str) -> Option<(u16, &str)> {
 fn split_status(code: u16, text: &str) -> Option<(EnhancedStatus, &str)> {
     let (word, rest) = text.split_once(' ').unwrap_or((text, ""));
     let status: EnhancedStatus = word.parse().ok()?;
-    let fits = match status.class() {
+    fits(status, code).then_some((status, rest))
+}
+
+/// Whether the enhanced code has the class of the reply code.
+fn fits(status: EnhancedStatus, code: u16) -> bool {
+    match status.class() {
         StatusClass::Success => code / 100 == 2,
         StatusClass::PersistentTransient => code / 100 == 4,
         StatusClass::Permanent => code / 100 == 5,
-    };
-    fits.then_some((status, rest))
+    }
 }
 
 #[cfg(test)]
@@ -207,6 +215,31 @@ mod tests {
         assert_eq!(
             encoded(&Reply::plain(250, "grüße")),
             "250 gr?e\r\n".replace("?", "??")
+        );
+    }
+
+    #[test]
+    fn a_line_at_the_limit_may_be_split_between_cr_and_lf() {
+        let mut parser = ReplyParser::new(ReplyLimits {
+            line: 6,
+            ..ReplyLimits::default()
+        });
+        let mut input = BytesMut::from("250 ok\r");
+        assert_eq!(parser.next_reply(&mut input), None);
+        input.put_u8(b'\n');
+        let reply = parser.next_reply(&mut input);
+        assert_eq!(reply, Some(Ok(Reply::plain(250, "ok"))));
+        let too_long = parser.next_reply(&mut BytesMut::from("250 ok!\r"));
+        assert_eq!(too_long, Some(Err(ReplyError::LineTooLong)));
+    }
+
+    #[test]
+    fn the_enhanced_code_has_the_class_of_the_last_line() {
+        let status = |wire: &[u8]| parse(wire).unwrap().unwrap().status();
+        assert_eq!(status(b"250-2.0.0 ok\r\n550 no\r\n"), None);
+        assert_eq!(
+            status(b"550-5.1.1 no such\r\n550 user\r\n"),
+            Some(EnhancedStatus::permanent(1, 1))
         );
     }
 
