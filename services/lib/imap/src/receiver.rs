@@ -400,7 +400,8 @@ impl Receiver {
         let end = self.input.iter().position(|b| *b == b'\n');
         let length = end.map_or(self.input.len(), |at| at + 1);
         tail.extend_from_slice(&self.input.split_to(length));
-        let surplus = tail.len().saturating_sub(MAX_ANNOUNCEMENT);
+        // `announcement` looks at that many octets before the line end.
+        let surplus = tail.len().saturating_sub(MAX_ANNOUNCEMENT + b"\r\n".len());
         tail.drain(..surplus);
         if end.is_none() {
             return Step::Wait;

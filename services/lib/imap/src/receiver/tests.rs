@@ -60,6 +60,15 @@ fn check(input: &[u8], expected: &[&str]) {
 }
 
 #[test]
+fn the_literal_of_an_overlong_line_is_skipped_however_its_size_is_padded() {
+    for width in 1..=29 {
+        let line = "x".repeat(LIMITS.line);
+        let input = format!("a X {line} {{{:0width$}+}}\r\nb NOOP\r\n\r\nc NOOP\r\n", 8);
+        check(input.as_bytes(), &["a BAD", "c NOOP"]);
+    }
+}
+
+#[test]
 fn commands_follow_each_other() {
     check(
         b"a NOOP\r\nb noop\nc LOGOUT\r\n",
