@@ -3,7 +3,8 @@
 /// Longest encoded line, without its end (rule 5).
 const MAX_LINE: usize = 76;
 
-/// Appends text, encoded; CRLF is a line end, other control characters but tab are content.
+/// Appends text, encoded; CRLF is a line end, other control characters but tab are content. No
+/// encoded line starts with `--`, so none can be a MIME delimiter (RFC 2046 section 5.1.1).
 pub(crate) fn encode(text: &[u8], out: &mut Vec<u8>) {
     let mut rest = text;
     let mut column = 0;
@@ -16,20 +17,23 @@ pub(crate) fn encode(text: &[u8], out: &mut Vec<u8>) {
         }
         // Rule 3: a blank at a line's end must be encoded.
         let before_line_end = tail.is_empty() || tail.starts_with(b"\r\n");
-        let literal = match octet {
+        let mut literal = match octet {
             b' ' | b'\t' => !before_line_end,
             octet => octet.is_ascii_graphic() && octet != b'=',
         };
-        let width = if literal { 1 } else { 3 };
-        if column + width > MAX_LINE - 1 {
+        let width = |literal| if literal { 1 } else { 3 };
+        if column + width(literal) > MAX_LINE - 1 {
             out.extend_from_slice(b"=\r\n");
             column = 0;
+        }
+        if column == 0 && rest.starts_with(b"--") {
+            literal = false;
         }
         match literal {
             true => out.push(octet),
             false => out.extend_from_slice(format!("={octet:02X}").as_bytes()),
         }
-        column += width;
+        column += width(literal);
         rest = tail;
     }
 }

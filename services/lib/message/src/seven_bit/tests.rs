@@ -140,6 +140,26 @@ fn messages_in_messages_are_converted_as_deep_as_the_scanner_looks() {
 }
 
 #[test]
+fn encoded_text_never_becomes_a_delimiter() {
+    // Soft line breaks fall before `--b` at some of these lengths.
+    let folded = (0..1100).map(|length| ("b", format!("é{}--b\r\nx", "x".repeat(length))));
+    for (boundary, text) in folded.chain([("=C3=A9", "--é\r\nx".to_owned())]) {
+        let message = format!(
+            "Content-Type: multipart/mixed; boundary=\"{boundary}\"\r\n\r\n\
+             --{boundary}\r\n\r\n{text}\r\n--{boundary}--\r\n"
+        );
+        let converted = convert_in(message.as_bytes(), 1000).unwrap();
+        let structure = scan(&converted);
+        assert_eq!(structure.parts.len(), 2, "{text}");
+        let mut decoded = Vec::new();
+        let mut decoder = TransferDecoder::new(Encoding::QuotedPrintable);
+        decoder.feed(within(structure.parts[1].body, 0, &converted), &mut decoded);
+        decoder.finish(&mut decoded);
+        assert_eq!(decoded, text.as_bytes());
+    }
+}
+
+#[test]
 fn little_is_kept_of_endless_lines() {
     for octet in *b"\r\n x\xE9" {
         let mut encoder = body::BodyEncoder::new(NewEncoding::QuotedPrintable);
