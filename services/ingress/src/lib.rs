@@ -5,6 +5,8 @@
 //! `250` only after the store has letter and envelope on disk at a majority. It keeps nothing that
 //! a crash could lose.
 
+#[expect(dead_code, reason = "no check uses every stage and verdict")]
+mod checks;
 mod config;
 mod metrics;
 mod rates;

@@ -9,6 +9,7 @@ use postino_net::{
 use postino_smtp::server::{AuthOffer, PlaintextAuth, Role, Settings, TlsOffer};
 use tokio::net::TcpListener;
 
+use crate::checks::Checks;
 use crate::metrics::Metrics;
 use crate::rates::Rates;
 use crate::session::Session;
@@ -33,6 +34,7 @@ pub(crate) struct Server {
     pub(crate) shutdown: Shutdown,
     pub(crate) metrics: Metrics,
     pub(crate) rates: Rates,
+    pub(crate) checks: Checks,
     /// For letters that come in.
     pub(crate) memory: LetterMemory,
 }
@@ -57,6 +59,7 @@ impl Server {
     ) -> Arc<Self> {
         let metrics = Metrics::new(&surroundings.registry);
         Arc::new(Self {
+            checks: Checks::new(&config, &clients, &surroundings),
             rates: Rates::new(&config.rates),
             memory: LetterMemory::new(config.letter_memory, &config.rates.exempt),
             config,

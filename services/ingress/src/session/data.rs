@@ -14,19 +14,22 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::hand_over::refusal;
+use super::header::{Header, Rest};
 use super::mail::{Transaction, refused};
 use super::{Session, unavailable};
+use crate::checks::SessionChecks;
 use crate::received::{Client, Login};
 
 /// A letter that comes in.
 pub(super) struct Letter {
     pub(super) upload: AcceptUpload,
     pub(super) scanner: Scanner,
-    /// Octets that wait to become a chunk.
-    pending: BytesMut,
+    pub(super) header: Header,
+    /// The bytes after the header block that have not gone to the store.
+    pub(super) pending: BytesMut,
     received: u64,
-    /// The whole letter while it is small, to hand it over once more; then nothing.
-    pub(super) kept: Option<Vec<Bytes>>,
+    /// Bytes that have gone to the store. None do while the message is small enough to replay.
+    pub(super) sent: u64,
     pub(super) memory: LetterShare,
     pub(super) origin: Origin,
     /// The trace field, once the id is known.
@@ -41,32 +44,39 @@ pub(super) struct Trace {
 }
 
 impl Letter {
-    /// Takes the next octets in.
-    fn take(&mut self, octets: &[u8]) {
-        self.scanner.feed(octets);
-        self.received += octets.len() as u64;
-        self.pending.extend_from_slice(octets);
+    /// Takes the next bytes in, and shows them to the checks.
+    async fn take(&mut self, chunk: Bytes, checks: &mut SessionChecks) -> Result<(), Reply> {
+        self.scanner.feed(&chunk);
+        self.received += chunk.len() as u64;
+        let Rest { separator, body } = self.header.feed(chunk)?;
+        if let Some(separator) = separator {
+            self.pending.extend_from_slice(&separator);
+            checks.header(&self.header.block()).await?;
+        }
+        if !body.is_empty() {
+            self.pending.extend_from_slice(&body);
+            checks.body(&body).await?;
+        }
+        Ok(())
     }
 
-    /// Takes memory for its structure, and for the octets that are still here, which are `most` at most: the
-    /// others have gone to the store. False if too little is left.
-    fn reserve_memory(&mut self, most: u64) -> bool {
+    /// Takes memory for its structure, its header, the checks, and the other octets that are still here,
+    /// which are `most` at most: the others have gone to the store. False if too little is left.
+    fn reserve_memory(&mut self, most: u64, checks: &SessionChecks) -> bool {
+        let most = most.saturating_add(self.header.len() as u64);
         let octets = usize::try_from(self.received.min(most)).unwrap_or(usize::MAX);
-        let structure = self.scanner.memory();
+        let structure = self.scanner.memory() + checks.memory();
         self.memory.grow_to(octets.saturating_add(structure))
     }
 
-    /// Sends what is pending as one chunk.
-    pub(super) async fn flush(&mut self, replay_limit: u64) -> Result<(), UploadError> {
-        let chunk = self.pending.split().freeze();
-        if chunk.is_empty() {
-            return Ok(());
+    /// Sends pending bytes in chunks of up to `size`, as long as `least` are pending.
+    pub(super) async fn flush(&mut self, size: usize, least: usize) -> Result<(), UploadError> {
+        while self.pending.len() >= least {
+            let chunk = self.pending.split_to(size.min(self.pending.len()));
+            self.sent += chunk.len() as u64;
+            self.upload.chunk(chunk.freeze()).await?;
         }
-        match &mut self.kept {
-            Some(kept) if self.received <= replay_limit => kept.push(chunk.clone()),
-            _ => self.kept = None,
-        }
-        self.upload.chunk(chunk).await
+        Ok(())
     }
 }
 
@@ -123,9 +133,10 @@ impl Session {
         Ok(Letter {
             upload: store.accept(id, transaction.announced),
             scanner: Scanner::new(ScanLimits::default()),
+            header: Header::Open(Vec::new()),
             pending: BytesMut::new(),
             received: 0,
-            kept: Some(Vec::new()),
+            sent: 0,
             memory: self.server.memory.share(self.peer.ip()),
             origin,
             trace,
@@ -134,30 +145,36 @@ impl Session {
 
     pub(super) async fn body_chunk(&mut self, chunk: Bytes) {
         let span = self.span();
-        let Some(letter) = &mut self.letter else {
-            return;
+        if let Err(reply) = self.take_chunk(chunk).instrument(span).await {
+            self.server.metrics.letter_refused(&reply);
+            self.note_refusal(&reply);
+            self.letter = None;
+            self.reset_checks();
+            self.machine.handle(Event::RefuseBody(reply));
+        }
+    }
+
+    async fn take_chunk(&mut self, chunk: Bytes) -> Result<(), Reply> {
+        let (Some(letter), Some(checks)) = (&mut self.letter, &mut self.checks) else {
+            return Ok(());
         };
         if letter.received == 0 && matches!(chunk.first(), Some(b' ' | b'\t')) {
             // Such a line would go on with our trace field (RFC 5322 section 2.2.3). It is none of a
             // header, so the letter has none.
-            letter.take(b"\r\n");
+            letter.take(Bytes::from_static(b"\r\n"), checks).await?;
         }
-        letter.take(&chunk);
-        let size = self.server.config.chunk.get();
+        letter.take(chunk, checks).await?;
+        let size = self.server.config.chunk;
         let limit = self.server.clients.store.config().replay_limit.get();
-        let sent = match letter.reserve_memory(limit.saturating_add(size)) {
+        let sent = match letter.reserve_memory(limit.saturating_add(size.get()), checks) {
             false => Err(self.no_memory()),
-            true if (letter.pending.len() as u64) < size => return,
-            true => letter.flush(limit).instrument(span).await,
+            true if letter.received <= limit => Ok(()),
+            true => letter.flush(size.as_usize(), size.as_usize()).await,
         };
-        if let Err(error) = sent {
+        sent.map_err(|error| {
             tracing::warn!(%error, "a letter is not taken");
-            let reply = refusal(&error);
-            self.server.metrics.letter_refused(&reply);
-            self.note_refusal(&reply);
-            self.letter = None;
-            self.machine.handle(Event::RefuseBody(reply));
-        }
+            refusal(&error)
+        })
     }
 
     /// The letter breaks a limit or a rule; the client learns it once it has sent all.
@@ -165,6 +182,7 @@ impl Session {
         tracing::info!(%fault, "letter refused");
         self.server.metrics.letter_faulty();
         self.letter = None;
+        self.reset_checks();
         if let Some(transaction) = self.transaction.take() {
             transaction.span.record("mail.outcome", "refused");
         }
@@ -190,6 +208,7 @@ impl Session {
             }
             _ => HandOver::Refused(unavailable()),
         };
+        self.reset_checks();
         span.in_scope(|| self.server.metrics.acceptance.since(began));
         match &outcome {
             HandOver::Accepted(_) => {

@@ -26,6 +26,13 @@ pub(super) struct Finish<'a> {
     pub(super) summary: DataSummary,
     pub(super) origin: &'a Origin,
     pub(super) trace: &'a Trace,
+    /// The fields that checks add above the trace field.
+    pub(super) top: &'a [u8],
+    /// The header block, if the chunks start after it; otherwise empty.
+    pub(super) header: &'a [u8],
+    pub(super) spam: bool,
+    /// Whether the header has 8-bit bytes after its edits.
+    pub(super) eight_bit: bool,
 }
 
 impl Finish<'_> {
@@ -33,7 +40,7 @@ impl Finish<'_> {
     pub(super) fn step(&self, id: QueueId, span: &tracing::Span) -> AcceptFinish {
         let now = postino_clock::now_ms();
         let seconds = i64::try_from(now / 1000).unwrap_or(i64::MAX);
-        let prefix = self.prefix(id, seconds);
+        let prefix = [self.top, self.prefix(id, seconds).as_bytes()].concat();
         let (traceparent, tracestate) = span_to_record(span);
         AcceptFinish {
             email: self.email(&prefix),
@@ -41,8 +48,8 @@ impl Finish<'_> {
                 message_id: self.message_id(id).unwrap_or_default(),
                 ..self.envelope(now)
             }),
-            prefix: prefix.into(),
-            chunk_octets: self.summary.size,
+            prefix: [&prefix, self.header].concat().into(),
+            chunk_octets: self.structure.size - self.header.len() as u64,
             trace: (!traceparent.is_empty()).then_some(TraceContext {
                 traceparent,
                 tracestate,
@@ -70,12 +77,14 @@ impl Finish<'_> {
 
     fn envelope(&self, accepted_ms: u64) -> Envelope {
         let eight_bit = self.transaction.body == BodyKind::EightBitMime
-            || self.summary.content == Content::EightBit;
+            || self.summary.content == Content::EightBit
+            || self.eight_bit;
         Envelope {
             reverse_path: self.transaction.reverse_path.to_string(),
             recipients: self.transaction.targets.clone(),
             eight_bit,
             accepted_ms,
+            spam: self.spam,
             origin: Some(self.origin.clone()),
             ..Envelope::default()
         }
@@ -114,19 +123,14 @@ impl Finish<'_> {
     }
 
     /// What is stored beside the letter in mailboxes; nothing if no recipient is local.
-    fn email(&self, prefix: &str) -> Option<EmailContent> {
+    fn email(&self, prefix: &[u8]) -> Option<EmailContent> {
         let is_local = self
             .transaction
             .targets
             .iter()
             .any(|target| target.local.is_some());
         let return_path = return_path_field(&self.transaction.reverse_path);
-        is_local.then(|| {
-            EmailContent::from(deliver(
-                self.structure,
-                prefix.as_bytes(),
-                return_path.as_bytes(),
-            ))
-        })
+        is_local
+            .then(|| EmailContent::from(deliver(self.structure, prefix, return_path.as_bytes())))
     }
 }

@@ -15,8 +15,10 @@ use tracing::Instrument;
 
 use super::data::Letter;
 use super::finish::Finish;
+use super::header::replace_header;
 use super::mail::Transaction;
 use super::{Session, unavailable};
+use crate::checks::{Outcome, Verdict, edited};
 
 /// Before a shard that may have a letter gets it again: it may be busy.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -24,60 +26,104 @@ const PAUSE: Duration = Duration::from_millis(500);
 impl Session {
     /// Hands a whole letter over. Only when this says "accepted" is it ours (RFC 5321 section 6.1).
     pub(super) async fn hand_over(
-        &self,
+        &mut self,
         mut letter: Letter,
         transaction: Transaction,
         summary: DataSummary,
     ) -> HandOver {
-        let replay_limit = self.server.clients.store.config().replay_limit.get();
-        if let Err(error) = letter.flush(replay_limit).await {
-            return HandOver::Refused(refusal(&error));
-        }
-        let Letter {
-            upload,
-            scanner,
-            kept,
-            origin,
-            trace,
-            // Until the store has the letter.
-            memory: _memory,
-            ..
-        } = letter;
-        let structure = scanner.finish();
-        if let Err(reply) = self.check_from(&transaction, &structure).await {
-            return HandOver::Refused(reply);
-        }
-        let finish = Finish {
-            session: self,
-            transaction: &transaction,
-            structure: &structure,
-            summary,
-            origin: &origin,
-            trace: &trace,
+        let handed = match self.run_final_checks(&mut letter, &transaction).await {
+            Ok(outcome) => self.store(letter, &transaction, summary, outcome).await,
+            Err(reply) => Err(reply),
         };
-        let first = upload.queue_id();
-        let handed = self.submit(upload, finish, &kept.unwrap_or_default()).await;
-        finish.describe(*handed.as_ref().unwrap_or(&first));
         match handed {
             Ok(id) => HandOver::Accepted(id),
             Err(reply) => HandOver::Refused(reply),
         }
     }
 
+    async fn run_final_checks(
+        &mut self,
+        letter: &mut Letter,
+        transaction: &Transaction,
+    ) -> Result<Outcome, Reply> {
+        let checks = self.checks.as_mut().ok_or_else(unavailable)?;
+        if let Some(header) = letter.header.close() {
+            checks.header(&header).await?;
+        }
+        let (id, header) = (letter.upload.queue_id(), letter.header.block());
+        checks.end(id, &transaction.accepted, &header).await
+    }
+
+    /// Stores a message as the checks have decided.
+    async fn store(
+        &self,
+        mut letter: Letter,
+        transaction: &Transaction,
+        summary: DataSummary,
+        outcome: Outcome,
+    ) -> Result<QueueId, Reply> {
+        let first = letter.upload.queue_id();
+        if outcome.verdict == Verdict::Discard {
+            tracing::info!(mail.queue_id = %first, "message discarded by a filter");
+            return Ok(first);
+        }
+        let chunk = self.server.config.chunk.as_usize();
+        if letter.sent > 0 {
+            let flushed = letter.flush(chunk, 1).await;
+            flushed.map_err(|error| refusal(&error))?;
+        }
+        let mut structure = letter.scanner.finish();
+        self.check_from(transaction, &structure).await?;
+        let mut header = letter.header.block();
+        let edited = edited(&header, &outcome.edits);
+        let eight_bit =
+            !edited.top.is_ascii() || edited.header.as_ref().is_some_and(|h| !h.is_ascii());
+        if let Some(new) = edited.header {
+            replace_header(&mut structure, &header, &new);
+            header = new.into();
+        }
+        // If no byte has gone to the store, the header can still lead the chunks.
+        let kept = (letter.sent == 0).then(|| {
+            let whole = Bytes::from([&std::mem::take(&mut header)[..], &letter.pending].concat());
+            let pieces = whole.chunks(chunk).map(|piece| whole.slice_ref(piece));
+            pieces.collect::<Vec<_>>()
+        });
+        drop((letter.header, letter.pending));
+        let finish = Finish {
+            session: self,
+            transaction,
+            structure: &structure,
+            summary,
+            origin: &letter.origin,
+            trace: &letter.trace,
+            top: &edited.top,
+            header: &header,
+            spam: outcome.verdict == Verdict::Spam,
+            eight_bit,
+        };
+        let handed = self.submit(letter.upload, finish, kept.as_deref()).await;
+        finish.describe(*handed.as_ref().unwrap_or(&first));
+        handed
+    }
+
     /// Submits the last step, and the whole letter again as long as that may help. `kept` is the
-    /// letter if it is small, or a part of it.
+    /// letter if it is small; `upload` has none of it then.
     async fn submit(
         &self,
         mut upload: AcceptUpload,
         finish: Finish<'_>,
-        kept: &[Bytes],
+        kept: Option<&[Bytes]>,
     ) -> Result<QueueId, Reply> {
         let store = &self.server.clients.store;
-        let size = finish.summary.size;
-        let is_whole = kept.iter().map(|chunk| chunk.len() as u64).sum::<u64>() == size;
+        let size = finish.structure.size;
+        let is_whole = kept.is_some();
         let deadline = Instant::now() + self.server.config.hand_over_timeout.get();
         let mut tie = Tie::Loose;
         loop {
+            for chunk in kept.unwrap_or_default() {
+                let sent = upload.chunk(chunk.clone()).await;
+                sent.map_err(|error| refusal(&error))?;
+            }
             let id = upload.queue_id();
             let Err(error) = send(upload, finish, id).await else {
                 return Ok(id);
@@ -102,10 +148,6 @@ impl Session {
                 }
             };
             upload = store.accept(next, size);
-            for chunk in kept {
-                let sent = upload.chunk(chunk.clone()).await;
-                sent.map_err(|error| refusal(&error))?;
-            }
         }
     }
 
@@ -145,7 +187,7 @@ async fn send(upload: AcceptUpload, finish: Finish<'_>, id: QueueId) -> Result<(
     let session = finish.session;
     let mut memory = session.server.memory.share(session.peer.ip());
     // While it is sent, it is there twice.
-    let octets = step.email.as_ref().map_or(0, EmailContent::measure);
+    let octets = step.email.as_ref().map_or(0, EmailContent::measure) + finish.header.len();
     if !memory.grow_to(2 * octets) {
         return Err(session.no_memory());
     }
@@ -210,6 +252,8 @@ pub(super) fn refusal(error: &UploadError) -> Reply {
         return unavailable();
     };
     match error.fault() {
+        // A store of an earlier release takes no prefix above `store.inline_limit`.
+        Some(FaultKind::TooBig) if error.to_string().contains("trace headers") => unavailable(),
         Some(FaultKind::TooBig) => {
             let text = "The letter is larger than the store takes";
             Reply::new(552, EnhancedStatus::permanent(3, 4), text)
@@ -271,6 +315,12 @@ mod tests {
             (fault(FaultKind::OverQuota), 452),
             (fault(FaultKind::Overloaded), 452),
             (fault(FaultKind::TooBig), 552),
+            (
+                UploadError::NotAccepted(
+                    Fault::new(FaultKind::TooBig, "the trace headers are too long").into(),
+                ),
+                451,
+            ),
         ] {
             assert_eq!(refusal(&error).code(), code, "{error:?}");
         }

@@ -13,6 +13,7 @@ use tracing::{Instrument, Span};
 
 use super::rcpt::Place;
 use super::{Session, unavailable};
+use crate::checks::{Client, Mail};
 
 /// A letter's envelope as it comes to be, and the span that is the root of its trace.
 pub(super) struct Transaction {
@@ -100,6 +101,13 @@ impl Session {
                 checked.instrument(span.clone()).await
             }
         };
+        let verdict = match verdict {
+            Verdict::Accept => {
+                let checked = self.run_checks(&mail.reverse_path);
+                checked.instrument(span.clone()).await
+            }
+            refusal => refusal,
+        };
         span.in_scope(|| self.server.metrics.mail.since(began));
         match &verdict {
             Verdict::Accept => {
@@ -117,6 +125,32 @@ impl Session {
             Verdict::Refuse(reply) => refused(&span, reply),
         }
         self.machine.handle(Event::Sender(verdict));
+    }
+
+    /// Starts a transaction in the list of checks.
+    async fn run_checks(&mut self, reverse_path: &ReversePath) -> Verdict {
+        let helo = self.machine.hello().map(|hello| hello.name().as_str());
+        let user = self.user.as_ref();
+        let client = Client {
+            address: self.peer,
+            port: self.port,
+            helo: helo.unwrap_or_default().to_owned(),
+            user: user.map(|user| (user.account, user.address.to_string())),
+        };
+        let open = || Box::new(self.server.checks.open(client.clone()));
+        let checks = self.checks.get_or_insert_with(open);
+        let mail = Mail {
+            client,
+            reverse_path: reverse_path.clone(),
+        };
+        match checks.mail(mail).await {
+            Ok(()) => Verdict::Accept,
+            Err(reply) => {
+                checks.reset();
+                self.server.metrics.letter_refused(&reply);
+                Verdict::Refuse(reply)
+            }
+        }
     }
 
     /// Whether the password is void by now with which the user has logged in.

@@ -8,6 +8,7 @@ mod data;
 mod finish;
 mod from;
 mod hand_over;
+mod header;
 mod mail;
 mod rcpt;
 
@@ -25,6 +26,7 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::{Instrument, Span};
 
+use crate::checks::SessionChecks;
 use crate::server::{Port, Server};
 
 use data::Letter;
@@ -40,6 +42,8 @@ pub(crate) struct Session {
     user: Option<Authenticated>,
     transaction: Option<Transaction>,
     letter: Option<Letter>,
+    /// Opened at the first `MAIL`.
+    checks: Option<Box<SessionChecks>>,
     resolving: JoinSet<Resolved>,
     input: Input,
     /// Who has had no letter accepted by then has to go.
@@ -97,6 +101,7 @@ impl Session {
             user: None,
             transaction: None,
             letter: None,
+            checks: None,
             resolving: JoinSet::new(),
             input: Input::Open,
             accepted_by,
@@ -156,7 +161,7 @@ impl Session {
                 Action::CheckRecipient(ticket, rcpt) => self.check_recipient(ticket, &rcpt),
                 Action::Reset => self.forget_transaction(),
                 Action::OpenBody => Box::pin(self.open_body(wire.connection())).await,
-                Action::BodyChunk(chunk) => self.body_chunk(chunk).await,
+                Action::BodyChunk(chunk) => Box::pin(self.body_chunk(chunk)).await,
                 Action::BodyRefused(fault) => self.body_refused(fault),
                 Action::BodyEnd(summary) => Box::pin(self.body_end(summary)).await,
             }
@@ -188,7 +193,7 @@ impl Session {
         let shutdown = self.server.shutdown.clone();
         tokio::select! {
             biased;
-            Some(resolved) = self.resolving.join_next() => self.on_resolved(resolved?),
+            Some(resolved) = self.resolving.join_next() => Box::pin(self.on_resolved(resolved?)).await,
             () = shutdown.begun(), if waiting_for_stop => self.machine.handle(Event::Shutdown),
             read = timeout_at(deadline, wire.fill()), if reads => match read {
                 Ok(read) => match read? {
@@ -226,8 +231,15 @@ impl Session {
         // Dropping the tasks ends them; their tickets are void.
         self.resolving = JoinSet::new();
         self.letter = None;
+        self.reset_checks();
         if let Some(transaction) = self.transaction.take() {
             transaction.end();
+        }
+    }
+
+    fn reset_checks(&mut self) {
+        if let Some(checks) = &mut self.checks {
+            checks.reset();
         }
     }
 }

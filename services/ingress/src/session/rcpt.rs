@@ -47,18 +47,22 @@ impl Session {
             .spawn(in_current_role(resolving.instrument(self.span())));
     }
 
-    pub(super) fn on_resolved(&mut self, resolved: Resolved) {
+    pub(super) async fn on_resolved(&mut self, resolved: Resolved) {
         let Resolved {
             ticket,
             recipient,
             answer,
         } = resolved;
         let limit = self.server.config.max_targets;
-        let Some(transaction) = &mut self.transaction else {
+        let (Some(transaction), Some(checks)) = (&mut self.transaction, &mut self.checks) else {
             return;
         };
         let refusal = match verdict(answer) {
-            Ok(targets) => transaction.add(recipient, targets, limit),
+            Ok(targets) => {
+                let checked = checks.rcpt(&recipient).instrument(transaction.span.clone());
+                let checked = checked.await;
+                checked.and_then(|()| transaction.add(recipient, targets, limit))
+            }
             Err(reply) => Err(reply),
         };
         self.server.metrics.recipient(refusal.as_ref().err());

@@ -265,7 +265,9 @@ async fn a_large_letter_flows_in_chunks_and_comes_whole() {
     let body = format!("Subject: large\r\n\r\n{}", line.repeat(40_000));
     assert!(talk.letter(&body).await.starts_with("250 2.0.0 "));
     let letter = ingress.node.letters().remove(0);
-    assert!(letter.body == body.as_bytes());
+    assert!(letter.message().ends_with(&body));
+    assert!(letter.finish.prefix.ends_with(b"\r\nSubject: large\r\n"));
+    assert_eq!(letter.finish.chunk_octets, letter.body.len() as u64);
     assert!(
         (20..60).contains(&letter.chunks),
         "{} chunks",

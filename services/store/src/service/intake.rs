@@ -12,6 +12,9 @@ use tonic::Status;
 
 use super::Context;
 
+/// Largest prefix of an uploaded body: a header block of up to 1 MiB, and the fields added to it.
+const MAX_PREFIX: usize = 2 << 20;
+
 /// A body that is coming in.
 pub(super) struct Intake {
     context: Context,
@@ -157,8 +160,8 @@ impl Intake {
         if self.chunks == 0 && prefix.len() + self.waiting_octets <= inline {
             return Ok(Taken::inline(self.joined(prefix)));
         }
-        if prefix.len() > inline {
-            return Err(Fault::new(FaultKind::TooBig, "the trace headers are too long").into());
+        if prefix.len() > inline.max(MAX_PREFIX) {
+            return Err(Fault::new(FaultKind::TooBig, "the header is too long").into());
         }
         let uploaded = self.octets;
         while self.waiting_octets > 0 {

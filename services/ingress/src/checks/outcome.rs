@@ -1,0 +1,100 @@
+//! The result of a check, and how several results combine.
+
+use postino_types::Reply;
+
+use super::Edit;
+
+/// What happens to the message.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) enum Verdict {
+    /// Deliver it.
+    #[default]
+    Pass,
+    /// Deliver it to Junk.
+    Spam,
+    /// Reply 250 and drop it.
+    Discard,
+    /// Give this 4xx reply.
+    Defer(Reply),
+    /// Give this 5xx reply.
+    Refuse(Reply),
+}
+
+impl Verdict {
+    /// A deferral outranks a discard, because it loses nothing.
+    fn rank(&self) -> u8 {
+        match self {
+            Self::Pass => 0,
+            Self::Spam => 1,
+            Self::Discard => 2,
+            Self::Defer(_) => 3,
+            Self::Refuse(_) => 4,
+        }
+    }
+
+    /// The reply, if the client gets an error.
+    pub(crate) fn reply(&self) -> Option<&Reply> {
+        match self {
+            Self::Defer(reply) | Self::Refuse(reply) => Some(reply),
+            Self::Pass | Self::Spam | Self::Discard => None,
+        }
+    }
+}
+
+/// A verdict, and the changes to the header if the message is accepted.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Outcome {
+    pub(crate) verdict: Verdict,
+    pub(crate) edits: Vec<Edit>,
+}
+
+impl From<Verdict> for Outcome {
+    fn from(verdict: Verdict) -> Self {
+        Self {
+            verdict,
+            edits: Vec::new(),
+        }
+    }
+}
+
+/// The stricter verdict wins, and the earlier of two equal ones. All edits are kept, in order.
+pub(crate) fn combine(mut earlier: Outcome, later: Outcome) -> Outcome {
+    if later.verdict.rank() > earlier.verdict.rank() {
+        earlier.verdict = later.verdict;
+    }
+    earlier.edits.extend(later.edits);
+    earlier
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stricter_verdict_wins_in_either_order() {
+        let ascending = [
+            Verdict::Pass,
+            Verdict::Spam,
+            Verdict::Discard,
+            Verdict::Defer(Reply::plain(451, "later")),
+            Verdict::Refuse(Reply::plain(550, "no")),
+        ];
+        for (i, a) in ascending.iter().enumerate() {
+            for (j, b) in ascending.iter().enumerate() {
+                let combined = combine(a.clone().into(), b.clone().into());
+                assert_eq!(combined.verdict, ascending[i.max(j)]);
+            }
+        }
+    }
+
+    #[test]
+    fn the_first_refusal_and_all_edits_are_kept() {
+        let outcome = |text, field| Outcome {
+            verdict: Verdict::Refuse(Reply::plain(550, text)),
+            edits: vec![Edit::Remove(field)],
+        };
+        let combined = combine(outcome("first", 2), outcome("second", 1));
+        assert_eq!(combined.verdict.reply(), Some(&Reply::plain(550, "first")));
+        assert_eq!(combined.edits, [Edit::Remove(2), Edit::Remove(1)]);
+    }
+}
