@@ -14,6 +14,8 @@ test=(
     postfix dovecot-core dovecot-imapd dovecot-pop3d dovecot-lmtpd unbound
     # Real clients.
     swaks libnet-ssleay-perl isync neomutt getmail6
+    # Content filters.
+    rspamd python3-milter
     # Libraries of the servers below.
     libdb5.3 libgnutls-dane0 libgnutls30 libidn12 libidn2-0 libnsl2 libpcre2-8-0 libcrypt1
     libevent-2.1-7 libpam0g libssl3 zlib1g

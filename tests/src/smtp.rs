@@ -1,13 +1,13 @@
 //! An SMTP client that shows every reply. Plain text; TLS is tested with other people's clients.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
 /// How long one reply may take.
@@ -48,6 +48,23 @@ impl Smtp {
     /// Connects and reads the greeting.
     pub async fn connect(address: SocketAddr) -> Result<Self> {
         let stream = timeout(LIMIT, TcpStream::connect(address)).await??;
+        Self::greeted(stream).await
+    }
+
+    /// Connects from 127.0.0.2 with a PROXY header that names `client`, and reads the greeting.
+    pub async fn connect_by_proxy(address: SocketAddr, client: IpAddr) -> Result<Self> {
+        let socket = TcpSocket::new_v4()?;
+        socket.bind(([127, 0, 0, 2], 0).into())?;
+        let mut stream = timeout(LIMIT, socket.connect(address)).await??;
+        let header = match client {
+            IpAddr::V4(_) => format!("PROXY TCP4 {client} 127.0.0.1 40000 25\r\n"),
+            IpAddr::V6(_) => format!("PROXY TCP6 {client} ::1 40000 25\r\n"),
+        };
+        stream.write_all(header.as_bytes()).await?;
+        Self::greeted(stream).await
+    }
+
+    async fn greeted(stream: TcpStream) -> Result<Self> {
         stream.set_nodelay(true)?;
         let mut smtp = Self {
             stream: BufReader::new(stream),

@@ -214,6 +214,16 @@ impl MailAccount {
         Ok(self.store.open_mailbox(request).await?)
     }
 
+    /// The state of the mailbox with this ID.
+    pub(crate) async fn mailbox_state(&self, mailbox: u64) -> Answer<MailboxState> {
+        let request = v1::OpenMailboxRequest {
+            account: Some(self.account()),
+            which: Some(open_mailbox_request::Which::Mailbox(mailbox)),
+            ..v1::OpenMailboxRequest::default()
+        };
+        Ok(self.store.open_mailbox(request).await?)
+    }
+
     /// Takes the `\Recent` messages of a mailbox below a UID.
     pub(crate) async fn claim_recent(&self, mailbox: u64, below: u32) -> Answer<()> {
         let request = v1::OpenMailboxRequest {

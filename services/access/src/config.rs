@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::imap::ImapConfig;
 use crate::page::PageConfig;
 use crate::pop3::Pop3Config;
+use crate::training::TrainingConfig;
 
 /// Section `[access]`: how users get at their mail.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +29,8 @@ pub struct AccessConfig {
     pub page: PageConfig,
     /// How often clients may come.
     pub rates: AccessRatesConfig,
+    /// Spam training.
+    pub training: TrainingConfig,
 }
 
 /// Section `[access.rates]`: how often clients may come per minute, to each process; as often at once.
@@ -53,6 +56,7 @@ impl Default for AccessConfig {
             pop3: Pop3Config::default(),
             page: PageConfig::default(),
             rates: AccessRatesConfig::default(),
+            training: TrainingConfig::default(),
         }
     }
 }
@@ -79,6 +83,7 @@ impl AccessConfig {
         postino_config::check("access", &rules)?;
         self.imap.check()?;
         self.pop3.check()?;
+        self.training.check()?;
         self.page.check()
     }
 }

@@ -15,6 +15,7 @@ mod store_error;
 mod test_store;
 #[cfg(test)]
 mod tests;
+mod training;
 mod watch;
 
 use std::sync::Arc;
@@ -31,6 +32,7 @@ pub use config::{AccessConfig, AccessRatesConfig};
 pub use imap::ImapConfig;
 pub use page::PageConfig;
 pub use pop3::Pop3Config;
+pub use training::TrainingConfig;
 
 use login::{Logins, PasswordLogins};
 use page::Page;
@@ -125,6 +127,7 @@ pub async fn run(
         shutdown.clone(),
         &registry,
     );
+    let imap = Arc::new(imap.with_trainer(training::Trainer::start(config.training, &registry)));
     let pop3 = pop3::Server::new(
         config.pop3,
         hostname,

@@ -7,6 +7,8 @@ use postino_smtp::DataLimits;
 use postino_smtp::server::Limits;
 use serde::{Deserialize, Serialize};
 
+use crate::spam::config::{MilterConfig, RspamdConfig, SpamConfig};
+
 /// Section `[ingress]`: SMTP in.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -58,6 +60,13 @@ pub struct IngressConfig {
     /// the user (also by an alias or group, and with any `+tag`), or "any". The envelope's sender
     /// must always be one that leads to the user.
     pub from_check: FromCheck,
+    /// Milters, in order. Each is a table with `address` ("inet:HOST:PORT" or "unix:PATH"), and optionally
+    /// `timeout` ("30s") and `on_failure` ("defer" or "accept"). See deploy/spam.md.
+    pub milters: Vec<MilterConfig>,
+    /// Lists and greylisting.
+    pub spam: SpamConfig,
+    /// Content filtering.
+    pub rspamd: RspamdConfig,
     /// How much comes in per minute.
     pub rates: RatesConfig,
 }
@@ -134,6 +143,9 @@ impl Default for IngressConfig {
             // network.
             letter_memory: ByteSize::mib(256),
             from_check: FromCheck::default(),
+            milters: Vec::new(),
+            spam: SpamConfig::default(),
+            rspamd: RspamdConfig::default(),
             rates: RatesConfig::default(),
         }
     }
@@ -142,6 +154,9 @@ impl Default for IngressConfig {
 impl IngressConfig {
     /// Checks what the types cannot.
     pub fn check(&self) -> Result<(), SettingError> {
+        self.spam.check()?;
+        self.rspamd.check()?;
+        self.milters.iter().try_for_each(MilterConfig::check)?;
         let zero = Duration::default();
         let rules = [
             // RFC 5321 section 4.5.3.1.7.

@@ -13,6 +13,7 @@ mod rates;
 mod received;
 mod server;
 mod session;
+mod spam;
 
 use std::sync::Arc;
 
@@ -26,6 +27,9 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 pub use config::{FromCheck, IngressConfig, RatesConfig};
+pub use spam::config::{MilterAddress, MilterConfig, OnFailure, RspamdConfig, SpamConfig};
+pub use spam::dns_list::DnsList;
+pub use spam::sender::SenderPattern;
 
 use server::{Port, Server};
 

@@ -11,6 +11,7 @@ mod metrics;
 pub mod plan;
 pub mod planner;
 pub mod records;
+mod reputation;
 mod routing;
 mod service;
 pub mod site;
@@ -19,5 +20,6 @@ pub mod zone;
 
 pub use config::{RoutingConfig, RoutingConfigError};
 pub use metrics::Metrics;
+pub use reputation::ReputationService;
 pub use routing::{RoutingError, StoreRouting, routing};
 pub use service::RoutingService;

@@ -37,6 +37,11 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         }
     }
 
+    /// The metrics, which the other services of routing share.
+    pub fn metrics(&self) -> Metrics {
+        self.metrics.clone()
+    }
+
     /// The server to mount.
     pub fn server(self, max_message: usize) -> RoutingServer<Self> {
         RoutingServer::new(self)

@@ -10,6 +10,7 @@
 //! takes all shards out as files, and in again.
 
 mod census;
+mod greylist;
 mod lead;
 mod logins;
 mod metrics;

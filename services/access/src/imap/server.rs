@@ -14,6 +14,7 @@ use super::ImapConfig;
 use super::metrics::Metrics;
 use super::session::Session;
 use crate::login::Logins;
+use crate::training::Trainer;
 use crate::watch::Watches;
 
 /// What all IMAP sessions of the process share.
@@ -27,6 +28,7 @@ pub(crate) struct Server {
     pub(super) shutdown: Shutdown,
     pub(super) watches: Watches,
     pub(super) metrics: Metrics,
+    pub(super) trainer: Option<Trainer>,
 }
 
 impl Server {
@@ -38,8 +40,8 @@ impl Server {
         logins: Arc<dyn Logins>,
         shutdown: Shutdown,
         registry: &Registry,
-    ) -> Arc<Self> {
-        Arc::new(Self {
+    ) -> Self {
+        Self {
             config,
             memory,
             plaintext,
@@ -48,7 +50,13 @@ impl Server {
             shutdown,
             watches: Watches::default(),
             metrics: Metrics::new(registry),
-        })
+            trainer: None,
+        }
+    }
+
+    /// Passes the results of MOVE and COPY to the trainer.
+    pub(crate) fn with_trainer(self, trainer: Option<Trainer>) -> Self {
+        Self { trainer, ..self }
     }
 
     /// Serves one listener until the process stops.

@@ -81,7 +81,7 @@ fn server(
     tls: Option<TlsAcceptor>,
     shutdown: Shutdown,
 ) -> Arc<Server> {
-    Server::new(
+    Arc::new(Server::new(
         config,
         LetterMemory::new(ByteSize::mib(128), &loopback()),
         plaintext,
@@ -89,7 +89,7 @@ fn server(
         Arc::new(OneUser(store.account.clone())),
         shutdown,
         &Registry::new(),
-    )
+    ))
 }
 
 /// A session that has not been run, and its client.

@@ -1,7 +1,8 @@
-//! Changes to the header of a message.
+//! Changes to a message.
 
 use std::collections::{HashMap, HashSet};
 
+use bytes::Bytes;
 use postino_message::fields;
 
 /// One change. A number counts the [`fields`] of the header as the client sent it, from 0, so the
@@ -16,6 +17,8 @@ pub(crate) enum Edit {
     Append(NewField),
     /// Removes the numbered field. With `Insert`, this replaces it.
     Remove(usize),
+    /// Replaces the body. The last such edit wins.
+    ReplaceBody(Bytes),
 }
 
 /// Exactly one header field, with its final CRLF.
@@ -76,6 +79,7 @@ pub(crate) fn edited(header: &[u8], edits: &[Edit]) -> Edited {
             Edit::Remove(at) => {
                 removed.insert(*at);
             }
+            Edit::ReplaceBody(_) => {}
         }
     }
     if removed.is_empty() && inserted.is_empty() && appended.is_empty() {

@@ -5,7 +5,12 @@
 //! [`combine`] merges the outcomes; the session acts on the result.
 
 mod edit;
+mod filters;
+mod greylist;
+mod milter;
 mod outcome;
+mod reputation;
+mod rspamd;
 mod run;
 
 use std::net::SocketAddr;
@@ -27,12 +32,11 @@ pub(crate) struct Checks(Vec<Box<dyn Check>>);
 impl Checks {
     /// Builds the checks that the settings turn on.
     pub(crate) fn new(
-        _config: &IngressConfig,
-        _clients: &Clients,
-        _surroundings: &Surroundings,
+        config: &IngressConfig,
+        clients: &Clients,
+        surroundings: &Surroundings,
     ) -> Self {
-        let checks: Vec<Box<dyn Check>> = Vec::new();
-        Self(checks)
+        Self(filters::filters(config, clients, surroundings))
     }
 
     /// Opens the checks that apply to a client.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use postino_client::{AcceptUpload, CallError, UploadError};
+use postino_message::{Limits, Scanner};
 use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::ResolveAcceptRequest;
 use postino_proto::{Fault, FaultKind};
@@ -18,7 +19,7 @@ use super::finish::Finish;
 use super::header::replace_header;
 use super::mail::Transaction;
 use super::{Session, unavailable};
-use crate::checks::{Outcome, Verdict, edited};
+use crate::checks::{Edit, Outcome, Verdict, edited};
 
 /// Before a shard that may have a letter gets it again: it may be busy.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -59,7 +60,7 @@ impl Session {
         &self,
         mut letter: Letter,
         transaction: &Transaction,
-        summary: DataSummary,
+        mut summary: DataSummary,
         outcome: Outcome,
     ) -> Result<QueueId, Reply> {
         let first = letter.upload.queue_id();
@@ -72,15 +73,25 @@ impl Session {
             let flushed = letter.flush(chunk, 1).await;
             flushed.map_err(|error| refusal(&error))?;
         }
-        let mut structure = letter.scanner.finish();
+        let scanner = std::mem::replace(&mut letter.scanner, Scanner::new(Limits::default()));
+        let mut structure = scanner.finish();
         self.check_from(transaction, &structure).await?;
         let mut header = letter.header.block();
         let edited = edited(&header, &outcome.edits);
-        let eight_bit =
+        let mut eight_bit =
             !edited.top.is_ascii() || edited.header.as_ref().is_some_and(|h| !h.is_ascii());
         if let Some(new) = edited.header {
             replace_header(&mut structure, &header, &new);
             header = new.into();
+        }
+        let body = outcome.edits.iter().rev().find_map(|edit| match edit {
+            Edit::ReplaceBody(body) => Some(body),
+            _ => None,
+        });
+        if let Some(body) = body {
+            structure = self.replace_body(&mut letter, &header, body).await?;
+            summary.size = structure.size;
+            eight_bit |= !body.is_ascii();
         }
         // If no byte has gone to the store, the header can still lead the chunks.
         let kept = (letter.sent == 0).then(|| {

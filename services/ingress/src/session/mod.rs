@@ -11,6 +11,7 @@ mod hand_over;
 mod header;
 mod mail;
 mod rcpt;
+mod replace;
 
 use std::io;
 use std::net::SocketAddr;

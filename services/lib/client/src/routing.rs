@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use postino_config::{Duration, SettingError};
+use postino_proto::routing::v1::reputation_client::ReputationClient;
 use postino_proto::routing::v1::routing_client::RoutingClient as Stub;
 use postino_proto::routing::v1::{
     CheckSenderRequest, CheckSenderResponse, PlanRequest, PlanResponse, ResolveRequest,
     ResolveResponse,
 };
+use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
 use postino_telemetry::Role;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
@@ -132,6 +134,21 @@ impl RoutingClient {
             }
             tokio::time::sleep(wait).await;
         }
+    }
+
+    /// DNS lists, reverse DNS and the HELO name of an SMTP client.
+    pub async fn look_up_client(
+        &self,
+        request: LookUpClientRequest,
+    ) -> Result<LookUpClientResponse, CallError> {
+        self.call(|channel| {
+            let request = request.clone();
+            async move {
+                let mut stub = ReputationClient::new(channel);
+                stub.look_up_client(request).await.map(Response::into_inner)
+            }
+        })
+        .await
     }
 
     fn channel(&self) -> Result<Channel, CallError> {

@@ -29,6 +29,8 @@ pub const NAMES: &[&str] = &[
     "create mail.dsn",
     // A change told to an IMAP session; linked to the letter's trace.
     "imap.notify",
+    // One spam check: the client's reputation, greylisting, rspamd or a milter.
+    "mail.spam_check",
 ];
 
 /// Keys of attributes.
@@ -61,6 +63,12 @@ pub const KEYS: &[&str] = &[
     "smtp.reply_code",
     // How the client spoke: ESMTP, ESMTPS, ESMTPA, ESMTPSA (RFC 3848).
     "smtp.protocol",
+    // The spam check: lists, reputation, greylist, rspamd or milter.
+    "spam.check",
+    // Its result: pass, junk, discard, defer, reject, skipped or error.
+    "spam.result",
+    // The score that it gave.
+    "spam.score",
     // Raft group.
     "raft.group",
     // Raft term.

@@ -154,6 +154,13 @@ const TABLE: &[Row] = &[
         &[INGRESS, ACCESS, STORE],
     ),
     ("postino.store.v1.Logins", &["JudgeNetwork"], &[STORE]),
+    // Spam checks.
+    ("postino.store.v1.Greylist", &["RecordAttempt"], &[INGRESS]),
+    (
+        "postino.routing.v1.Reputation",
+        &["LookUpClient"],
+        &[INGRESS],
+    ),
     // Routing and the queue.
     (
         "postino.routing.v1.Routing",

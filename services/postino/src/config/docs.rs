@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 /// Where the structs are that make up [`super::Config`].
-const SOURCES: [&str; 17] = [
+const SOURCES: [&str; 19] = [
     include_str!("../config.rs"),
     include_str!("../listen.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
@@ -15,6 +15,8 @@ const SOURCES: [&str; 17] = [
     include_str!("../../../access/src/imap/config.rs"),
     include_str!("../../../access/src/pop3/config.rs"),
     include_str!("../../../access/src/page/config.rs"),
+    include_str!("../../../access/src/training/config.rs"),
+    include_str!("../../../ingress/src/spam/config.rs"),
     include_str!("../../../lib/config/src/shared.rs"),
     include_str!("../../../lib/config/src/throttle.rs"),
     include_str!("../../../lib/config/src/grpc.rs"),

@@ -12,6 +12,9 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         process.directory.clone(),
         &process.registry,
     )?;
+    let reputation =
+        postino_routing::ReputationService::new(&process.config.routing, routing.metrics())?;
+    grpc.add(reputation.server());
     grpc.add(routing.server(process.channels.max_message()));
     Ok(())
 }

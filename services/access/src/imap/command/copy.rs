@@ -28,6 +28,10 @@ pub(in crate::imap) async fn run(
     let store = session.store()?;
     let copying = store.copy_messages(mailbox, sets::to_ranges(&uids), &target);
     let copied = session.link.during(copying).await?.map_err(try_create)?;
+    if let Some(trainer) = &session.server.trainer {
+        let validity = copied.target_uid_validity;
+        trainer.transferred(&store, mailbox, &target, validity, &copied.copied);
+    }
     read_back(session, &target).await?;
     Ok(match code(copied.target_uid_validity, &copied.copied) {
         Some(code) => Done::with(code, "copied"),

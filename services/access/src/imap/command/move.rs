@@ -24,6 +24,10 @@ pub(in crate::imap) async fn run(
     let store = session.store()?;
     let moving = store.move_messages(mailbox, sets::to_ranges(&uids), &target);
     let moved = session.link.during(moving).await?.map_err(try_create)?;
+    if let Some(trainer) = &session.server.trainer {
+        let validity = moved.target_uid_validity;
+        trainer.transferred(&store, mailbox, &target, validity, &moved.moved);
+    }
     // COPYUID comes before the expunges (section 4.3).
     if let Some(code) = code(moved.target_uid_validity, &moved.moved) {
         response::put_untagged(session.link.out(), Condition::Ok, Some(&code), "moved");

@@ -3,6 +3,7 @@
 mod account;
 mod call;
 mod directory;
+mod greylist;
 mod homes;
 mod logins;
 mod mailbox;

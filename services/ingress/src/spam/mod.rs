@@ -1,0 +1,8 @@
+//! The settings, rules and metrics of the spam checks in [`crate::checks`].
+
+pub(crate) mod client_dns;
+pub(crate) mod config;
+pub(crate) mod dns_list;
+pub(crate) mod observer;
+pub(crate) mod score;
+pub(crate) mod sender;
