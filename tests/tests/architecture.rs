@@ -8,13 +8,14 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 7] = [
+const PURE: [&str; 8] = [
     "postino-types",
     "postino-smtp",
     "postino-imap",
     "postino-pop3",
     "postino-message",
     "postino-milter",
+    "postino-dkim",
     "postino-archive",
 ];
 const SERVICES: [&str; 5] = [
@@ -177,9 +178,8 @@ fn dependencies_point_one_way() -> Result<()> {
     let graph = Graph::read()?;
     let layer = |name: &str| match name {
         "postino-types" | "postino-clock" => 0,
-        "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" | "postino-milter" => {
-            1
-        }
+        "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" | "postino-milter"
+        | "postino-dkim" => 1,
         "postino-config" | "postino-telemetry" | "postino-tls" | "postino-proto"
         | "postino-net" | "postino-client" | "postino-archive" | "postino-rspamd" => 2,
         "postino-admin" => 4,

@@ -1,0 +1,5 @@
+//! DKIM (RFC 6376) without I/O.
+
+mod body;
+
+pub use body::{BodyHasher, Canonicalization, HashAlgorithm};
