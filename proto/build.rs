@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 const SECRET: &[&str] = &[
     ".postino.store.v1.Record",
     ".postino.store.v1.PutRecordRequest",
+    ".postino.store.v1.DkimKey",
+    ".postino.admin.v1.ImportDkimKeyRequest",
     ".postino.account.v1.Proof",
     ".postino.account.v1.SetPasswordRequest",
     ".postino.account.v1.AddAppPasswordResponse",

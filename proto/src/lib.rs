@@ -5,10 +5,12 @@
 
 pub mod convert;
 mod destination;
+mod dkim;
 mod email;
 pub mod fault;
 mod secret;
 
+pub use dkim::DKIM_PENDING;
 pub use fault::{Fault, FaultKind};
 
 macro_rules! generated {

@@ -15,12 +15,12 @@ use crate::wait::{seconds, until};
 pub struct Dns {
     process: Process,
     address: SocketAddr,
-    _directory: TempDir,
+    directory: TempDir,
 }
 
 impl Dns {
     /// Serves `records`, each in the form of a zone file: `remote.test. MX 10 mx.remote.test.`
-    /// Every zone below `.test` that no record names does not exist.
+    /// Every name below `.test` or `example.org` that no record names does not exist.
     pub async fn start(records: &[&str]) -> Result<Self> {
         let directory = TempDir::with_prefix("postino-dns-")?;
         let address = free()?;
@@ -32,7 +32,7 @@ impl Dns {
         let mut dns = Self {
             process,
             address,
-            _directory: directory,
+            directory,
         };
         let process = &mut dns.process;
         let up = until("the name server answers", seconds(20), async || {
@@ -43,6 +43,16 @@ impl Dns {
         });
         anyhow::ensure!(up.await?, "unbound ended:\n{}", dns.process.output());
         Ok(dns)
+    }
+
+    /// Serves other records at the same address, in a moment.
+    pub fn publish(&self, records: &[&str]) -> Result<()> {
+        let directory = self.directory.path();
+        fs::write(
+            directory.join("unbound.conf"),
+            text(directory, self.address, records),
+        )?;
+        self.process.signal(rustix::process::Signal::HUP)
     }
 
     /// Where it answers, by UDP and TCP.
@@ -67,7 +77,8 @@ fn text(directory: &std::path::Path, address: SocketAddr, records: &[&str]) -> S
         "server:\n  interface: 127.0.0.1\n  port: {}\n  do-daemonize: no\n  username: \"\"\n  \
          chroot: \"\"\n  directory: \"{dir}\"\n  pidfile: \"\"\n  logfile: \"\"\n  \
          use-syslog: no\n  num-threads: 1\n  module-config: \"iterator\"\n  \
-         access-control: 127.0.0.0/8 allow\n  local-zone: \"test.\" static\n",
+         access-control: 127.0.0.0/8 allow\n  local-zone: \"test.\" static\n  \
+         local-zone: \"example.org.\" static\n",
         address.port(),
         dir = directory.display(),
     );

@@ -34,9 +34,24 @@ impl Postfix {
 
     /// The same at a given address.
     pub async fn start_at(domain: &str, address: SocketAddr) -> Result<Self> {
+        Self::launch(domain, address, "").await
+    }
+
+    /// The same at a free port, without 8BITMIME and SMTPUTF8.
+    pub async fn start_seven_bit(domain: &str) -> Result<Self> {
+        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        Self::launch(
+            domain,
+            address,
+            "smtpd_discard_ehlo_keywords = 8bitmime smtputf8\n",
+        )
+        .await
+    }
+
+    async fn launch(domain: &str, address: SocketAddr, settings: &str) -> Result<Self> {
         let directory = TempDir::with_prefix("postino-postfix-")?;
         let postfix = Self { directory, address };
-        postfix.configure(domain)?;
+        postfix.configure(domain, settings)?;
         postfix.postfix("start").await?;
         let greeted = async || crate::smtp::Smtp::connect(address).await.ok();
         until("Postfix greets", seconds(30), greeted).await?;
@@ -47,7 +62,7 @@ impl Postfix {
         self.directory.path().join(name)
     }
 
-    fn configure(&self, domain: &str) -> Result<()> {
+    fn configure(&self, domain: &str, settings: &str) -> Result<()> {
         // Its daemons run as "postfix" and walk through the directory.
         open_to_all(self.directory.path())?;
         for name in ["etc", "spool", "data", "mail"] {
@@ -66,7 +81,7 @@ impl Postfix {
             .context("master.cf")?;
         let master = fs::read_to_string(source)?;
         fs::write(self.path("etc/master.cf"), daemons(&master, self.address))?;
-        fs::write(self.path("etc/main.cf"), self.main(domain)?)?;
+        fs::write(self.path("etc/main.cf"), self.main(domain)? + settings)?;
         Ok(())
     }
 

@@ -112,7 +112,8 @@ async fn every_node_records_and_tells_who_did_what() -> Result<()> {
             .lines()
             .filter(|line| line.contains("an operator's act"));
         let mine = lines.filter(|line| line.contains(&format!("{store}.test")));
-        assert_eq!(mine.count(), 4, "{store}: {log}");
+        // Two lines each for the domain, its DKIM key, and the refused repetition.
+        assert_eq!(mine.count(), 6, "{store}: {log}");
     }
     Ok(())
 }

@@ -175,6 +175,7 @@ fn keys(span: &Span) -> Option<&'static str> {
             "email.message_id mail.outcome mail.queue_id mail.recipients mail.size server.address \
              server.port smtp.reply_code tls.protocol.version"
         }
+        "mail.sign" => "dkim.domain dkim.selectors",
         "settle mail.queue" => "mail.queue_id",
         "create mail.dsn" => {
             "email.message_id mail.queue_id mail.recipient mail.recipient_domain mail.recipients \
@@ -391,6 +392,7 @@ async fn letters_for_other_servers() -> Result<()> {
     process mail.queue (consumer queue) remote.test 1 delivered -> send mail.queue
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) delivered 250
+        mail.sign (internal queue)
       settle mail.queue (internal queue)
         raft.commit (internal store)
 ";
@@ -398,11 +400,13 @@ async fn letters_for_other_servers() -> Result<()> {
     process mail.queue (consumer queue) remote.test 1 deferred failed -> send mail.queue
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) refused 451 failed
+        mail.sign (internal queue)
       settle mail.queue (internal queue)
         raft.commit (internal store)
     process mail.queue (consumer queue) remote.test 2 delivered -> send mail.queue
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) delivered 250
+        mail.sign (internal queue)
       settle mail.queue (internal queue)
         raft.commit (internal store)
 ";
@@ -411,6 +415,7 @@ async fn letters_for_other_servers() -> Result<()> {
     process mail.queue (consumer queue) remote.test 1 bounced failed -> send mail.queue
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) refused 550 failed
+        mail.sign (internal queue)
       Routing/Resolve (server routing) example.org accepted
       settle mail.queue (internal queue)
         raft.commit (internal store)
@@ -465,6 +470,7 @@ create mail.dsn (producer queue) remote.test -> send mail.queue
   process mail.queue (consumer queue) remote.test 1 delivered -> create mail.dsn
     mx.lookup (internal routing) remote.test
     smtp.deliver (client queue) delivered 250
+      mail.sign (internal queue)
     settle mail.queue (internal queue)
       raft.commit (internal store)
 ";
@@ -501,6 +507,7 @@ async fn what_fails_is_exported_though_the_ratio_leaves_everything_out() -> Resu
     process mail.queue (consumer queue) remote.test 1 deferred failed -> send mail.queue
       mx.lookup (internal routing) remote.test
       smtp.deliver (client queue) refused 451 failed
+        mail.sign (internal queue)
       settle mail.queue (internal queue)
         raft.commit (internal store)
 ";
@@ -510,6 +517,7 @@ async fn what_fails_is_exported_though_the_ratio_leaves_everything_out() -> Resu
 process mail.queue (consumer queue) remote.test 2 delivered -> send mail.queue
   mx.lookup (internal routing) remote.test
   smtp.deliver (client queue) delivered 250
+    mail.sign (internal queue)
   settle mail.queue (internal queue)
     raft.commit (internal store)
 ";

@@ -7,14 +7,33 @@ use serde::Serialize;
 
 use super::next_step::DOMAINS;
 use super::pages::{self, PAGE};
+use super::setup::records::{self, CheckArgs, DnsArgs};
 use super::target::Target;
-use super::{AdminError, output};
+use super::{AdminError, dkim, output};
 
-/// The subcommands of `postino domain`.
+/// All subcommands of `postino domain`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+#[non_exhaustive]
+pub enum DomainCommand {
+    #[command(flatten)]
+    Directory(DomainAction),
+    /// Print the DNS records that a domain needs.
+    Dns(Box<DnsArgs>),
+    /// Compare those records with DNS, and say what to change. Exits with 1 unless all are good.
+    Check(Box<CheckArgs>),
+    /// The keys that sign a domain's mail.
+    Dkim {
+        #[command(subcommand)]
+        action: dkim::DkimAction,
+    },
+}
+
+/// The subcommands of `postino domain` that add, list and remove domains.
 #[derive(Debug, Subcommand)]
 #[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
 pub enum DomainAction {
-    /// Take mail for a domain.
+    /// Take mail for a domain, and create its DKIM key.
     Add { domain: String },
     /// List the domains.
     List,
@@ -28,6 +47,17 @@ struct Row {
 }
 
 /// Runs `postino domain`.
+pub async fn run_command(command: DomainCommand, target: Target) -> Result<(), AdminError> {
+    let done = match command {
+        DomainCommand::Directory(action) => return run(action, target).await,
+        DomainCommand::Dkim { action } => return dkim::run(action, &target).await,
+        DomainCommand::Dns(arguments) => records::print(*arguments, &target).await,
+        DomainCommand::Check(arguments) => records::check(*arguments, &target).await,
+    };
+    done.map_err(|error| error.or_see(DOMAINS, DOMAINS))
+}
+
+/// Runs `postino domain add`, `list` or `remove`.
 pub async fn run(action: DomainAction, target: Target) -> Result<(), AdminError> {
     let done = act(action, &target).await;
     done.map_err(|error| error.or_see(DOMAINS, DOMAINS))
@@ -42,6 +72,7 @@ async fn act(action: DomainAction, target: &Target) -> Result<(), AdminError> {
                     domain: domain.clone(),
                 })
                 .await?;
+            dkim::provide(&admin, &domain).await;
             output::done(target.json, &format!("added {domain}"), &Row { domain });
         }
         DomainAction::List => {

@@ -13,7 +13,7 @@ use postino_admin::audit::AuditAction;
 use postino_admin::backup::{BackupAction, RestoreArgs};
 use postino_admin::certificates::CertificatesArgs;
 use postino_admin::cluster::ClusterAction;
-use postino_admin::domain::DomainAction;
+use postino_admin::domain::DomainCommand;
 use postino_admin::queue::QueueAction;
 use postino_admin::setup::SetupArgs;
 use postino_admin::target::Target;
@@ -57,7 +57,7 @@ pub(crate) enum Command {
     /// The domains whose mail is taken in.
     Domain {
         #[command(subcommand)]
-        action: DomainAction,
+        action: DomainCommand,
         #[command(flatten)]
         target: Target,
     },

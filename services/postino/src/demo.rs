@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use postino_admin::ports::Ports;
-use postino_admin::{AdminError, account, is_new};
+use postino_admin::{AdminError, account, dkim, is_new};
 use postino_client::AdminClient;
 use postino_client::credential::{AuthError, Authenticator, DEMO_PASSWORD as PASSWORD, Params};
 use postino_config::AuthConfig;
@@ -35,6 +35,7 @@ pub(crate) async fn make_once(
         domain: DOMAIN.into(),
     };
     is_new(admin.add_domain(request).await)?;
+    dkim::provide(admin, DOMAIN).await;
     let params = Params::new(auth);
     for address in ACCOUNTS {
         is_new(account::add(admin, address, Secret::new(PASSWORD), &params).await)?;

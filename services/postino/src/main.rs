@@ -61,9 +61,10 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             let json = arguments.target.json;
             (json, admin::setup::run(*arguments).await)
         }
-        Command::Domain { action, target } => {
-            (target.json, admin::domain::run(action, target).await)
-        }
+        Command::Domain { action, target } => (
+            target.json,
+            admin::domain::run_command(action, target).await,
+        ),
         Command::Account { action, target } => {
             (target.json, admin::account::run(action, target).await)
         }

@@ -6,15 +6,16 @@ use postino_client::{CallError as Failure, RoutingClient, StoreClient};
 use postino_proto::FaultKind;
 use postino_proto::mail::v1::Recipient;
 use postino_proto::routing::v1::{
-    Hosts, PlanRequest, ResolveRequest, plan_response, resolve_response,
+    CheckSenderRequest, Hosts, PlanRequest, ResolveRequest, plan_response, resolve_response,
 };
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBegin,
-    DeliverResult, FollowEvent, FollowRequest, GetLetterRequest, Letter, ListDueRequest,
-    ListDueResponse, Peer, ReadLetterBodyRequest, ReleaseLeaseRequest, RenewLeaseRequest,
-    SettleRequest,
+    DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetLetterRequest, Letter, ListDueRequest,
+    ListDueResponse, Peer, ReadLetterBodyRequest, RecordKind, ReleaseLeaseRequest,
+    RenewLeaseRequest, SettleRequest,
 };
-use postino_types::{Domain, QueueId, Reply};
+use postino_types::{Domain, EmailAddress, QueueId, Reply};
+use prost::Message as _;
 use tonic::Code;
 
 use crate::ports::{Body, CallError, Routing, Store};
@@ -109,10 +110,27 @@ impl Store for StoreClient {
         let body = self.letter_body(id);
         Ok(StoreClient::deliver(self, begin, body).await?.results)
     }
+
+    async fn dkim_keys(&self, domain: &str) -> Result<DkimKeys, CallError> {
+        let record = match self.record(RecordKind::Dkim, domain).await {
+            // With `grpc.tls`, a store of a release without records denies the call. There are no
+            // keys until every store is upgraded.
+            Err(failure) if failure.code() == Some(Code::PermissionDenied) => None,
+            other => other?,
+        };
+        DkimKeys::decode(record.unwrap_or_default().value)
+            .map_err(|_| CallError::Refused(format!("the DKIM keys of {domain} are damaged")))
+    }
 }
 
 #[tonic::async_trait]
 impl Routing for RoutingClient {
+    async fn may_send(&self, account: u64, from: &EmailAddress) -> Result<bool, CallError> {
+        let address = from.to_string();
+        let request = CheckSenderRequest { account, address };
+        Ok(self.check_sender(request).await?.allowed)
+    }
+
     async fn resolve(&self, address: &str) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
         let recipient = address.to_owned();
         let request = ResolveRequest {

@@ -19,6 +19,7 @@ pub mod agenda;
 pub mod asked;
 mod clients;
 mod config;
+mod dkim;
 pub mod feedback;
 mod group;
 pub mod lease;
@@ -46,5 +47,6 @@ mod untried;
 mod work;
 
 pub use config::{QueueConfig, RemoteConfig, Starttls};
+pub use dkim::rotate_dkim_keys;
 pub use run::{Clients, DeliveryQueue, QueueError};
 pub use service::QueueService;

@@ -12,6 +12,7 @@ use postino_telemetry::propagate;
 use postino_types::{Domain, EmailAddress, EnhancedStatus, QueueId, Reply, ReversePath};
 use tracing::{Instrument, Span};
 
+use crate::dkim::Keyring;
 use crate::metrics::{Metrics, Notified};
 use crate::outcome::{Attempted, Decision, status_of};
 use crate::ports::{CallError, Routing, Store};
@@ -24,6 +25,8 @@ pub(crate) struct Notifier {
     pub(crate) store: Arc<dyn Store>,
     /// Who the sender is.
     pub(crate) routing: Arc<dyn Routing>,
+    /// Which domains can sign a notification.
+    pub(crate) keyring: Keyring,
     /// Our host name.
     pub(crate) hostname: Domain,
     /// When letters expire.
@@ -91,12 +94,14 @@ impl Notifier {
                 return Ok(None);
             }
         };
+        let author = self.author(&to, &recipients, reported).await?;
         let span = notification_span(letter, &to, recipients.len());
         let making = async {
             let original = self.original(id, letter, &envelope).await?;
             let facts = Facts {
                 id,
                 envelope: &envelope,
+                author: &author,
                 to: &to,
                 now_ms,
             };
@@ -105,6 +110,32 @@ impl Notifier {
             Ok(self.new_letter(id, recipients, message, now_ms))
         };
         making.instrument(span).await
+    }
+
+    /// The domain of the From field: the host name, unless the notification leaves for another server
+    /// and only a domain of the original message can give it an aligned DKIM signature.
+    async fn author(
+        &self,
+        to: &EmailAddress,
+        recipients: &[Recipient],
+        reported: &[Reported<'_>],
+    ) -> Result<Domain, NotNow> {
+        if recipients.iter().any(|recipient| recipient.local.is_none()) {
+            let addressed = reported.first().map(|r| named(r.recipient, &self.hostname));
+            let addressed = addressed.as_ref().map(EmailAddress::domain);
+            for domain in [Some(&self.hostname), addressed, Some(to.domain())]
+                .into_iter()
+                .flatten()
+            {
+                match self.keyring.enclosing(domain).await {
+                    Ok(Some(_)) => return Ok(domain.clone()),
+                    // A damaged key must not hold up the outcome that is reported.
+                    Ok(None) | Err(CallError::Refused(_)) => {}
+                    Err(error) => return Err(error.into()),
+                }
+            }
+        }
+        Ok(self.hostname.clone())
     }
 
     /// What of the letter comes back: its header, or all of it if the sender asked for that
@@ -164,7 +195,7 @@ impl Notifier {
                 last_attempt: Some(seconds(facts.now_ms)),
             })
             .collect();
-        dsn::compose(&Report {
+        let report = Report {
             reporting_mta: &self.hostname,
             queue_id: &facts.id.to_string(),
             envelope_id: non_empty(&facts.envelope.envelope_id),
@@ -174,7 +205,8 @@ impl Notifier {
             to: facts.to,
             recipients: &recipients,
             original: original.as_original(),
-        })
+        };
+        dsn::compose_from(&report, facts.author)
     }
 
     fn new_letter(
@@ -226,6 +258,7 @@ impl Notifier {
 struct Facts<'a> {
     id: QueueId,
     envelope: &'a Envelope,
+    author: &'a Domain,
     to: &'a EmailAddress,
     now_ms: u64,
 }

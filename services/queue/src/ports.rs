@@ -7,10 +7,10 @@ use postino_proto::mail::v1::Recipient;
 use postino_proto::routing::v1::Hosts;
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
-    FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, Peer, ReleaseLeaseRequest,
-    RenewLeaseRequest, SettleRequest,
+    DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, Peer,
+    ReleaseLeaseRequest, RenewLeaseRequest, SettleRequest,
 };
-use postino_types::{Domain, QueueId, Reply};
+use postino_types::{Domain, EmailAddress, QueueId, Reply};
 
 /// Why a call came back without an answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -60,6 +60,10 @@ pub trait Store: Send + Sync + 'static {
     async fn settle(&self, request: SettleRequest) -> Result<(), CallError>;
     /// Files a letter, whose accepted message is read from its spool.
     async fn deliver(&self, begin: DeliverBegin) -> Result<Vec<DeliverResult>, CallError>;
+    /// A domain's DKIM keys. By default no domain has any.
+    async fn dkim_keys(&self, _domain: &str) -> Result<DkimKeys, CallError> {
+        Ok(DkimKeys::default())
+    }
 }
 
 /// Routing, as the queue uses it.
@@ -69,4 +73,8 @@ pub trait Routing: Send + Sync + 'static {
     async fn resolve(&self, address: &str) -> Result<Result<Vec<Recipient>, Reply>, CallError>;
     /// Where a domain's mail goes, or the reply it fails with.
     async fn plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, CallError>;
+    /// Whether an account may send from an address. By default none may.
+    async fn may_send(&self, _account: u64, _from: &EmailAddress) -> Result<bool, CallError> {
+        Ok(false)
+    }
 }

@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::QueueConfig;
+use crate::dkim::{Keyring, Signer};
 use crate::leases::{Leases, Work};
 use crate::local::Local;
 use crate::metrics::Metrics;
@@ -86,7 +87,9 @@ impl DeliveryQueue {
         let (store, routing) = (Arc::clone(&clients.store), Arc::clone(&clients.routing));
         let retry = config.internal_retry.get();
         let tls = ClientTls::new(config.remote.tls_timeout.get())?;
+        let keyring = Keyring::new(Arc::clone(&store));
         let remote = Arc::new(Remote {
+            signer: Signer::new(keyring.clone(), Arc::clone(&routing), registry),
             store: Arc::clone(&store),
             routing: Arc::clone(&routing),
             sites: Arc::new(Sites::new(SiteSettings {
@@ -114,6 +117,7 @@ impl DeliveryQueue {
             ),
             remote: Arc::clone(&remote),
             notifier: Notifier {
+                keyring,
                 store: Arc::clone(&store),
                 routing,
                 hostname,

@@ -898,3 +898,52 @@ async fn attempts_and_times_survive_a_restart() {
     assert_eq!(store.letter_of(id).recipients, before);
     queue.stop().await;
 }
+
+#[tokio::test]
+async fn a_submitted_message_waits_for_its_dkim_key() {
+    use postino_dkim::{Algorithm, SigningKey};
+    use postino_proto::mail::v1::Origin;
+    use postino_proto::store::v1::{DkimKey, DkimKeyState, DkimKeys};
+    use postino_queue::ports::CallError;
+
+    let server = MailServer::start(Manners::default()).await;
+    let (store, queue) = start_remote(config(), &[server.address]);
+    store.state().origin = Some(Origin {
+        authenticated_account: 7,
+        authenticated_address: "a@example.org".into(),
+        ..Origin::default()
+    });
+    store.state().dkim = Some(Err(CallError::Unavailable("no leader".into())));
+    let message = format!("From: a@example.org\r\n{LETTER}");
+    let id = store.spool("a@example.org", &["x@remote.example"], &message);
+    until("the key is asked for again", || {
+        store.state().dkim_reads > 2
+    })
+    .await;
+
+    let keys = |private_key: Vec<u8>| {
+        let key = DkimKey {
+            selector: "s".into(),
+            state: DkimKeyState::Active.into(),
+            private_key: private_key.into(),
+            ..DkimKey::default()
+        };
+        Some(Ok(DkimKeys { keys: vec![key] }))
+    };
+    store.state().dkim = keys(b"damaged".to_vec());
+    until("the message is deferred", || {
+        store.letter_of(id).recipients[0].attempts > 0
+    })
+    .await;
+    assert!(server.received().is_empty());
+
+    let key = SigningKey::generate(Algorithm::Ed25519).expect("a key");
+    store.state().dkim = keys(key.to_pkcs8().expect("DER"));
+    until("the message is settled", || store.is_settled(id)).await;
+    let body = &server.received()[0].body;
+    assert!(
+        body.starts_with("DKIM-Signature: ") && body.ends_with(&message),
+        "{body}"
+    );
+    queue.stop().await;
+}

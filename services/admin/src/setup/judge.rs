@@ -244,7 +244,7 @@ pub(super) fn outgoing(server: &NextHop, greeting: Result<String, String>) -> Fi
             check,
             why,
             "mail to others leaves by port 25, which many providers block: have yours open it, or send \
-             by a smart host that takes your mail from this address without a log-in (routing.routes = \
+             through a smart host (routing.routes = \
              [\"*=HOST:PORT\"]); where queue processes run on other machines, run this there, with --check",
         ),
     }

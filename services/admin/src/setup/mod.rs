@@ -1,17 +1,21 @@
 //! `postino setup`: a first domain, from nothing to letters that arrive.
 //!
 //! `account` makes the domain and somebody who gets its mail, `zone` knows the records that it needs,
-//! `look` asks what the world sees, `judge` says what that means.
+//! `look` asks what the world sees, `judge` says what that means. `records` is `postino domain dns` and
+//! `postino domain check`, which share them.
 
 mod account;
+mod equivalent;
 mod judge;
 mod look;
+pub mod records;
 mod zone;
 
 use std::net::{IpAddr, SocketAddr};
 
 use clap::Args;
 use postino_config::Duration;
+use postino_proto::admin::v1::PublicDkimKey;
 use postino_routing::dns::Resolver;
 use postino_routing::transport::NextHop;
 use postino_routing::{Metrics, RoutingConfig};
@@ -21,7 +25,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::target::Target;
-use super::{AdminError, output};
+use super::{AdminError, dkim, output};
 use judge::Finding;
 use zone::{Presence, Wanted};
 
@@ -93,6 +97,8 @@ struct Site {
     submission: String,
     imap: String,
     pop3: String,
+    /// The domain's DKIM keys, as far as they are known.
+    dkim: Vec<PublicDkimKey>,
 }
 
 impl Site {
@@ -107,6 +113,7 @@ impl Site {
             pop3: hostname.clone(),
             hostname,
             addresses,
+            dkim: Vec::new(),
         }
     }
 
@@ -147,7 +154,8 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
         Some(name) => name.to_string(),
         None => format!("mail.{}", arguments.domain),
     };
-    let site = look::site(&resolver, &arguments, hostname).await;
+    let mut site = look::site(&resolver, &arguments, hostname).await;
+    site.dkim = dkim_keys(&arguments).await?;
     let (findings, records) = tokio::join!(
         look::findings(&resolver, &site, &arguments),
         look::presence(&resolver, zone::wanted(&site))
@@ -171,17 +179,35 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
     Ok(())
 }
 
+/// The domain's keys, of which one is made if there is none. `--check` asks only a system that the
+/// flags name, and needs no answer.
+async fn dkim_keys(arguments: &SetupArgs) -> Result<Vec<PublicDkimKey>, AdminError> {
+    let (target, domain) = (&arguments.target, arguments.domain.as_str());
+    if !arguments.check {
+        return Ok(dkim::provide(&target.admin()?, domain).await);
+    }
+    let is_named = target.data.is_some() || target.endpoint.is_some();
+    match is_named.then(|| target.admin()) {
+        Some(Ok(admin)) => Ok(dkim::list(&admin, domain).await.unwrap_or_default()),
+        _ => Ok(Vec::new()),
+    }
+}
+
 fn resolver(arguments: &SetupArgs) -> Result<Resolver, AdminError> {
-    let config = RoutingConfig {
-        dns: arguments.dns,
-        dns_timeout: arguments.patience,
-        dns_attempts: 1,
-        lookup_timeout: arguments.patience,
-        ..RoutingConfig::default()
-    };
     if arguments.patience == Duration::default() {
         return Err(AdminError::Input("--patience must not be 0".into()));
     }
+    resolver_at(arguments.dns, arguments.patience)
+}
+
+fn resolver_at(dns: Option<SocketAddr>, timeout: Duration) -> Result<Resolver, AdminError> {
+    let config = RoutingConfig {
+        dns,
+        dns_timeout: timeout,
+        dns_attempts: 1,
+        lookup_timeout: timeout,
+        ..RoutingConfig::default()
+    };
     // Nobody reads what a command counts.
     let metrics = Metrics::new(&Registry::new());
     let resolver = Resolver::new(&config, metrics);

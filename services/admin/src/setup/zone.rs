@@ -2,11 +2,14 @@
 
 use std::fmt::Write as _;
 
+use postino_proto::store::v1::DkimKeyState;
 use postino_routing::records::{Answer, MxRecord};
 use postino_routing::zone::{Data, Record, Service, reverse_name};
 use serde_json::{Value, json};
 
+use super::equivalent::{is_dkim, serves};
 use super::{Site, is_within};
+use crate::dkim;
 use crate::output::harmless;
 
 /// Ports with TLS from the start (RFC 8314 section 7).
@@ -45,6 +48,14 @@ pub(super) fn wanted(site: &Site) -> Vec<Wanted> {
     let addresses = site.addresses.iter();
     all.extend(addresses.map(|address| want("the host's address", host, Data::Address(*address))));
     all.extend(policies(site));
+    all.extend(site.dkim.iter().map(|key| Wanted {
+        record: dkim::record(key),
+        purpose: match key.state() {
+            DkimKeyState::Pending => "the next key, which signs once it is published (DKIM)",
+            DkimKeyState::Replaced => "a replaced key, for mail in transit (DKIM)",
+            _ => "the key that signs the domain's mail (DKIM)",
+        },
+    }));
     all.extend(services(site));
     all.extend(site.sources.iter().map(|address| {
         let name = Data::Pointer(site.outgoing.clone());
@@ -124,9 +135,6 @@ pub(super) fn presence(record: &Record, answer: &Answer<Data>) -> Presence {
         Answer::NoRecords | Answer::NoName => return Presence::Missing,
         Answer::Failed(_) => return Presence::Unknown,
     };
-    if found.contains(&record.data) {
-        return Presence::Set;
-    }
     // A name has texts for many purposes: only those for the same one are in the way.
     let purpose = |data: &Data| match data {
         Data::Text(text) => text.split([';', ' ']).next().map(str::to_ascii_lowercase),
@@ -134,8 +142,13 @@ pub(super) fn presence(record: &Record, answer: &Answer<Data>) -> Presence {
     };
     let rivals = found
         .iter()
-        .filter(|data| purpose(data) == purpose(&record.data));
-    let rivals = rivals.map(|data| harmless(&data.to_string()));
+        // A selector's name has no other use, and its record may omit the version.
+        .filter(|data| is_dkim(&record.data) || purpose(data) == purpose(&record.data));
+    let rivals: Vec<&Data> = rivals.collect();
+    if serves(&record.data, &rivals) {
+        return Presence::Set;
+    }
+    let rivals = rivals.iter().map(|data| harmless(&data.to_string()));
     match rivals.collect::<Vec<_>>() {
         rivals if rivals.is_empty() => Presence::Missing,
         rivals => Presence::Others(rivals),
@@ -170,8 +183,14 @@ pub(super) fn file(site: &Site, records: &[(Wanted, Presence)]) -> String {
         let host = &site.hostname;
         let _ = writeln!(text, "; {host} needs an A record: --address adds it here");
     }
-    text.push_str("; DKIM: none yet, since Postino does not sign letters yet");
-    text
+    if site.dkim.is_empty() {
+        let domain = &site.domain;
+        let _ = writeln!(
+            text,
+            "; DKIM: no key is known here; see postino domain dns {domain}"
+        );
+    }
+    text.trim_end().to_owned()
 }
 
 /// A record for programs.

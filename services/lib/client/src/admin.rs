@@ -1,5 +1,7 @@
 //! The client of the administration service, which every store node serves.
 
+mod dkim;
+
 use std::time::Duration;
 
 use postino_proto::admin::v1::admin_client::AdminClient as Stub;

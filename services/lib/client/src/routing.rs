@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use postino_config::{Duration, SettingError};
 use postino_proto::routing::v1::reputation_client::ReputationClient;
 use postino_proto::routing::v1::routing_client::RoutingClient as Stub;
+use postino_proto::routing::v1::selectors_client::SelectorsClient;
 use postino_proto::routing::v1::{
-    CheckSenderRequest, CheckSenderResponse, PlanRequest, PlanResponse, ResolveRequest,
-    ResolveResponse,
+    CheckSenderRequest, CheckSenderResponse, LookUpSelectorRequest, PlanRequest, PlanResponse,
+    ResolveRequest, ResolveResponse,
 };
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
 use postino_telemetry::Role;
@@ -105,6 +106,21 @@ impl RoutingClient {
         check_sender(CheckSenderRequest) -> CheckSenderResponse;
         /// Hosts for a domain.
         plan(PlanRequest) -> PlanResponse;
+    }
+
+    /// The TXT records of a DKIM selector; none if the lookup fails.
+    pub async fn look_up_selector(
+        &self,
+        request: LookUpSelectorRequest,
+    ) -> Result<Vec<String>, CallError> {
+        self.call(|channel| {
+            let request = request.clone();
+            async move {
+                let mut stub = SelectorsClient::new(channel);
+                Ok(stub.look_up_selector(request).await?.into_inner().records)
+            }
+        })
+        .await
     }
 
     async fn call<R, A, F>(&self, attempt: A) -> Result<R, CallError>

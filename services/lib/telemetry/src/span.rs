@@ -23,6 +23,8 @@ pub const NAMES: &[&str] = &[
     "mx.lookup",
     // CLIENT. A letter to one remote host.
     "smtp.deliver",
+    // Hashing a message and making its DKIM signatures.
+    "mail.sign",
     // Recording the outcome of an attempt.
     "settle mail.queue",
     // A notification made; a new trace, linked to the letter's.
@@ -59,6 +61,9 @@ pub const KEYS: &[&str] = &[
     // What became of it: accepted, refused, abandoned, delivered, deferred, bounced, postponed; of a
     // host, also unavailable; of a log-in: accepted, rejected, unavailable.
     "mail.outcome",
+    // The signing domain and the selectors of DKIM signatures.
+    "dkim.domain",
+    "dkim.selectors",
     // SMTP reply code.
     "smtp.reply_code",
     // How the client spoke: ESMTP, ESMTPS, ESMTPA, ESMTPSA (RFC 3848).

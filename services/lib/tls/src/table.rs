@@ -167,7 +167,17 @@ const TABLE: &[Row] = &[
         &["Resolve"],
         &[INGRESS, QUEUE],
     ),
-    ("postino.routing.v1.Routing", &["CheckSender"], &[INGRESS]),
+    (
+        "postino.routing.v1.Routing",
+        &["CheckSender"],
+        // The queue asks before it signs for another domain than the account's.
+        &[INGRESS, QUEUE],
+    ),
+    (
+        "postino.routing.v1.Selectors",
+        &["LookUpSelector"],
+        &[QUEUE],
+    ),
     ("postino.routing.v1.Routing", &["Plan"], &[QUEUE]),
     ("postino.queue.v1.Queue", &["Attempt"], &[QUEUE]),
     // Operators.
@@ -218,6 +228,17 @@ const TABLE: &[Row] = &[
             "RevokeAppPassword",
         ],
         &[ACCESS],
+    ),
+    (
+        "postino.admin.v1.Dkim",
+        &[
+            "GenerateKey",
+            "ImportKey",
+            "RotateKey",
+            "RetireKey",
+            "ListKeys",
+        ],
+        &[ADMIN, STORE],
     ),
     ("postino.admin.v1.Audit", &["ListRecords"], &[ADMIN, STORE]),
     (

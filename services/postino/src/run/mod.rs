@@ -51,9 +51,10 @@ pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
         "the one-node store is formed"
     );
     all_led(&process).await?;
+    // A new store is ready once its feature level has risen, which the DKIM key needs.
+    all_ready(&process).await?;
     let admin = AdminClient::new(vec![endpoint], process.channels.clone(), ADMIN);
     demo::make_once(process.data.path(), &admin, &auth).await?;
-    all_ready(&process).await?;
     let ports = process.ports();
     let file = PortsFile::write(process.data.path(), &ports).context("ports.json")?;
     output::if_read(&demo::greeting(&ports));

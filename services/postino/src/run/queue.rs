@@ -28,5 +28,16 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         queue.run(shutdown).await;
         anyhow::Ok(())
     });
+    let rotation = postino_queue::rotate_dkim_keys(
+        process.store.clone(),
+        process.routing.clone(),
+        process.tiers.shutdown(Place::Queue),
+    );
+    process
+        .tiers
+        .spawn(Place::Queue, "DKIM rotation", async move {
+            rotation.await;
+            anyhow::Ok(())
+        });
     Ok(())
 }

@@ -15,6 +15,9 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
     let reputation =
         postino_routing::ReputationService::new(&process.config.routing, routing.metrics())?;
     grpc.add(reputation.server());
+    let selectors =
+        postino_routing::SelectorService::new(&process.config.routing, routing.metrics())?;
+    grpc.add(selectors.server());
     grpc.add(routing.server(process.channels.max_message()));
     Ok(())
 }

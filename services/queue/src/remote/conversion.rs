@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use futures::StreamExt;
 use postino_message::seven_bit::{Conversion, Converter, NotConvertible, Survey};
-use postino_message::{Limits, Scanner};
+use postino_message::{Limits, Scanner, Structure};
 use postino_smtp::BodyKind;
 
 use super::{Parcel, Remote};
@@ -18,6 +18,8 @@ pub(super) struct Content {
     /// What the server is told of them. A letter that cannot be converted stays eight-bit, which the
     /// client then refuses for the server.
     pub(super) kind: BodyKind,
+    /// `DKIM-Signature` fields that go first; `size` includes them.
+    pub(super) signatures: String,
     conversion: Option<Conversion>,
 }
 
@@ -43,28 +45,46 @@ impl Remote {
         let as_it_is = Content {
             size: parcel.size,
             kind,
+            signatures: String::new(),
             conversion: None,
         };
         if takes_eight_bit || !parcel.eight_bit {
             return Ok(as_it_is);
         }
-        match self.convert(parcel).await {
+        match self.convert(parcel, Survey::new).await {
             Ok(converted) => Ok(converted),
             Err(NoConversion::Never(NotConvertible)) => Ok(as_it_is),
             Err(NoConversion::Now(error)) => Err(error),
         }
     }
 
+    /// The seven-bit form in which parts with overlong lines are encoded, too; `None` if there is none.
+    pub(super) async fn with_short_lines(
+        &self,
+        parcel: &Parcel,
+    ) -> Result<Option<Content>, CallError> {
+        let survey = |structure: &Structure| Survey::new(structure).with_long_lines();
+        match self.convert(parcel, survey).await {
+            Ok(converted) => Ok(Some(converted)),
+            Err(NoConversion::Never(NotConvertible)) => Ok(None),
+            Err(NoConversion::Now(error)) => Err(error),
+        }
+    }
+
     /// Reads the letter thrice, since it is not kept: what it is made of, what has to be converted, and
     /// how large that becomes.
-    async fn convert(&self, parcel: &Parcel) -> Result<Content, NoConversion> {
+    async fn convert(
+        &self,
+        parcel: &Parcel,
+        survey: fn(&Structure) -> Survey,
+    ) -> Result<Content, NoConversion> {
         let mut scanner = Scanner::new(Limits::default());
         self.read(parcel, |chunk| {
             scanner.feed(chunk);
             Ok(())
         })
         .await?;
-        let mut survey = Survey::new(&scanner.finish());
+        let mut survey = survey(&scanner.finish());
         self.read(parcel, |chunk| {
             survey.feed(chunk);
             Ok(())
@@ -74,6 +94,7 @@ impl Remote {
         let mut content = Content {
             size: 0,
             kind: BodyKind::SevenBit,
+            signatures: String::new(),
             conversion: Some(conversion),
         };
         let mut writer = content.writer();

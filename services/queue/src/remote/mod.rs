@@ -5,6 +5,7 @@ mod conversion;
 mod course;
 mod peer;
 mod session;
+mod signing;
 mod transaction;
 
 use std::sync::Arc;
@@ -23,6 +24,7 @@ pub(crate) use session::{Session, SessionSettings};
 use self::course::Course;
 use crate::asked::Asked;
 use crate::config::RemoteConfig;
+use crate::dkim::{Sender, Signer};
 use crate::group::GroupEnd;
 use crate::lease::{Tenure, Terms};
 use crate::metrics::Metrics;
@@ -34,6 +36,8 @@ use crate::sites::{Postponed, Sites};
 
 /// Sends letters to other servers.
 pub(crate) struct Remote {
+    /// Makes DKIM signatures.
+    pub(crate) signer: Signer,
     /// Where letters are read from.
     pub(crate) store: Arc<dyn Store>,
     /// Where a domain's mail goes.
@@ -67,6 +71,8 @@ pub(crate) struct Parcel {
     pub(crate) recipients: Vec<(u32, EmailAddress)>,
     pub(crate) size: u64,
     pub(crate) eight_bit: bool,
+    /// Decides whether the message is signed.
+    pub(crate) sender: Sender,
     /// For traces; empty if the letter has none.
     pub(crate) message_id: String,
 }
@@ -92,6 +98,7 @@ impl Parcel {
             recipients: recipients.iter().filter_map(address).collect(),
             size: letter.size,
             eight_bit: envelope.eight_bit,
+            sender: Sender::of(envelope),
             message_id: envelope.message_id.clone(),
         })
     }

@@ -237,6 +237,7 @@ mod tests {
             recipients: Vec::new(),
             size: 0,
             eight_bit: false,
+            sender: crate::dkim::Sender::Unauthenticated,
             message_id: String::new(),
         };
         let minute = Duration::from_secs(60);

@@ -13,6 +13,7 @@ use super::attempt::Target;
 use super::conversion::Content;
 use super::course::{Failure, Verdict};
 use super::session::{Session, Step};
+use super::signing::NotSigned;
 use super::{Parcel, Remote};
 use crate::lease::Tenure;
 use crate::outcome::{Attempted, UNREAD};
@@ -56,6 +57,13 @@ impl Remote {
                 return unread(parcel, &error);
             }
         };
+        let content = match self.signed(parcel, content).await {
+            Ok(content) => content,
+            Err(error) => {
+                tokio::spawn(session.quit());
+                return not_signed(parcel, &error);
+            }
+        };
         session.begin(letter(parcel, &content));
         loop {
             match session.step().await {
@@ -93,6 +101,9 @@ impl Remote {
         let unread = |error: CallError| unread(parcel, &error);
         let mut writer = content.writer();
         let mut chunks = self.store.body(parcel.id, 0, 0).await.map_err(unread)?;
+        if !content.signatures.is_empty() && !session.body(content.signatures.as_bytes()).await {
+            return Ok(());
+        }
         let mut sent = 0;
         while let Some(chunk) = chunks.next().await {
             let chunk: Bytes = chunk.map_err(unread)?;
@@ -200,6 +211,21 @@ fn unread(parcel: &Parcel, error: &CallError) -> Transacted {
     match error {
         CallError::Refused(_) => damaged(parcel, UNREAD),
         CallError::Unavailable(_) | CallError::LeaseLost => end,
+    }
+}
+
+/// A message that should be signed is deferred, never sent unsigned.
+fn not_signed(parcel: &Parcel, error: &NotSigned) -> Transacted {
+    match error {
+        NotSigned::Message(error) => unread(parcel, error),
+        NotSigned::Keys(error) => {
+            let why = format!("the message cannot be signed: {error}");
+            let end = broken_off(parcel, &why);
+            match error {
+                CallError::Refused(_) => damaged(parcel, &why),
+                CallError::Unavailable(_) | CallError::LeaseLost => end,
+            }
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
-use postino_proto::mail::v1::{Envelope, LocalTarget, Recipient};
+use postino_proto::mail::v1::{Envelope, LocalTarget, Origin, Recipient};
 use postino_proto::routing::v1::{Host, Hosts, TlsPolicy};
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::*;
@@ -59,6 +59,11 @@ pub(crate) struct State {
     pub(crate) unreadable: bool,
     /// Letters come from a restored shard.
     pub(crate) remote_held: bool,
+    /// The origin of messages that are spooled.
+    pub(crate) origin: Option<Origin>,
+    /// The answer for every domain's DKIM keys, and how often it was given.
+    pub(crate) dkim: Option<Result<DkimKeys, CallError>>,
+    pub(crate) dkim_reads: u32,
 }
 
 impl MemoryStore {
@@ -98,6 +103,7 @@ impl MemoryStore {
             recipients: recipients.iter().map(recipient).collect(),
             accepted_ms: now_ms(),
             eight_bit: !message.is_ascii(),
+            origin: self.state().origin.clone(),
             ..Envelope::default()
         };
         self.insert(
@@ -237,6 +243,12 @@ fn settle_recipient(state: &mut RecipientState, outcome: Option<Outcome>) {
 
 #[tonic::async_trait]
 impl Store for MemoryStore {
+    async fn dkim_keys(&self, _domain: &str) -> Result<DkimKeys, CallError> {
+        let mut state = self.state();
+        state.dkim_reads += 1;
+        state.dkim.clone().unwrap_or(Ok(DkimKeys::default()))
+    }
+
     async fn mail_shards(&self) -> Result<Vec<u32>, CallError> {
         Ok(vec![1])
     }

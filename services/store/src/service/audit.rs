@@ -14,6 +14,7 @@ mod records;
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::audit_server::Audit;
 use postino_proto::admin::v1::backup_server::Backup;
+use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::formation_server::Formation;
 use postino_proto::admin::v1::nodes_server::Nodes;
 use postino_proto::admin::v1::*;
@@ -148,6 +149,21 @@ audited! {
             list_account_moves(ListAccountMovesRequest) -> ListAccountMovesResponse;
             list_aliases(ListAliasesRequest) -> ListAliasesResponse;
             list_queue(ListQueueRequest) -> Self::ListQueueStream;
+        }
+    }
+}
+
+audited! {
+    Dkim by context {
+        acts {
+            generate_key(GenerateDkimKeyRequest) -> DkimKeyList;
+            import_key(ImportDkimKeyRequest) -> DkimKeyList;
+            rotate_key(GenerateDkimKeyRequest) -> DkimKeyList;
+            retire_key(RetireDkimKeyRequest) -> DkimKeyList;
+        }
+        polls {}
+        others {
+            list_keys(ListDkimKeysRequest) -> DkimKeyList;
         }
     }
 }

@@ -15,6 +15,7 @@ mod change;
 mod checksums;
 mod convert;
 mod directory;
+mod dkim;
 mod greylist;
 mod intake;
 mod keywords;
@@ -46,6 +47,7 @@ use postino_proto::admin::v1::CredentialCost;
 use postino_proto::admin::v1::admin_server::AdminServer;
 use postino_proto::admin::v1::audit_server::AuditServer;
 use postino_proto::admin::v1::backup_server::BackupServer;
+use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
 use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
@@ -199,6 +201,7 @@ impl Context {
             audited: AdminServer,
             AuditServer,
             BackupServer,
+            DkimServer,
             FormationServer,
             NodesServer,
             PlacementServer

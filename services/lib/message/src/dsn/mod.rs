@@ -89,9 +89,14 @@ impl<'a> Original<'a> {
 
 /// Makes the notification: a whole letter, with CRLF line ends.
 pub fn compose(report: &Report<'_>) -> Vec<u8> {
+    compose_from(report, report.reporting_mta)
+}
+
+/// The same from `MAILER-DAEMON` at another domain than the reporting host.
+pub fn compose_from(report: &Report<'_>, author: &Domain) -> Vec<u8> {
     let boundary = boundary(report);
     let mut out = Vec::with_capacity(4096 + report.original.octets().len());
-    write_header(report, &boundary, &mut out);
+    write_header(report, author, &boundary, &mut out);
     delimiter(&boundary, &mut out);
     text::write(report, &mut out);
     delimiter(&boundary, &mut out);
@@ -102,7 +107,7 @@ pub fn compose(report: &Report<'_>) -> Vec<u8> {
     out
 }
 
-fn write_header(report: &Report<'_>, boundary: &str, out: &mut Vec<u8>) {
+fn write_header(report: &Report<'_>, author: &Domain, boundary: &str, out: &mut Vec<u8>) {
     let host = report.reporting_mta;
     let failed = report.recipients.iter().any(|r| r.action == Action::Failed);
     let subject = if failed {
@@ -111,7 +116,7 @@ fn write_header(report: &Report<'_>, boundary: &str, out: &mut Vec<u8>) {
         "Delayed mail"
     };
     let mut header = date_field(report.now);
-    header += &format!("From: Mail Delivery System <MAILER-DAEMON@{host}>\r\n");
+    header += &format!("From: Mail Delivery System <MAILER-DAEMON@{author}>\r\n");
     header += &format!("To: <{}>\r\n", report.to);
     header += &format!("Subject: {subject}\r\n");
     header += &format!("Message-ID: {}\r\n", message_id(report.unique, host));

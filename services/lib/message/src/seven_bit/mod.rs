@@ -13,8 +13,10 @@
 mod body;
 mod converter;
 mod header;
+mod long_lines;
 
 pub use converter::Converter;
+pub use long_lines::LongLines;
 
 use std::sync::Arc;
 
@@ -40,6 +42,8 @@ struct Part {
     role: Role,
     mime: Mime,
     has_eight_bit: bool,
+    /// Set if overlong lines are a reason to encode, too.
+    lines: Option<LongLines>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,6 +105,14 @@ impl Survey {
         }
     }
 
+    /// Also encodes the parts that have a line of more than 998 bytes.
+    pub fn with_long_lines(mut self) -> Self {
+        for part in &mut self.parts {
+            part.lines = Some(LongLines::default());
+        }
+        self
+    }
+
     /// Takes the next octets of the letter.
     pub fn feed(&mut self, chunk: &[u8]) {
         let (start, end) = (self.offset, self.offset + chunk.len() as u64);
@@ -108,6 +120,9 @@ impl Survey {
         while let Some(part) = self.parts.get_mut(self.current) {
             let seen = within(part.body, start, chunk);
             part.has_eight_bit |= !seen.is_ascii();
+            if let Some(lines) = &mut part.lines {
+                lines.feed(seen);
+            }
             if part.body.end > end {
                 return;
             }
@@ -119,9 +134,10 @@ impl Survey {
     pub fn finish(self) -> Conversion {
         let mut segments = Segments::default();
         for part in &self.parts {
+            let has_long_line = part.lines.is_some_and(|lines| lines.found());
             match part.role {
                 Role::Container => segments.push(part.header, Action::Header(None, part.mime)),
-                Role::Leaf(encoding) if part.has_eight_bit => {
+                Role::Leaf(encoding) if part.has_eight_bit || has_long_line => {
                     segments.push(part.header, Action::Header(Some(encoding), part.mime));
                     segments.push(part.body, Action::Body(encoding));
                 }
@@ -171,6 +187,7 @@ impl Part {
             role,
             mime,
             has_eight_bit: false,
+            lines: None,
         }
     }
 }

@@ -31,6 +31,9 @@ macro_rules! arguments {
 arguments! {
     AddDomainRequest { domain };
     RemoveDomainRequest { domain };
+    GenerateDkimKeyRequest { domain, algorithm, selector };
+    ImportDkimKeyRequest { domain, selector, when_published } secret { key_file };
+    RetireDkimKeyRequest { domain, selector, force };
     AddAccountRequest { address } secret { credential };
     RemoveAccountRequest { address };
     SetPasswordRequest { address, revoke_app_passwords } secret { credential };

@@ -1,0 +1,173 @@
+//! `postino domain dns` and `postino domain check`: the records of a domain's own zone.
+
+use std::net::{IpAddr, SocketAddr};
+
+use clap::Args;
+use postino_config::Duration;
+use postino_proto::store::v1::DkimKeyState;
+use postino_routing::zone::{Data, Record};
+use postino_types::Domain;
+use serde_json::{Value, json};
+
+use super::zone::{self, Presence, Wanted};
+use super::{Site, is_within, look};
+use crate::target::Target;
+use crate::{AdminError, dkim, output};
+
+/// A domain and the hosts that its records name.
+#[derive(Debug, Args)]
+pub struct DnsArgs {
+    /// The domain.
+    domain: Domain,
+    /// The host that receives mail [default: mail.DOMAIN].
+    #[arg(long, value_name = "NAME")]
+    hostname: Option<Domain>,
+    /// The host for mail submission [default: the hostname].
+    #[arg(long, value_name = "NAME")]
+    submission_hostname: Option<Domain>,
+    /// The host for IMAP [default: the hostname].
+    #[arg(long, value_name = "NAME")]
+    imap_hostname: Option<Domain>,
+    /// The host for POP3 [default: the hostname].
+    #[arg(long, value_name = "NAME")]
+    pop3_hostname: Option<Domain>,
+    /// The host from which mail leaves [default: the hostname].
+    #[arg(long, value_name = "NAME")]
+    outgoing_hostname: Option<Domain>,
+    /// A public address of the hostname, for its A or AAAA record; can be repeated.
+    #[arg(long = "address", value_name = "IP")]
+    addresses: Vec<IpAddr>,
+}
+
+/// The same, and how to query DNS.
+#[derive(Debug, Args)]
+pub struct CheckArgs {
+    #[command(flatten)]
+    records: DnsArgs,
+    /// The name server to ask, instead of the system's.
+    #[arg(long, value_name = "ADDR:PORT")]
+    dns: Option<SocketAddr>,
+    /// How long a lookup may take.
+    #[arg(long, value_name = "TIME", default_value = "5s")]
+    timeout: Duration,
+}
+
+async fn site(arguments: DnsArgs, target: &Target) -> Result<Site, AdminError> {
+    let domain = arguments.domain.to_string();
+    let hostname = arguments.hostname.map(|name| name.to_string());
+    let hostname = hostname.unwrap_or_else(|| format!("mail.{domain}"));
+    let host = |given: Option<Domain>| given.map_or(hostname.clone(), |name| name.to_string());
+    let site = Site {
+        dkim: dkim::list(&target.admin()?, &domain).await?,
+        outgoing: host(arguments.outgoing_hostname),
+        submission: host(arguments.submission_hostname),
+        imap: host(arguments.imap_hostname),
+        pop3: host(arguments.pop3_hostname),
+        ..Site::new(domain, hostname.clone(), arguments.addresses)
+    };
+    Ok(site)
+}
+
+/// A name server refuses a zone file with records of other zones, such as PTR.
+fn in_zone(site: &Site) -> Vec<Wanted> {
+    let mut all = zone::wanted(site);
+    all.retain(|wanted| is_within(&wanted.record.owner, &site.domain));
+    all
+}
+
+/// A record for the API of a DNS provider: a TXT value is whole and has no quotes.
+fn json(record: &Record) -> Value {
+    let value = match &record.data {
+        Data::Text(text) => text.clone(),
+        other => other.to_string(),
+    };
+    json!({ "name": record.owner, "type": record.data.kind().as_str(), "value": value })
+}
+
+fn is_unsigned(site: &Site) -> bool {
+    !site
+        .dkim
+        .iter()
+        .any(|key| key.state() == DkimKeyState::Active)
+}
+
+/// Runs `postino domain dns`.
+pub(crate) async fn print(arguments: DnsArgs, target: &Target) -> Result<(), AdminError> {
+    let site = site(arguments, target).await?;
+    let all = in_zone(&site);
+    if target.json {
+        let records: Vec<Value> = all.iter().map(|wanted| json(&wanted.record)).collect();
+        output::rows(true, &[], &records);
+    } else {
+        for group in all.chunk_by(|one, next| one.purpose == next.purpose) {
+            output::line(&format_args!("; {}", group[0].purpose));
+            group.iter().for_each(|wanted| output::line(&wanted.record));
+        }
+        if site.addresses.is_empty() && is_within(&site.hostname, &site.domain) {
+            let host = &site.hostname;
+            output::line(&format_args!(
+                "; {host} needs an A record: --address adds it here"
+            ));
+        }
+    }
+    if is_unsigned(&site) {
+        output::aside(&format_args!("postino: {}", unsigned(&site)));
+    }
+    Ok(())
+}
+
+fn unsigned(site: &Site) -> String {
+    let domain = &site.domain;
+    format!("{domain} has no active DKIM key; postino domain dkim generate {domain} creates one")
+}
+
+/// Runs `postino domain check`. Fails unless every record is in DNS.
+pub(crate) async fn check(arguments: CheckArgs, target: &Target) -> Result<(), AdminError> {
+    if arguments.timeout == Duration::default() {
+        return Err(AdminError::Input("--timeout must not be 0".into()));
+    }
+    let resolver = super::resolver_at(arguments.dns, arguments.timeout)?;
+    let mut site = site(arguments.records, target).await?;
+    // Deleting the record of a replaced key is no fault.
+    site.dkim
+        .retain(|key| key.state() != DkimKeyState::Replaced);
+    let found = look::presence(&resolver, in_zone(&site)).await;
+    let is_good = !is_unsigned(&site) && found.iter().all(|(_, now)| *now == Presence::Set);
+    if !is_good {
+        output::bad_news();
+    }
+    if target.json {
+        let row = |checked: &(Wanted, Presence)| {
+            let (mut row, details) = (json(&checked.0.record), zone::json(checked));
+            for key in ["state", "instead"] {
+                row[key] = details[key].clone();
+            }
+            row
+        };
+        output::rows(true, &[], &found.iter().map(row).collect::<Vec<_>>());
+    } else {
+        for (wanted, presence) in &found {
+            output::line(&advice(&wanted.record, presence));
+        }
+    }
+    if is_unsigned(&site) {
+        output::aside(&format_args!("postino: {}", unsigned(&site)));
+    }
+    is_good.then_some(()).ok_or(AdminError::Shown)
+}
+
+/// The state of a record, and what to change.
+fn advice(record: &Record, presence: &Presence) -> String {
+    let what = format!("{} {}", record.data.kind().as_str(), record.owner);
+    match presence {
+        Presence::Set => format!("good  {what}"),
+        Presence::Missing => format!("BAD   {what}: missing\n      -> add {record}"),
+        Presence::Others(others) => {
+            let others = others.join(", ");
+            format!("BAD   {what}: found {others}\n      -> change to {record}")
+        }
+        Presence::Unknown => format!(
+            "?     {what}: no answer\n      -> try again, or name another name server with --dns"
+        ),
+    }
+}
