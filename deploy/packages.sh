@@ -23,6 +23,8 @@ test=(
     libevent-2.1-7 libpam0g libssl3 zlib1g
     # What drives them.
     python3 python3-venv jq openssl procps iproute2 ca-certificates
+    # dkimpy needs it for ARC.
+    python3-authres
     # What faults are made with.
     nftables faketime mount
     # What builds the image.

@@ -41,7 +41,9 @@ VALUES = {
     "preStopSeconds": 5,
     "config": {
         # A load of one machine is not many networks.
-        "net": {"per_address": 1000}, "ingress": {"rates": {"exempt": ["0.0.0.0/0"]}},
+        "net": {"per_address": 1000},
+        # No name server answers for the senders' domains.
+        "ingress": {"rates": {"exempt": ["0.0.0.0/0"]}, "authentication": {"exempt": ["0.0.0.0/0"]}},
         # Nobody here waits for minutes until a letter is tried again.
         "queue": {"min_backoff": "1s", "max_backoff": "10s"},
     },

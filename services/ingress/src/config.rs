@@ -5,6 +5,7 @@ use postino_config::{ByteSize, Duration, SettingError, loopback};
 use postino_net::LetterMemory;
 use postino_smtp::DataLimits;
 use postino_smtp::server::Limits;
+use postino_types::Domain;
 use serde::{Deserialize, Serialize};
 
 use crate::spam::config::{MilterConfig, RspamdConfig, SpamConfig};
@@ -69,6 +70,50 @@ pub struct IngressConfig {
     pub rspamd: RspamdConfig,
     /// How much comes in per minute.
     pub rates: RatesConfig,
+    /// SPF, DKIM, DMARC and ARC verification.
+    pub authentication: AuthenticationConfig,
+}
+
+/// Section `[ingress.authentication]`: SPF, DKIM, DMARC and ARC verification of incoming mail.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct AuthenticationConfig {
+    /// "enforce" applies the DMARC policy of the sender's domain. "record" only writes
+    /// `Authentication-Results`. "auto" enforces, unless the cluster was created by a release without
+    /// verification and may therefore sit behind a relay.
+    pub dmarc: DmarcMode,
+    /// Networks whose mail is not verified, such as a relay in front. Mail from logged-in users is never
+    /// verified.
+    pub exempt: Vec<IpNet>,
+    /// Domains of forwarders and mailing lists, as in the `d=` tag of their `ARC-Seal`. A message that fails
+    /// DMARC is accepted if one of them saw it pass.
+    pub trusted_arc_sealers: Vec<String>,
+    /// Limit for all DNS queries of one message. A method that runs out of time gives `temperror`.
+    pub timeout: Duration,
+}
+
+impl Default for AuthenticationConfig {
+    fn default() -> Self {
+        Self {
+            dmarc: DmarcMode::default(),
+            exempt: loopback(),
+            trusted_arc_sealers: Vec::new(),
+            timeout: Duration::secs(10),
+        }
+    }
+}
+
+/// Whether DMARC policies are applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DmarcMode {
+    /// `Record` in a cluster created below feature level 8, otherwise `Enforce`.
+    #[default]
+    Auto,
+    /// Refuse or quarantine as the sender's domain asks.
+    Enforce,
+    /// Only record the results.
+    Record,
 }
 
 /// Section `[ingress.rates]`: how much may come in per minute, in each process; as much may come at
@@ -147,6 +192,7 @@ impl Default for IngressConfig {
             spam: SpamConfig::default(),
             rspamd: RspamdConfig::default(),
             rates: RatesConfig::default(),
+            authentication: AuthenticationConfig::default(),
         }
     }
 }
@@ -209,6 +255,17 @@ impl IngressConfig {
             (
                 self.letter_memory >= LetterMemory::LEAST,
                 "letter_memory must be 32 MiB at least",
+            ),
+            (
+                self.authentication.timeout > zero,
+                "authentication.timeout must not be 0",
+            ),
+            (
+                self.authentication
+                    .trusted_arc_sealers
+                    .iter()
+                    .all(|name| name.parse::<Domain>().is_ok()),
+                "authentication.trusted_arc_sealers must be domain names",
             ),
         ];
         postino_config::check("ingress", &rules)

@@ -26,7 +26,7 @@ use postino_types::Domain;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-pub use config::{FromCheck, IngressConfig, RatesConfig};
+pub use config::{AuthenticationConfig, DmarcMode, FromCheck, IngressConfig, RatesConfig};
 pub use spam::config::{MilterAddress, MilterConfig, OnFailure, RspamdConfig, SpamConfig};
 pub use spam::dns_list::DnsList;
 pub use spam::sender::SenderPattern;

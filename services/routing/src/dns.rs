@@ -79,6 +79,11 @@ impl Resolver {
         })
     }
 
+    /// The same name servers and timeouts, for mail-auth.
+    pub(crate) fn into_authenticator(self) -> mail_auth::MessageAuthenticator {
+        mail_auth::MessageAuthenticator(self.resolver)
+    }
+
     /// Records of any type, for whoever sets a domain up.
     pub async fn look_up(&self, name: &str, kind: Kind) -> Answer<Data> {
         let kind = match kind {

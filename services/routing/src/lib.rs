@@ -3,6 +3,7 @@
 //! The decisions are pure: [`plan`] from DNS records, [`expansion`] from directory entries,
 //! [`transport`] from the settings. [`planner`] and [`service`] fetch what they decide from.
 
+mod authentication;
 pub mod config;
 pub mod directory;
 pub mod dns;
@@ -19,6 +20,7 @@ pub mod site;
 pub mod transport;
 pub mod zone;
 
+pub use authentication::AuthenticationService;
 pub use config::{RoutingConfig, RoutingConfigError};
 pub use metrics::Metrics;
 pub use reputation::ReputationService;

@@ -4,11 +4,13 @@
 //! opens [`Stages`] for each session that it applies to, and each stage returns an [`Outcome`].
 //! [`combine`] merges the outcomes; the session acts on the result.
 
+mod authentication;
 mod edit;
 mod filters;
 mod greylist;
 mod milter;
 mod outcome;
+mod own_results;
 mod reputation;
 mod rspamd;
 mod run;
@@ -25,6 +27,8 @@ pub(crate) use run::SessionChecks;
 
 use crate::server::Port;
 use crate::{Clients, IngressConfig, Surroundings};
+use authentication::Authentication;
+use own_results::OwnResults;
 
 /// The checks of the process, in the order in which they run.
 pub(crate) struct Checks(Vec<Box<dyn Check>>);
@@ -36,7 +40,16 @@ impl Checks {
         clients: &Clients,
         surroundings: &Surroundings,
     ) -> Self {
-        Self(filters::filters(config, clients, surroundings))
+        let mut checks: Vec<Box<dyn Check>> = vec![
+            Box::new(OwnResults(surroundings.hostname.clone())),
+            Box::new(Authentication::new(
+                &config.authentication,
+                clients,
+                surroundings,
+            )),
+        ];
+        checks.extend(filters::filters(config, clients, surroundings));
+        Self(checks)
     }
 
     /// Opens the checks that apply to a client.

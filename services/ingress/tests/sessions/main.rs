@@ -1,6 +1,7 @@
 //! SMTP sessions over real sockets, with scripted store and routing behind real gRPC.
 
 mod acceptance;
+mod checks;
 mod memory;
 mod rates;
 mod submission;

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use postino_config::{Duration, SettingError};
+use postino_proto::routing::v1::authentication_client::AuthenticationClient;
 use postino_proto::routing::v1::reputation_client::ReputationClient;
 use postino_proto::routing::v1::routing_client::RoutingClient as Stub;
 use postino_proto::routing::v1::selectors_client::SelectorsClient;
 use postino_proto::routing::v1::{
     CheckSenderRequest, CheckSenderResponse, LookUpSelectorRequest, PlanRequest, PlanResponse,
-    ResolveRequest, ResolveResponse,
+    ResolveRequest, ResolveResponse, VerifyRequest, VerifyResponse,
 };
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
 use postino_telemetry::Role;
@@ -118,6 +119,19 @@ impl RoutingClient {
             async move {
                 let mut stub = SelectorsClient::new(channel);
                 Ok(stub.look_up_selector(request).await?.into_inner().records)
+            }
+        })
+        .await
+    }
+
+    /// SPF, DKIM, DMARC and ARC results for a message.
+    pub async fn verify(&self, request: VerifyRequest) -> Result<VerifyResponse, CallError> {
+        let max = self.channels.max_message();
+        self.call(|channel| {
+            let request = request.clone();
+            async move {
+                let mut stub = AuthenticationClient::new(channel).max_decoding_message_size(max);
+                stub.verify(request).await.map(Response::into_inner)
             }
         })
         .await

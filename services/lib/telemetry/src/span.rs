@@ -13,6 +13,8 @@ pub const NAMES: &[&str] = &[
     "smtp.transaction",
     // An SMTP `AUTH` exchange.
     "smtp.auth",
+    // SPF, DKIM, DMARC and ARC verification of an incoming message.
+    "mail.authenticate",
     // PRODUCER. Handing a letter to the spool.
     "send mail.queue",
     // One commit of a shard: proposed, replicated, applied.
@@ -64,6 +66,11 @@ pub const KEYS: &[&str] = &[
     // The signing domain and the selectors of DKIM signatures.
     "dkim.domain",
     "dkim.selectors",
+    // Authentication results (RFC 8601): pass, fail, none, temperror and so on.
+    "mail.spf",
+    "mail.dkim",
+    "mail.arc",
+    "mail.dmarc",
     // SMTP reply code.
     "smtp.reply_code",
     // How the client spoke: ESMTP, ESMTPS, ESMTPA, ESMTPSA (RFC 3848).

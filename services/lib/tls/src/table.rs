@@ -178,6 +178,7 @@ const TABLE: &[Row] = &[
         &["LookUpSelector"],
         &[QUEUE],
     ),
+    ("postino.routing.v1.Authentication", &["Verify"], &[INGRESS]),
     ("postino.routing.v1.Routing", &["Plan"], &[QUEUE]),
     ("postino.queue.v1.Queue", &["Attempt"], &[QUEUE]),
     // Operators.

@@ -19,5 +19,8 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         postino_routing::SelectorService::new(&process.config.routing, routing.metrics())?;
     grpc.add(selectors.server());
     grpc.add(routing.server(process.channels.max_message()));
+    let authentication =
+        postino_routing::AuthenticationService::new(&process.config.routing, &process.hostname)?;
+    grpc.add(authentication.server(process.channels.max_message()));
     Ok(())
 }

@@ -1,0 +1,185 @@
+//! What DMARC asks for, given the results of a message.
+
+use postino_proto::routing::v1::{
+    AuthResult, DmarcPolicy, DmarcVerification, FromProblem, VerifyResponse,
+};
+use postino_types::{Domain, EnhancedStatus, Reply};
+
+use super::parse::has_dmarc_pass;
+use crate::checks::Verdict;
+
+/// What happens to a message, from the mildest to the strictest.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Action {
+    Accept,
+    /// DMARC failed, but a trusted ARC sealer saw it pass.
+    Override,
+    /// One of the actions below, while enforcement is off.
+    Record,
+    Quarantine,
+    Defer,
+    /// With the text of the reply.
+    Reject(String),
+}
+
+impl Action {
+    /// The name in metrics, spans and the header.
+    pub(super) fn name(&self) -> &'static str {
+        match self {
+            Self::Accept => "accepted",
+            Self::Override => "overridden",
+            Self::Record => "recorded",
+            Self::Quarantine => "quarantined",
+            Self::Defer => "deferred",
+            Self::Reject(_) => "refused",
+        }
+    }
+
+    pub(super) fn verdict(self) -> Verdict {
+        match self {
+            Self::Accept | Self::Override | Self::Record => Verdict::Pass,
+            Self::Quarantine => Verdict::Spam,
+            Self::Defer => {
+                let text = "Temporary error while verifying the sender, try again later";
+                Verdict::Defer(Reply::new(451, EnhancedStatus::temporary(7, 0), text))
+            }
+            Self::Reject(text) => {
+                Verdict::Refuse(Reply::new(550, EnhancedStatus::permanent(7, 1), text))
+            }
+        }
+    }
+}
+
+/// The strictest action that any author domain asks for.
+pub(super) fn decide(results: &VerifyResponse, trusted: &[Domain]) -> Action {
+    let least = match results.from_problem() {
+        FromProblem::None => Action::Accept,
+        FromProblem::Invalid | FromProblem::SeveralFields => Action::Quarantine,
+        FromProblem::TooManyDomains => {
+            Action::Reject("From has too many domains to check DMARC".to_owned())
+        }
+    };
+    let actions = results
+        .dmarc
+        .iter()
+        .map(|dmarc| for_domain(dmarc, results, trusted));
+    actions.fold(least, Action::max)
+}
+
+fn for_domain(dmarc: &DmarcVerification, results: &VerifyResponse, trusted: &[Domain]) -> Action {
+    let (result, domain) = (dmarc.result(), &dmarc.domain);
+    if dmarc.policy() == DmarcPolicy::None
+        || !matches!(result, AuthResult::Fail | AuthResult::Temperror)
+    {
+        return Action::Accept;
+    }
+    let vouched = is_vouched_for(domain, results, trusted);
+    match (result, results.arc(), dmarc.policy()) {
+        (_, AuthResult::Pass, _) if vouched => Action::Override,
+        (_, AuthResult::Temperror, _) if vouched => Action::Defer,
+        (AuthResult::Temperror, ..) => Action::Defer,
+        (.., DmarcPolicy::Reject) => {
+            Action::Reject(format!("Message refused by the DMARC policy of {domain}"))
+        }
+        _ => Action::Quarantine,
+    }
+}
+
+/// Whether a trusted sealer saw DMARC pass. Every later sealer must be trusted too, because each
+/// may have changed the message.
+fn is_vouched_for(domain: &str, results: &VerifyResponse, trusted: &[Domain]) -> bool {
+    let newest_first = results.arc_sets.iter().rev();
+    results.from_problem() == FromProblem::None
+        && newest_first
+            .take_while(|set| {
+                set.sealer
+                    .parse()
+                    .is_ok_and(|sealer| trusted.contains(&sealer))
+            })
+            .any(|set| has_dmarc_pass(&String::from_utf8_lossy(&set.results), domain))
+}
+
+#[cfg(test)]
+mod tests {
+    use AuthResult::{Fail, Pass, Permerror, Temperror};
+    use DmarcPolicy::{Quarantine, Reject};
+    use postino_proto::routing::v1::ArcSet;
+
+    use super::*;
+
+    fn results(domains: &[(AuthResult, DmarcPolicy)]) -> VerifyResponse {
+        let dmarc = domains.iter().map(|&(result, policy)| DmarcVerification {
+            result: result.into(),
+            domain: "a.test".into(),
+            policy: policy.into(),
+        });
+        VerifyResponse {
+            dmarc: dmarc.collect(),
+            ..VerifyResponse::default()
+        }
+    }
+
+    #[test]
+    fn the_strictest_domain_decides_and_a_dns_failure_never_refuses() {
+        for (domains, expected) in [
+            (&[(Pass, Reject)][..], "accepted"),
+            (&[(Fail, DmarcPolicy::None)], "accepted"),
+            (&[(Permerror, DmarcPolicy::None)], "accepted"),
+            (&[(Temperror, DmarcPolicy::None)], "accepted"),
+            (&[(Temperror, Reject)], "deferred"),
+            (&[(Fail, Quarantine), (Pass, Reject)], "quarantined"),
+            (
+                &[(Temperror, Reject), (Fail, Reject), (Pass, Reject)],
+                "refused",
+            ),
+        ] {
+            assert_eq!(
+                decide(&results(domains), &[]).name(),
+                expected,
+                "{domains:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_an_unbroken_run_of_trusted_sealers_overrides() {
+        let trusted = ["list.test".parse().expect("a domain")];
+        for (arc, sets, expected) in [
+            (Pass, &[("list.test", "pass")][..], "overridden"),
+            (
+                Pass,
+                &[("list.test", "pass"), ("list.test", "fail")],
+                "overridden",
+            ),
+            (Pass, &[("list.test", "fail")], "refused"),
+            (
+                Pass,
+                &[("list.test", "pass"), ("other.test", "pass")],
+                "refused",
+            ),
+            (
+                Pass,
+                &[("other.test", "pass"), ("list.test", "fail")],
+                "refused",
+            ),
+            (Fail, &[("list.test", "pass")], "refused"),
+            (Temperror, &[("list.test", "pass")], "deferred"),
+            (Temperror, &[("other.test", "pass")], "refused"),
+        ] {
+            let arc_sets = sets.iter().map(|(sealer, result)| ArcSet {
+                sealer: (*sealer).to_owned(),
+                results: format!("i=1; mx; dmarc={result}").into(),
+            });
+            let results = VerifyResponse {
+                arc: arc.into(),
+                arc_sets: arc_sets.collect(),
+                ..results(&[(Fail, Reject)])
+            };
+            assert_eq!(
+                decide(&results, &trusted).name(),
+                expected,
+                "{arc:?} {sets:?}"
+            );
+        }
+    }
+}
