@@ -12,6 +12,8 @@ build=(g++ make pkg-config perl libclang-dev curl)
 test=(
     # Real servers: the far end of remote delivery, the peers of the benchmark, DNS.
     postfix dovecot-core dovecot-imapd dovecot-pop3d dovecot-lmtpd unbound
+    # SASL for Postfix as a smart host; DNSSEC-signed zones.
+    sasl2-bin libsasl2-modules ldnsutils knot
     # Real clients.
     swaks libnet-ssleay-perl isync neomutt getmail6
     # Content filters.

@@ -8,6 +8,7 @@ mod destination;
 mod dkim;
 mod email;
 pub mod fault;
+mod route;
 mod secret;
 
 pub use dkim::DKIM_PENDING;

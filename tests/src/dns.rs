@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Result;
@@ -22,12 +23,57 @@ impl Dns {
     /// Serves `records`, each in the form of a zone file: `remote.test. MX 10 mx.remote.test.`
     /// Every name below `.test` or `example.org` that no record names does not exist.
     pub async fn start(records: &[&str]) -> Result<Self> {
+        Self::serve(&test_zone(records)).await
+    }
+
+    /// Serves the zones in `zones`, a part of unbound.conf.
+    pub async fn serve(zones: &str) -> Result<Self> {
+        Self::serve_at(free()?, zones).await
+    }
+
+    /// Restarts at the same address with other zones.
+    pub async fn serve_again(&mut self, zones: &str) -> Result<()> {
+        self.process.kill()?;
+        *self = Self::serve_at(self.address, zones).await?;
+        Ok(())
+    }
+
+    async fn serve_at(address: SocketAddr, zones: &str) -> Result<Self> {
         let directory = TempDir::with_prefix("postino-dns-")?;
-        let address = free()?;
         let configuration = directory.path().join("unbound.conf");
-        fs::write(&configuration, text(directory.path(), address, records))?;
+        fs::write(&configuration, text(directory.path(), address) + zones)?;
         let mut command = Command::new("/usr/sbin/unbound");
         command.args(["-d", "-p", "-c"]).arg(&configuration);
+        Self::run(command, address, directory).await
+    }
+
+    /// Serves zone files, by the names of their zones, with Knot. Unlike unbound's own zones, it gives
+    /// complete DNSSEC proofs.
+    pub async fn knot(zones: &[(String, PathBuf)]) -> Result<Self> {
+        let (directory, address) = (TempDir::with_prefix("postino-dns-")?, free()?);
+        let mut text = format!(
+            "server:\n  listen: 127.0.0.1@{}\n  rundir: {dir}\ndatabase:\n  storage: {dir}\nzone:\n",
+            address.port(),
+            dir = directory.path().display(),
+        );
+        for (name, file) in zones {
+            text += &format!("  - domain: {name}\n    file: {}\n", file.display());
+        }
+        let configuration = directory.path().join("knot.conf");
+        fs::write(&configuration, text)?;
+        let mut command = Command::new("/usr/sbin/knotd");
+        command.arg("-c").arg(&configuration);
+        let dns = Self::run(command, address, directory).await?;
+        let loaded = async || {
+            let count = dns.process.output().matches("] loaded, serial").count();
+            (count == zones.len()).then_some(())
+        };
+        let loaded = until("the zones are loaded", seconds(20), loaded).await;
+        anyhow::ensure!(loaded.is_ok(), "Knot:\n{}", dns.process.output());
+        Ok(dns)
+    }
+
+    async fn run(mut command: Command, address: SocketAddr, directory: TempDir) -> Result<Self> {
         let process = Process::start(&mut command, &directory.path().join("log"))?;
         let mut dns = Self {
             process,
@@ -41,7 +87,11 @@ impl Dns {
             }
             TcpStream::connect(address).await.ok().map(|_| true)
         });
-        anyhow::ensure!(up.await?, "unbound ended:\n{}", dns.process.output());
+        anyhow::ensure!(
+            up.await?,
+            "the name server ended:\n{}",
+            dns.process.output()
+        );
         Ok(dns)
     }
 
@@ -50,7 +100,7 @@ impl Dns {
         let directory = self.directory.path();
         fs::write(
             directory.join("unbound.conf"),
-            text(directory, self.address, records),
+            text(directory, self.address) + &test_zone(records),
         )?;
         self.process.signal(rustix::process::Signal::HUP)
     }
@@ -72,19 +122,25 @@ fn free() -> Result<SocketAddr> {
     }
 }
 
-fn text(directory: &std::path::Path, address: SocketAddr, records: &[&str]) -> String {
+fn test_zone(records: &[&str]) -> String {
+    let mut zone = "server:\n  local-zone: \"test.\" static\n".to_owned();
+    for record in records {
+        zone.push_str(&format!("  local-data: '{record}'\n"));
+    }
+    zone
+}
+
+/// The server never queries another one, whatever it is asked.
+fn text(directory: &std::path::Path, address: SocketAddr) -> String {
     let mut text = format!(
         "server:\n  interface: 127.0.0.1\n  port: {}\n  do-daemonize: no\n  username: \"\"\n  \
          chroot: \"\"\n  directory: \"{dir}\"\n  pidfile: \"\"\n  logfile: \"\"\n  \
          use-syslog: no\n  num-threads: 1\n  module-config: \"iterator\"\n  \
-         access-control: 127.0.0.0/8 allow\n  local-zone: \"test.\" static\n  \
-         local-zone: \"example.org.\" static\n",
+         access-control: 127.0.0.0/8 allow\n  do-not-query-address: 0.0.0.0/0\n  \
+         do-not-query-address: ::/0\n  local-zone: \"example.org.\" static\n",
         address.port(),
         dir = directory.display(),
     );
-    for record in records {
-        text.push_str(&format!("  local-data: '{record}'\n"));
-    }
     text.push_str("remote-control:\n  control-enable: no\n");
     text
 }

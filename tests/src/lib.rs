@@ -16,6 +16,7 @@ pub mod letter;
 pub mod load;
 pub mod mta;
 pub mod otlp;
+pub mod pki;
 pub mod postfix;
 pub mod process;
 pub mod program;
@@ -25,6 +26,7 @@ pub mod single;
 pub mod smtp;
 pub mod status;
 pub mod wait;
+pub mod zones;
 
 pub use cluster::Cluster;
 pub use single::Postino;

@@ -58,6 +58,24 @@ impl Postfix {
         Ok(postfix)
     }
 
+    /// Like [`start`](Self::start) for `remote.test`, with further lines of main.cf and further files
+    /// in its directory. Waits only until the port is open, since the greeting may need TLS.
+    pub async fn start_with(main: &str, files: &[(&str, &str)]) -> Result<Self> {
+        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let directory = TempDir::with_prefix("postino-postfix-")?;
+        let postfix = Self { directory, address };
+        postfix.configure("remote.test", main)?;
+        for (name, text) in files {
+            let path = postfix.path("etc").join(name);
+            fs::create_dir_all(path.parent().context("a directory")?)?;
+            fs::write(path, text)?;
+        }
+        postfix.postfix("start").await?;
+        let listens = async || tokio::net::TcpStream::connect(address).await.ok();
+        until("Postfix listens", seconds(30), listens).await?;
+        Ok(postfix)
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }

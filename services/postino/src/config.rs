@@ -14,6 +14,7 @@ use postino_access::AccessConfig;
 use postino_admin::output;
 use postino_admin::target::DEFAULT_DATA;
 use postino_client::{RoutingClientConfig, StoreClientConfig};
+use postino_config::outbound::OutboundConfig;
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
 use postino_ingress::IngressConfig;
 use postino_net::NetConfig;
@@ -44,6 +45,7 @@ pub(crate) struct Config {
     pub(crate) routing: RoutingConfig,
     pub(crate) routing_client: RoutingClientConfig,
     pub(crate) queue: QueueConfig,
+    pub(crate) outbound: OutboundConfig,
     pub(crate) ingress: IngressConfig,
     pub(crate) access: AccessConfig,
     pub(crate) auth: AuthConfig,
@@ -101,6 +103,7 @@ impl Config {
         self.routing.check()?;
         self.routing_client.check()?;
         self.queue.check()?;
+        self.outbound.check()?;
         self.ingress.check()?;
         self.access.check()?;
         self.auth.check()?;

@@ -7,6 +7,7 @@ use anyhow::Result;
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
 use postino_config::Layers;
+use postino_telemetry::span;
 use serde_json::Value;
 
 use crate::cli::Cli;
@@ -226,7 +227,9 @@ fn every_documented_setting_is_one() -> Result<()> {
     for (page, text) in mentions()? {
         for name in text.split(ends).map(|word| word.trim_matches('.')) {
             let is_setting = name.contains('.') && name.split('.').all(is_name);
-            if is_setting && sections.contains(section(name)) {
+            // The span `tls.policy` and its attribute start like the section `tls`.
+            let is_traced = span::NAMES.contains(&name) || span::is_key(name);
+            if is_setting && !is_traced && sections.contains(section(name)) {
                 assert!(known.contains(name), "{}: {name}", page.display());
                 found += 1;
             }

@@ -6,7 +6,8 @@ use postino_client::{CallError as Failure, RoutingClient, StoreClient};
 use postino_proto::FaultKind;
 use postino_proto::mail::v1::Recipient;
 use postino_proto::routing::v1::{
-    CheckSenderRequest, Hosts, PlanRequest, ResolveRequest, plan_response, resolve_response,
+    CheckSenderRequest, FindRouteRequest, Hosts, PlanRequest, ResolveRequest, Route,
+    find_route_response, plan_response, resolve_response,
 };
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBegin,
@@ -144,6 +145,31 @@ impl Routing for RoutingClient {
                 Ok(Err(refusal.try_into().map_err(|_| broken_answer())?))
             }
             None => Err(broken_answer()),
+        }
+    }
+
+    async fn route(
+        &self,
+        domain: &Domain,
+        sender: Option<&Domain>,
+    ) -> Result<Option<Result<Route, Reply>>, CallError> {
+        let request = FindRouteRequest {
+            domain: domain.to_string(),
+            sender_domain: sender.map(Domain::to_string).unwrap_or_default(),
+        };
+        let response = match self.find_route(request).await {
+            // With `grpc.tls`, a server denies the methods that it does not know.
+            Err(Failure::Refused {
+                code: Code::Unimplemented | Code::PermissionDenied,
+                ..
+            }) => return Ok(None),
+            response => response?,
+        };
+        match response.result.ok_or_else(broken_answer)? {
+            find_route_response::Result::Route(route) => Ok(Some(Ok(route))),
+            find_route_response::Result::Failure(refusal) => Ok(Some(Err(refusal
+                .try_into()
+                .map_err(|_| broken_answer())?))),
         }
     }
 

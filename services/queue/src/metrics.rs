@@ -60,6 +60,7 @@ pub(crate) struct Metrics {
     pub(crate) next_times: NextTimes,
     connections: Counter,
     connections_failed: Counter,
+    secured: Family<Labels<2>, Counter>,
     delay: Durations,
 }
 
@@ -133,6 +134,12 @@ impl Metrics {
             next_times,
             connections: connection("ready"),
             connections_failed: connection("failed"),
+            secured: registry.register(
+                role,
+                "secured_connections",
+                "SMTP connections to smart hosts and under a TLS policy",
+                Family::default(),
+            ),
             delay: delay.with(&[]),
         }
     }
@@ -212,6 +219,12 @@ impl Metrics {
     pub(crate) fn settled(&self, letters: usize) {
         self.commits.inc();
         self.settled.inc_by(letters as u64);
+    }
+
+    /// Counts a connection to a smart host or under a TLS policy.
+    pub(crate) fn secured(&self, policy: &'static str, outcome: &'static str) {
+        let labels = [("policy", policy), ("outcome", outcome)];
+        self.secured.get_or_create(&labels).inc();
     }
 
     /// A connection was made, or was not.

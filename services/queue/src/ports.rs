@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use postino_proto::mail::v1::Recipient;
-use postino_proto::routing::v1::Hosts;
+use postino_proto::routing::v1::{Hosts, Route};
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
     DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, Peer,
@@ -76,5 +76,14 @@ pub trait Routing: Send + Sync + 'static {
     /// Whether an account may send from an address. By default none may.
     async fn may_send(&self, _account: u64, _from: &EmailAddress) -> Result<bool, CallError> {
         Ok(false)
+    }
+    /// The route from a sender domain to a recipient domain, or the reply that the message fails with.
+    /// `None` if routing is of a release that has only [`plan`](Self::plan).
+    async fn route(
+        &self,
+        _domain: &Domain,
+        _sender: Option<&Domain>,
+    ) -> Result<Option<Result<Route, Reply>>, CallError> {
+        Ok(None)
     }
 }

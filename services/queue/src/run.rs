@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use postino_client::{Channels, QueueClient};
 use postino_config::SettingError;
+use postino_config::outbound::OutboundConfig;
 use postino_net::{ClientTls, ClientTlsError, Shutdown};
 use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
@@ -21,7 +22,7 @@ use crate::metrics::Metrics;
 use crate::notify::Notifier;
 use crate::peers::{Identity, Peers, announce, leave};
 use crate::ports::{Routing, Store};
-use crate::remote::{Remote, SessionSettings};
+use crate::remote::{OldRouting, Remote, SessionSettings, check_passwords};
 use crate::service::QueueService;
 use crate::settle::SettleSettings;
 use crate::shard::{ShardSettings, work_shard};
@@ -77,7 +78,25 @@ impl DeliveryQueue {
         clients: Clients,
         registry: &Registry,
     ) -> Result<Self, QueueError> {
+        let outbound = OutboundConfig::default();
+        Self::with_outbound(config, &outbound, hostname, endpoint, clients, registry)
+    }
+
+    /// Like [`new`](Self::new), with the smart hosts and CAs of `outbound`.
+    pub fn with_outbound(
+        config: QueueConfig,
+        outbound: &OutboundConfig,
+        hostname: Domain,
+        endpoint: String,
+        clients: Clients,
+        registry: &Registry,
+    ) -> Result<Self, QueueError> {
         config.check()?;
+        let smart_hosts = outbound.checked_smart_hosts();
+        let rules = [(smart_hosts.is_ok(), "smart_hosts must be valid")];
+        postino_config::check("outbound", &rules)?;
+        let smart_hosts = smart_hosts.unwrap_or_default();
+        check_passwords(&smart_hosts);
         let identity = Identity {
             instance: instance(&hostname).into(),
             endpoint,
@@ -86,12 +105,18 @@ impl DeliveryQueue {
         let metrics = Metrics::new(registry, config.remote.counted_sites);
         let (store, routing) = (Arc::clone(&clients.store), Arc::clone(&clients.routing));
         let retry = config.internal_retry.get();
-        let tls = ClientTls::new(config.remote.tls_timeout.get())?;
+        let tls =
+            ClientTls::with_extra_ca(outbound.ca_file.as_deref(), config.remote.tls_timeout.get())?;
         let keyring = Keyring::new(Arc::clone(&store));
         let remote = Arc::new(Remote {
             signer: Signer::new(keyring.clone(), Arc::clone(&routing), registry),
             store: Arc::clone(&store),
             routing: Arc::clone(&routing),
+            old_routing: match smart_hosts.is_empty() && outbound.tls_policy.is_empty() {
+                true => OldRouting::Use,
+                false => OldRouting::Wait,
+            },
+            smart_hosts,
             sites: Arc::new(Sites::new(SiteSettings {
                 limits: config.site_limits(),
                 connections: config.remote.connections,

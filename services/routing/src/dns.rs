@@ -1,7 +1,11 @@
-//! Questions to the DNS. The only file that names hickory.
+//! Questions to the DNS. Only this module names hickory.
+
+mod proof;
+pub(crate) mod validator;
 
 use std::future::Future;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hickory_resolver::TokioResolver;
@@ -70,7 +74,10 @@ impl Resolver {
             options.use_hosts_file = ResolveHosts::Never;
         }
         Ok(Self {
-            resolver: builder.build().map_err(failed)?,
+            resolver: builder
+                .with_tls_config(unused_tls()?)
+                .build()
+                .map_err(failed)?,
             families: config.address_families,
             timeout: config.lookup_timeout.get(),
             failure_ttl: config.failure_ttl.get(),
@@ -96,6 +103,15 @@ impl Resolver {
             Kind::Ptr => RecordType::PTR,
         };
         self.ask(name, kind, read).await.answer
+    }
+
+    /// The TXT records at an `_mta-sts` name, with their TTL.
+    pub(crate) async fn sts_records(&self, name: &str) -> Timed<String> {
+        let text = |data: &RData| match read(data) {
+            Some(Data::Text(text)) => Some(text),
+            _ => None,
+        };
+        self.ask(name, RecordType::TXT, text).await
     }
 
     async fn ask<T>(
@@ -177,6 +193,16 @@ fn read(data: &RData) -> Option<Data> {
         RData::PTR(ptr) => Data::Pointer(host_name(&ptr.0)),
         _ => return None,
     })
+}
+
+/// Queries use no TLS, but hickory's default TLS settings fail on a system without CA certificates.
+fn unused_tls() -> Result<rustls::ClientConfig, DnsSetupError> {
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    Ok(rustls::ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(|error| DnsSetupError(error.to_string()))?
+        .with_root_certificates(rustls::RootCertStore::empty())
+        .with_no_client_auth())
 }
 
 fn name_server(server: SocketAddr) -> NameServerConfig {

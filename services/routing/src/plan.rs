@@ -238,7 +238,11 @@ impl Ourselves {
 /// Addresses in the order to try: each family shuffled, then alternating with IPv6 first, so that
 /// one broken family costs one attempt (RFC 8305 section 4). Addresses that can belong to no mail
 /// host are dropped.
-fn order_addresses(found: &[IpAddr], most: usize, rng: &mut fastrand::Rng) -> Vec<IpAddr> {
+pub(crate) fn order_addresses(
+    found: &[IpAddr],
+    most: usize,
+    rng: &mut fastrand::Rng,
+) -> Vec<IpAddr> {
     let usable = |address: &&IpAddr| !address.is_unspecified() && !address.is_multicast();
     let (mut v6, mut v4): (Vec<IpAddr>, Vec<IpAddr>) = found
         .iter()

@@ -14,7 +14,7 @@ use tokio::sync::OnceCell;
 use crate::dns::Dns;
 use crate::plan::{self, Bounds, Candidates, Ourselves, Planned};
 use crate::records::{Addresses, Answer, Timed};
-use crate::transport::Transports;
+use crate::transport::{NextHop, Transports};
 
 /// How long facts are kept, whatever the records say.
 #[derive(Debug, Clone, Copy)]
@@ -120,6 +120,19 @@ impl<D: Dns> Planner<D> {
             plan,
             ttl: facts.valid_until.saturating_duration_since(Instant::now()),
         }
+    }
+
+    /// The plan for a domain's mail through a smart host. Only the resolver caches its addresses.
+    pub(crate) async fn plan_via(&self, domain: &Domain, hop: &NextHop) -> TimedPlan {
+        let (answer, ttl) = self.given(&hop.host, hop.address()).await;
+        let mut rng = fastrand::Rng::new();
+        let plan = plan::decide_given(domain, &hop.host, hop.port, &answer, self.bounds, &mut rng);
+        TimedPlan { plan, ttl }
+    }
+
+    /// The transport map.
+    pub(crate) fn transports(&self) -> &Transports {
+        &self.transports
     }
 
     /// The cell of a domain's facts; an empty one if they are unknown or too old.

@@ -1,5 +1,7 @@
 //! The `Routing` gRPC service.
 
+mod outbound;
+
 use postino_proto::mail::v1::LocalTarget;
 use postino_proto::routing::v1::routing_server::{Routing, RoutingServer};
 use postino_proto::routing::v1::{
@@ -15,8 +17,10 @@ use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
 use crate::expansion::{Expansion, Relay, Rules, Step};
 use crate::metrics::Metrics;
+use crate::outbound::Policies;
 use crate::plan::Planned;
 use crate::planner::{Planner, TimedPlan};
+use crate::transport::NextHop;
 
 /// Answers for routing.
 pub struct RoutingService<R, D> {
@@ -24,6 +28,7 @@ pub struct RoutingService<R, D> {
     planner: Planner<D>,
     rules: Rules,
     metrics: Metrics,
+    policies: Option<Policies>,
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {
@@ -34,6 +39,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             planner,
             rules,
             metrics,
+            policies: None,
         }
     }
 
@@ -163,36 +169,44 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
     async fn plan(&self, request: Request<PlanRequest>) -> Result<Response<PlanResponse>, Status> {
         let PlanRequest { domain } = request.into_inner();
         let plan = match domain.parse::<Domain>() {
-            Ok(domain) => self.traced_plan(&domain).await,
-            Err(error) => {
-                plan_response::Plan::Failure(Refusal::from(&bad_address(&error.to_string())))
-            }
+            Ok(domain) => self.plain_plan(&domain).await?,
+            Err(error) => Err(bad_address(&error.to_string())),
+        };
+        let plan = match plan {
+            Ok(hosts) => plan_response::Plan::Hosts(hosts),
+            Err(reply) => plan_response::Plan::Failure(Refusal::from(&reply)),
         };
         Ok(Response::new(PlanResponse { plan: Some(plan) }))
     }
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {
-    async fn traced_plan(&self, domain: &Domain) -> plan_response::Plan {
+    async fn traced_plan(&self, domain: &Domain, via: Option<&NextHop>) -> Result<Hosts, Reply> {
         let span = tracing::info_span!(
             "mx.lookup",
             mail.recipient_domain = %domain,
             mail.site = tracing::field::Empty,
             smtp.reply_code = tracing::field::Empty,
         );
-        let TimedPlan { plan, ttl } = self.planner.plan(domain).instrument(span.clone()).await;
+        let planning = async {
+            match via {
+                Some(smart_host) => self.planner.plan_via(domain, smart_host).await,
+                None => self.planner.plan(domain).await,
+            }
+        };
+        let TimedPlan { plan, ttl } = planning.instrument(span.clone()).await;
         self.metrics.planned(&plan);
         match plan {
             Ok(planned) => {
                 span.record("mail.site", planned.site.as_str());
                 // A second at least: zero would read as "no time given".
                 let ttl_seconds = u32::try_from(ttl.as_secs()).unwrap_or(u32::MAX).max(1);
-                plan_response::Plan::Hosts(hosts(planned, ttl_seconds))
+                Ok(hosts(planned, ttl_seconds))
             }
             Err(reply) => {
                 span.record("smtp.reply_code", reply.code());
                 mark::failed(&span, "no host");
-                plan_response::Plan::Failure(Refusal::from(&reply))
+                Err(reply)
             }
         }
     }
@@ -218,7 +232,6 @@ fn hosts(planned: Planned, ttl_seconds: u32) -> Hosts {
         port,
         addresses: host.addresses.iter().map(ToString::to_string).collect(),
         preference: u32::from(host.preference),
-        // MTA-STS (RFC 8461) and DANE (RFC 7672) will decide this per host.
         tls: TlsPolicy::Opportunistic.into(),
     };
     Hosts {

@@ -5,6 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use postino_config::outbound::DomainPattern;
 use postino_types::Domain;
 
 /// A text that is no entry of the transport map.
@@ -135,6 +136,20 @@ impl Transports {
         exact
             .or_else(parents)
             .or_else(|| self.routes.get(&Pattern::Any))
+    }
+
+    /// How specific the entry is that `find` chooses, on the scale of [`DomainPattern::rank`].
+    pub(crate) fn rank(&self, domain: &Domain) -> Option<usize> {
+        let name = domain.as_str();
+        let has = |pattern: Pattern| self.routes.contains_key(&pattern);
+        self.find(domain)?;
+        let mut parents = name.match_indices('.').map(|(dot, _)| &name[dot + 1..]);
+        let pattern = match parents.find(|&parent| has(Pattern::Below(parent.to_owned()))) {
+            _ if has(Pattern::Exactly(name.to_owned())) => DomainPattern::Exactly(domain.clone()),
+            Some(parent) => DomainPattern::Below(parent.parse().ok()?),
+            None => DomainPattern::Any,
+        };
+        pattern.rank(Some(domain))
     }
 }
 

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use futures::Stream;
 use postino_proto::queue::v1::queue_client::QueueClient as Stub;
+use postino_proto::queue::v1::secured_queue_client::SecuredQueueClient;
 use postino_proto::queue::v1::{AttemptResponse, AttemptStep};
 use postino_telemetry::Role;
 use tokio::time::timeout;
-use tonic::Response;
+use tonic::{Response, Status};
 
 use crate::retry::{Verdict, judge};
 use crate::{CallError, Channels};
@@ -39,16 +40,41 @@ impl QueueClient {
         let channel = self.channels.get(endpoint, Role::Queue);
         let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
         let mut stub = Stub::new(channel).max_decoding_message_size(self.channels.max_message());
-        match timeout(limit, stub.attempt(steps)).await {
-            Ok(Ok(answer)) => Ok(Response::into_inner(answer)),
-            Ok(Err(status)) => Err(match judge(&status) {
-                Verdict::Final(error) => error,
-                Verdict::Busy(fault) | Verdict::Moving(fault) => fault.into(),
-                Verdict::NodeDown(text) => CallError::Unavailable(text),
-                Verdict::Elsewhere(_) => CallError::Unavailable("the pod declined".to_owned()),
-                Verdict::Lost(text) => CallError::Unknown(text),
-            }),
-            Err(_) => Err(CallError::Unknown("no answer in time".to_owned())),
-        }
+        answer(stub.attempt(steps), limit).await
+    }
+
+    /// Like [`attempt`](Self::attempt), for a route with a smart host or a TLS policy. A pod that
+    /// cannot enforce these refuses the call.
+    pub async fn attempt_secured<S>(
+        &self,
+        endpoint: &str,
+        steps: S,
+        limit: Duration,
+    ) -> Result<AttemptResponse, CallError>
+    where
+        S: Stream<Item = AttemptStep> + Send + 'static,
+    {
+        let channel = self.channels.get(endpoint, Role::Queue);
+        let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        let max = self.channels.max_message();
+        let mut stub = SecuredQueueClient::new(channel).max_decoding_message_size(max);
+        answer(stub.attempt(steps), limit).await
+    }
+}
+
+async fn answer(
+    call: impl Future<Output = Result<Response<AttemptResponse>, Status>>,
+    limit: Duration,
+) -> Result<AttemptResponse, CallError> {
+    match timeout(limit, call).await {
+        Ok(Ok(answer)) => Ok(Response::into_inner(answer)),
+        Ok(Err(status)) => Err(match judge(&status) {
+            Verdict::Final(error) => error,
+            Verdict::Busy(fault) | Verdict::Moving(fault) => fault.into(),
+            Verdict::NodeDown(text) => CallError::Unavailable(text),
+            Verdict::Elsewhere(_) => CallError::Unavailable("the pod declined".to_owned()),
+            Verdict::Lost(text) => CallError::Unknown(text),
+        }),
+        Err(_) => Err(CallError::Unknown("no answer in time".to_owned())),
     }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use postino_config::{Duration, SettingError};
 use postino_proto::routing::v1::authentication_client::AuthenticationClient;
+use postino_proto::routing::v1::outbound_client::OutboundClient;
 use postino_proto::routing::v1::reputation_client::ReputationClient;
 use postino_proto::routing::v1::routing_client::RoutingClient as Stub;
 use postino_proto::routing::v1::selectors_client::SelectorsClient;
@@ -13,6 +14,7 @@ use postino_proto::routing::v1::{
     CheckSenderRequest, CheckSenderResponse, LookUpSelectorRequest, PlanRequest, PlanResponse,
     ResolveRequest, ResolveResponse, VerifyRequest, VerifyResponse,
 };
+use postino_proto::routing::v1::{FindRouteRequest, FindRouteResponse};
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
 use postino_telemetry::Role;
 use serde::{Deserialize, Serialize};
@@ -132,6 +134,22 @@ impl RoutingClient {
             async move {
                 let mut stub = AuthenticationClient::new(channel).max_decoding_message_size(max);
                 stub.verify(request).await.map(Response::into_inner)
+            }
+        })
+        .await
+    }
+
+    /// The hosts for a message, with their TLS requirements.
+    pub async fn find_route(
+        &self,
+        request: FindRouteRequest,
+    ) -> Result<FindRouteResponse, CallError> {
+        let max = self.channels.max_message();
+        self.call(|channel| {
+            let request = request.clone();
+            async move {
+                let mut stub = OutboundClient::new(channel).max_decoding_message_size(max);
+                stub.find_route(request).await.map(Response::into_inner)
             }
         })
         .await

@@ -8,6 +8,7 @@ mod byte_size;
 mod duration;
 mod grpc;
 mod layers;
+pub mod outbound;
 mod rule;
 mod secret;
 mod shared;

@@ -1,16 +1,20 @@
 //! TLS towards other mail servers.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use postino_proto::routing::v1::Tlsa;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::TlsConnector;
 
 use crate::Connection;
+use crate::dane::DaneVerifier;
 
 /// How far the other side's certificate is checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,11 +60,37 @@ pub struct ClientTls {
 impl ClientTls {
     /// With the certificate authorities that the system trusts. `timeout` limits a handshake.
     pub fn new(timeout: Duration) -> Result<Self, ClientTlsError> {
+        Self::with_extra_ca(None, timeout)
+    }
+
+    /// With the system's CAs and those of a PEM file.
+    pub fn with_extra_ca(file: Option<&Path>, timeout: Duration) -> Result<Self, ClientTlsError> {
+        let extra = file.map(read_cas).transpose()?.unwrap_or_default();
         let found = rustls_native_certs::load_native_certs();
         for error in &found.errors {
             tracing::warn!(%error, "a trusted certificate of the system is not readable");
         }
-        Self::with_roots(found.certs, timeout)
+        Self::with_roots(found.certs.into_iter().chain(extra), timeout)
+    }
+
+    /// With the CAs of a PEM file and no others.
+    pub fn with_ca_file(file: &Path, timeout: Duration) -> Result<Self, ClientTlsError> {
+        Self::with_roots(read_cas(file)?, timeout)
+    }
+
+    /// A copy for which [`Verification::Name`] checks the certificate against TLSA records instead of
+    /// CAs (RFC 7672). With DANE-TA, the certificate must be valid for one of `names`.
+    pub fn with_tlsa(&self, records: &[Tlsa], names: &[String]) -> Result<Self, ClientTlsError> {
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let verifier = DaneVerifier {
+            records: records.to_vec(),
+            names: names.to_vec(),
+            algorithms: provider.signature_verification_algorithms,
+        };
+        Ok(Self {
+            verified: connector(provider, Arc::new(verifier))?,
+            ..self.clone()
+        })
     }
 
     /// With these certificate authorities.
@@ -107,6 +137,17 @@ impl ClientTls {
             Ok(stream) => Ok(Connection::client_tls(stream?, peer, local)),
             Err(_) => Err(ClientTlsError::Timeout),
         }
+    }
+}
+
+fn read_cas(file: &Path) -> Result<Vec<CertificateDer<'static>>, ClientTlsError> {
+    let invalid = |why: String| ClientTlsError::Setup(format!("CA file {}: {why}", file.display()));
+    let certificates = CertificateDer::pem_file_iter(file)
+        .and_then(Iterator::collect::<Result<Vec<_>, _>>)
+        .map_err(|error| invalid(error.to_string()))?;
+    match certificates.is_empty() {
+        true => Err(invalid("it contains no PEM certificate".to_owned())),
+        false => Ok(certificates),
     }
 }
 

@@ -14,6 +14,7 @@ mod accept;
 mod client_tls;
 mod config;
 mod connection;
+mod dane;
 mod grpc;
 mod health;
 mod http;

@@ -6,6 +6,7 @@
 //! passes the letter through [`Client::body`] and, if it still may, [`Client::finish_body`].
 
 mod capabilities;
+mod login;
 mod machine;
 mod report;
 mod transaction;
@@ -60,7 +61,8 @@ pub struct Settings {
     pub protocol: Protocol,
     /// The use of STARTTLS; of no effect on a connection that starts with TLS.
     pub tls: TlsUse,
-    /// To log in with AUTH PLAIN. They are sent in the open only if `tls` is [`TlsUse::Never`].
+    /// To log in with AUTH PLAIN, or else LOGIN. They are sent in the open only if `tls` is
+    /// [`TlsUse::Never`].
     pub credentials: Option<Plain>,
     /// Bounds of what is read.
     pub replies: ReplyLimits,

@@ -23,6 +23,8 @@ pub const NAMES: &[&str] = &[
     "process mail.queue",
     // Hosts for a domain.
     "mx.lookup",
+    // The TLS requirements of a domain: its configured level, DANE and MTA-STS.
+    "tls.policy",
     // CLIENT. A letter to one remote host.
     "smtp.deliver",
     // Hashing a message and making its DKIM signatures.
@@ -101,6 +103,8 @@ pub const KEYS: &[&str] = &[
     "server.port",
     // TLS version (semantic convention).
     "tls.protocol.version",
+    // The TLS level of the first host: none, may, encrypt, verify, mta-sts, dane.
+    "tls.level",
     // A call of a service (semantic conventions).
     "rpc.system",
     "rpc.service",

@@ -180,7 +180,9 @@ const TABLE: &[Row] = &[
     ),
     ("postino.routing.v1.Authentication", &["Verify"], &[INGRESS]),
     ("postino.routing.v1.Routing", &["Plan"], &[QUEUE]),
+    ("postino.routing.v1.Outbound", &["FindRoute"], &[QUEUE]),
     ("postino.queue.v1.Queue", &["Attempt"], &[QUEUE]),
+    ("postino.queue.v1.SecuredQueue", &["Attempt"], &[QUEUE]),
     // Operators.
     (
         "postino.admin.v1.Admin",

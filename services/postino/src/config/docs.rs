@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 /// Where the structs are that make up [`super::Config`].
-const SOURCES: [&str; 19] = [
+const SOURCES: [&str; 20] = [
     include_str!("../config.rs"),
     include_str!("../listen.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
@@ -20,6 +20,7 @@ const SOURCES: [&str; 19] = [
     include_str!("../../../lib/config/src/shared.rs"),
     include_str!("../../../lib/config/src/throttle.rs"),
     include_str!("../../../lib/config/src/grpc.rs"),
+    include_str!("../../../lib/config/src/outbound.rs"),
     include_str!("../../../lib/net/src/config.rs"),
     include_str!("../../../lib/telemetry/src/init.rs"),
     include_str!("../../../lib/client/src/store/settings.rs"),

@@ -15,14 +15,20 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         routing: Arc::new(process.routing.clone()),
         channels: process.channels.clone(),
     };
-    let queue = DeliveryQueue::new(
+    let queue = DeliveryQueue::with_outbound(
         process.config.queue.clone(),
+        &process.config.outbound,
         process.hostname.clone(),
         process.endpoint.clone().unwrap_or_default(),
         clients,
         &process.registry,
     )?;
     grpc.add(queue.service().server(process.channels.max_message()));
+    grpc.add(
+        queue
+            .service()
+            .secured_server(process.channels.max_message()),
+    );
     let shutdown = process.tiers.shutdown(Place::Queue);
     process.tiers.spawn(Place::Queue, "queue", async move {
         queue.run(shutdown).await;

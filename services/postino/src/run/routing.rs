@@ -18,7 +18,15 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
     let selectors =
         postino_routing::SelectorService::new(&process.config.routing, routing.metrics())?;
     grpc.add(selectors.server());
-    grpc.add(routing.server(process.channels.max_message()));
+    let routing = routing.with_outbound(
+        &process.config.routing,
+        &process.config.outbound,
+        process.store.clone(),
+        &process.registry,
+    )?;
+    let (routing, outbound) = routing.servers(process.channels.max_message());
+    grpc.add(routing);
+    grpc.add(outbound);
     let authentication =
         postino_routing::AuthenticationService::new(&process.config.routing, &process.hostname)?;
     grpc.add(authentication.server(process.channels.max_message()));

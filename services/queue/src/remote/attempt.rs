@@ -2,14 +2,16 @@
 //! another one. Who does is decided in `course`.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::sync::Arc;
 
-use postino_proto::routing::v1::{Host, Hosts, TlsPolicy};
+use postino_proto::routing::v1::{Hop, Route};
 use postino_telemetry::mark;
 use postino_types::EmailAddress;
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
 use super::course::{Course, Failure};
+use super::security::{Relay, Security, relay_of};
 use super::session::{Session, SessionError, TlsUse};
 use super::transaction::Transacted;
 use super::{Parcel, Remote};
@@ -28,7 +30,7 @@ const FIRST: usize = 2;
 pub(super) struct Target {
     pub(super) host: String,
     pub(super) address: SocketAddr,
-    pub(super) verified: bool,
+    pub(super) security: Security,
 }
 
 impl std::fmt::Display for Target {
@@ -43,14 +45,18 @@ impl Remote {
     pub(crate) async fn deliver_here(
         &self,
         parcel: &Parcel,
-        hosts: &Hosts,
+        route: &Route,
         asked: Option<Asked>,
         tenure: &Tenure,
     ) -> GroupEnd {
-        let targets = targets(hosts, self.config.addresses, is_reachable);
+        let relay = match relay_of(route, &self.smart_hosts).await {
+            Ok(relay) => relay,
+            Err(reply) => return GroupEnd::results(parcel.all(&reply, "")),
+        };
+        let targets = targets(route, relay.as_ref(), self.config.addresses, is_reachable);
         let mut end = GroupEnd::results(Vec::new());
         for recipients in parcel.recipients.chunks(self.config.recipients) {
-            match self.sites.enter(&hosts.site, asked).await {
+            match self.sites.enter(&route.site, asked).await {
                 Ok(slot) => {
                     let sent = self.send(parcel, recipients, &targets, &slot, tenure).await;
                     end.results.extend(sent.results);
@@ -62,7 +68,7 @@ impl Remote {
                 break;
             }
         }
-        self.metrics.attempted_at(&hosts.site, &end.results);
+        self.metrics.attempted_at(&route.site, &end.results);
         end
     }
 
@@ -163,13 +169,19 @@ impl Remote {
     /// A session that is ready for a letter; TLS that fails is done without where the plan allows
     /// it, on a new connection (RFC 7435 section 3).
     async fn open(&self, target: &Target) -> Result<Session, Failure> {
-        let tls = match (target.verified, self.session.starttls) {
-            (true, _) => TlsUse::Verified,
-            (false, Starttls::Opportunistic) => TlsUse::IfOffered,
-            (false, Starttls::Never) => TlsUse::Never,
+        let tls = match (&target.security, self.session.starttls) {
+            (Security::May, Starttls::Opportunistic) => TlsUse::IfOffered,
+            (Security::May, Starttls::Never) | (Security::None, _) => TlsUse::Never,
+            _ => TlsUse::Required,
         };
         let opened = Session::open(target, tls, &self.session).await;
         self.metrics.connected(&opened);
+        if let Some(policy) = target.security.label() {
+            let outcome = opened
+                .as_ref()
+                .map_or_else(SessionError::label, |_| "ready");
+            self.metrics.secured(policy, outcome);
+        }
         match opened {
             Ok(session) => Ok(session),
             Err(SessionError::Tls(why)) if tls == TlsUse::IfOffered => {
@@ -185,20 +197,27 @@ impl Remote {
 
 /// The addresses to try: the first ones of each host, host after host, and then the rest. Those that no
 /// way leads to come last: without IPv6, they would take the places of others.
-fn targets(hosts: &Hosts, most: usize, is_reachable: impl Fn(SocketAddr) -> bool) -> Vec<Target> {
-    let of_host = |host: &Host| -> Vec<Target> {
+fn targets(
+    route: &Route,
+    relay: Option<&Arc<Relay>>,
+    most: usize,
+    is_reachable: impl Fn(SocketAddr) -> bool,
+) -> Vec<Target> {
+    let of_host = |hop: &Hop| -> Vec<Target> {
+        let (Some(host), Some(security)) = (&hop.host, Security::of(hop, relay)) else {
+            return Vec::new();
+        };
         let port = u16::try_from(host.port).unwrap_or(25);
-        let verified = host.tls() == TlsPolicy::Verified;
         let addresses = host.addresses.iter();
         let addresses = addresses.filter_map(|address| address.parse::<IpAddr>().ok());
         let target = |address| Target {
             host: host.name.clone(),
             address: SocketAddr::new(address, port),
-            verified,
+            security: security.clone(),
         };
         addresses.map(target).collect()
     };
-    let hosts: Vec<Vec<Target>> = hosts.hosts.iter().map(of_host).collect();
+    let hosts: Vec<Vec<Target>> = route.hops.iter().map(of_host).collect();
     let first = hosts.iter().flat_map(|host| host.iter().take(FIRST));
     let rest = hosts.iter().flat_map(|host| host.iter().skip(FIRST));
     let mut targets: Vec<Target> = first.chain(rest).cloned().collect();
@@ -243,6 +262,8 @@ fn deliver_span(parcel: &Parcel, target: &Target) -> Span {
 
 #[cfg(test)]
 mod tests {
+    use postino_proto::routing::v1::{Host, Hosts, TlsPolicy};
+
     use super::*;
 
     #[test]
@@ -274,10 +295,18 @@ mod tests {
             ],
             ..Hosts::default()
         };
+        let route = Route::from(hosts);
         let tried = |most, is_reachable: fn(SocketAddr) -> bool| -> Vec<String> {
-            targets(&hosts, most, is_reachable)
+            targets(&route, None, most, is_reachable)
                 .iter()
-                .map(|target| format!("{}@{} {}", target.host, target.address, target.verified))
+                .map(|target| {
+                    format!(
+                        "{}@{} {}",
+                        target.host,
+                        target.address,
+                        target.security == Security::Verify
+                    )
+                })
                 .collect()
         };
         let expected = [

@@ -182,7 +182,7 @@ mod tests {
         Target {
             host: format!("mx{number}"),
             address: ([192, 0, 2, number], 25).into(),
-            verified: false,
+            security: crate::remote::security::Security::May,
         }
     }
 

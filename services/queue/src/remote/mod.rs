@@ -4,6 +4,7 @@ mod attempt;
 mod conversion;
 mod course;
 mod peer;
+mod security;
 mod session;
 mod signing;
 mod transaction;
@@ -12,13 +13,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use postino_client::QueueClient;
-use postino_proto::routing::v1::Hosts;
+use postino_config::outbound::SmartHost;
+use postino_proto::routing::v1::Route;
 use postino_proto::store::v1::Letter;
 use postino_types::{Domain, EmailAddress, QueueId, Reply, ReversePath};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Span;
 
+pub(crate) use security::check_passwords;
 pub(crate) use session::{Session, SessionSettings};
 
 use self::course::Course;
@@ -30,7 +33,7 @@ use crate::lease::{Tenure, Terms};
 use crate::metrics::Metrics;
 use crate::outcome::Attempted;
 use crate::peers::{Peers, SiteOwner};
-use crate::ports::{Routing, Store};
+use crate::ports::{CallError, Routing, Store};
 use crate::schedule::Schedule;
 use crate::sites::{Postponed, Sites};
 
@@ -42,6 +45,10 @@ pub(crate) struct Remote {
     pub(crate) store: Arc<dyn Store>,
     /// Where a domain's mail goes.
     pub(crate) routing: Arc<dyn Routing>,
+    /// Logins and CAs for the smart hosts that routes name.
+    pub(crate) smart_hosts: Vec<SmartHost>,
+    /// What to do if routing is of a release without transport security.
+    pub(crate) old_routing: OldRouting,
     /// Sites that this process works.
     pub(crate) sites: Arc<Sites<Session>>,
     /// Who works the others.
@@ -60,6 +67,15 @@ pub(crate) struct Remote {
     pub(crate) schedule: Schedule,
     /// Counters.
     pub(crate) metrics: Metrics,
+}
+
+/// What to do with a message if routing is of a release without transport security.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OldRouting {
+    /// Deliver by its plan.
+    Use,
+    /// Postpone the message: the plan would ignore a smart host or a TLS policy.
+    Wait,
 }
 
 /// A letter and those of its recipients that are sent to together: all of one domain.
@@ -140,16 +156,17 @@ impl Remote {
                 return GroupEnd::results(recipients.iter().map(result).collect());
             }
         };
-        let hosts = match self.plan(&parcel, domain).await {
-            Ok(hosts) => hosts,
+        let route = match self.plan(&parcel, domain, self.old_routing).await {
+            Ok(route) => route,
             Err(end) => return end,
         };
-        let owner = self.peers.borrow().site_owner(&hosts.site);
+        let owner = self.peers.borrow().site_owner(&route.site);
         if let SiteOwner::There(endpoint) = owner {
             let request = peer::Request {
                 parcel: &parcel,
                 domain,
                 letter,
+                route: &route,
             };
             match self.ask_peer(&endpoint, &request, tenure).await {
                 // Who asked for it does not wait for what the peer knows of the site.
@@ -160,7 +177,7 @@ impl Remote {
             }
         }
         let asked = told.max(Asked::of(letter, recipients, &self.schedule));
-        self.deliver_here(&parcel, &hosts, asked, tenure).await
+        self.deliver_here(&parcel, &route, asked, tenure).await
     }
 
     /// When something is tried again that failed inside the cluster.
@@ -169,11 +186,27 @@ impl Remote {
     }
 
     /// Where the domain's mail goes, or the end of the attempt.
-    pub(crate) async fn plan(&self, parcel: &Parcel, domain: &Domain) -> Result<Hosts, GroupEnd> {
-        match self.routing.plan(domain).await {
-            Ok(Ok(hosts)) => {
-                Span::current().record("mail.site", hosts.site.as_str());
-                Ok(hosts)
+    pub(crate) async fn plan(
+        &self,
+        parcel: &Parcel,
+        domain: &Domain,
+        old: OldRouting,
+    ) -> Result<Route, GroupEnd> {
+        let sender = parcel.reverse_path.address().map(EmailAddress::domain);
+        let route = match (self.routing.route(domain, sender).await.transpose(), old) {
+            (Some(route), _) => route,
+            (None, OldRouting::Use) => {
+                let plan = self.routing.plan(domain).await;
+                plan.map(|plan| plan.map(Route::from))
+            }
+            (None, OldRouting::Wait) => Err(CallError::Unavailable(
+                "routing is of a release without transport security".to_owned(),
+            )),
+        };
+        match route {
+            Ok(Ok(route)) => {
+                Span::current().record("mail.site", route.site.as_str());
+                Ok(route)
             }
             Ok(Err(reply)) => Err(GroupEnd::results(parcel.all(&reply, ""))),
             Err(error) => {

@@ -9,6 +9,7 @@ use postino_proto::queue::v1::attempt_step::Step;
 use postino_proto::queue::v1::{
     AttemptExtension, AttemptOutcome, AttemptRequest, AttemptResponse, AttemptResult, AttemptStep,
 };
+use postino_proto::routing::v1::Route;
 use postino_proto::store::v1::Letter;
 use postino_types::{Domain, EnhancedStatus, QueueId, Reply};
 use tokio::time::Instant;
@@ -16,7 +17,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tracing::Span;
 
-use super::{Parcel, Remote};
+use super::security::is_secured;
+use super::{OldRouting, Parcel, Remote};
 use crate::asked::Asked;
 use crate::group::GroupEnd;
 use crate::lease::Tenure;
@@ -33,6 +35,7 @@ pub(super) struct Request<'a> {
     pub(super) parcel: &'a Parcel,
     pub(super) domain: &'a Domain,
     pub(super) letter: &'a Letter,
+    pub(super) route: &'a Route,
 }
 
 /// What came of asking a peer.
@@ -63,7 +66,11 @@ impl Remote {
             deadline_ms: left_ms(tenure),
         };
         let steps = steps(begin, tenure.clone(), self.terms.ttl / 5);
-        match self.queue.attempt(endpoint, steps, LONGEST).await {
+        let answer = match is_secured(request.route) {
+            true => self.queue.attempt_secured(endpoint, steps, LONGEST).await,
+            false => self.queue.attempt(endpoint, steps, LONGEST).await,
+        };
+        match answer {
             Ok(response) => Answer::End(end_of(parcel, response)),
             Err(Failure::Unavailable(why)) => {
                 tracing::debug!(endpoint, why, "a peer cannot be reached");
@@ -81,6 +88,7 @@ impl Remote {
     pub(crate) async fn attempt_for_peer(
         &self,
         mut steps: tonic::Streaming<AttemptStep>,
+        old_routing: OldRouting,
     ) -> Result<AttemptResponse, Status> {
         let Some(AttemptStep {
             step: Some(Step::Request(request)),
@@ -102,8 +110,8 @@ impl Remote {
             .map_err(|reply| Status::internal(reply.to_string()))?;
         let asked = Asked::of(&letter, &request.recipients, &self.schedule);
         let attempt = async {
-            match self.plan(&parcel, &domain).await {
-                Ok(hosts) => self.deliver_here(&parcel, &hosts, asked, &tenure).await,
+            match self.plan(&parcel, &domain, old_routing).await {
+                Ok(route) => self.deliver_here(&parcel, &route, asked, &tenure).await,
                 Err(end) => end,
             }
         };

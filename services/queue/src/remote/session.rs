@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use postino_net::{ClientTls, Connection, Verification, Wire};
+use postino_net::{ClientTls, ClientTlsError, Connection, Verification, Wire};
 use postino_smtp::ClientName;
 use postino_smtp::client::{
-    Action, Channel, Client, Letter, Report, SessionFailure, Settings, Wait,
+    Action, Channel, Client, Letter, Report, SessionFailure, Settings, Stage, Wait,
 };
 use postino_types::{Domain, EnhancedStatus, Permanence, Reply};
 use tokio::net::TcpStream;
@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::attempt::Target;
 use super::course::Failure;
+use super::security::Security;
 use crate::config::{RemoteConfig, Starttls};
 use crate::run::QueueError;
 
@@ -45,6 +46,35 @@ impl SessionSettings {
         })
     }
 
+    /// Starts TLS on a connection, with the certificate check that the target requires.
+    async fn secure(&self, wire: Wire, target: &Target) -> Result<Wire, ClientTlsError> {
+        let host = target.host.clone();
+        let (tls, verification) = match &target.security {
+            Security::None | Security::May | Security::Encrypt => {
+                (self.tls.clone(), Verification::Opportunistic(host))
+            }
+            Security::Verify | Security::MtaSts => (self.tls.clone(), Verification::Name(host)),
+            // RFC 7672 section 8.1: SNI carries the TLSA base domain.
+            Security::Dane { tlsa, names } => (
+                self.tls.with_tlsa(tlsa, names)?,
+                Verification::Name(names.first().cloned().unwrap_or(host)),
+            ),
+            Security::SmartHost(relay) => {
+                let tls = match relay.settings.ca_file.clone() {
+                    Some(file) => {
+                        let timeout = self.config.tls_timeout.get();
+                        let load = move || ClientTls::with_ca_file(&file, timeout);
+                        let loaded = tokio::task::spawn_blocking(load).await;
+                        loaded.map_err(|error| ClientTlsError::Setup(error.to_string()))??
+                    }
+                    None => self.tls.clone(),
+                };
+                (tls, Verification::Name(relay.settings.host.clone()))
+            }
+        };
+        wire.connect_tls(&tls, &verification).await
+    }
+
     /// How long the answer may take that is awaited.
     fn limit(&self, wait: Wait) -> Duration {
         let config = &self.config;
@@ -68,8 +98,8 @@ pub(super) enum TlsUse {
     Never,
     /// If the server offers it; no certificate is checked (RFC 7435).
     IfOffered,
-    /// Always, with a certificate that is valid for the host.
-    Verified,
+    /// Always, with the certificate check that the target requires.
+    Required,
 }
 
 /// Why a connection does not become a session.
@@ -84,16 +114,44 @@ pub(super) enum SessionError {
 }
 
 impl SessionError {
+    /// The metric label.
+    pub(super) fn label(&self) -> &'static str {
+        match self {
+            Self::Tls(_) | Self::Failed(SessionFailure::TlsNotOffered) => "tls_failed",
+            Self::Failed(
+                SessionFailure::AuthNotOffered
+                | SessionFailure::Refused {
+                    stage: Stage::Auth, ..
+                },
+            ) => "login_failed",
+            Self::Connect(_) | Self::Failed(_) => "failed",
+        }
+    }
+
     /// What is said of the letter's recipients, and by whom.
     pub(super) fn failure(self, target: &Target) -> Failure {
         let temporary = |subject, detail, why: String| {
-            let text = format!("{target}: {why}");
+            let text = format!("{target}: {}", target.security.explain(&why));
             let status = EnhancedStatus::temporary(subject, detail);
             Failure::ours(Reply::new(451, status, text))
         };
         match self {
             Self::Connect(why) => temporary(4, 1, format!("cannot connect: {why}")),
             Self::Tls(why) => temporary(7, 5, why),
+            Self::Failed(SessionFailure::Refused {
+                stage: Stage::Auth,
+                reply,
+            }) => temporary(7, 8, format!("login failed: {reply}")),
+            Self::Failed(failure @ SessionFailure::AuthNotOffered) => {
+                temporary(7, 0, failure.to_string())
+            }
+            // A smart host's refusal says nothing about the message. Under a TLS policy, a refusal before
+            // the handshake is not authenticated.
+            Self::Failed(SessionFailure::Refused { reply, .. })
+                if target.security.label().is_some() =>
+            {
+                temporary(4, 0, format!("the server refused the session: {reply}"))
+            }
             Self::Failed(SessionFailure::Refused { reply, .. }) => match reply.failure() {
                 Some(Permanence::Permanent | Permanence::Temporary) => Failure {
                     reply,
@@ -131,7 +189,6 @@ pub(crate) struct Session {
     wire: Option<Wire>,
     machine: Client,
     target: Target,
-    tls: TlsUse,
     settings: SessionSettings,
     opened: Instant,
     used: Instant,
@@ -157,13 +214,18 @@ impl Session {
         let _ = stream.set_nodelay(true);
         let connection = Connection::plain(stream);
         let connection = connection.map_err(|error| SessionError::Connect(error.to_string()))?;
-        let machine = Client::new(machine_settings(tls, settings), Channel::Plain);
+        let (mut wire, mut channel) = (Wire::new(connection), Channel::Plain);
+        if target.security.is_implicit() {
+            let secured = settings.secure(wire, target).await;
+            wire = secured.map_err(|error| SessionError::Tls(error.to_string()))?;
+            channel = Channel::Tls;
+        }
+        let machine = Client::new(machine_settings(tls, target, settings), channel);
         let now = Instant::now();
         let mut session = Self {
-            wire: Some(Wire::new(connection)),
+            wire: Some(wire),
             machine,
             target: target.clone(),
-            tls,
             settings: settings.clone(),
             opened: now,
             used: now,
@@ -351,12 +413,7 @@ impl Session {
 
     async fn start_tls(&mut self) {
         let Some(wire) = self.wire.take() else { return };
-        let host = self.target.host.clone();
-        let verification = match self.tls {
-            TlsUse::Verified => Verification::Name(host),
-            TlsUse::IfOffered | TlsUse::Never => Verification::Opportunistic(host),
-        };
-        match wire.connect_tls(&self.settings.tls, &verification).await {
+        match self.settings.secure(wire, &self.target).await {
             Ok(wire) => {
                 self.wire = Some(wire);
                 self.machine.tls_established();
@@ -372,15 +429,17 @@ impl Session {
     }
 }
 
-fn machine_settings(tls: TlsUse, settings: &SessionSettings) -> Settings {
+fn machine_settings(tls: TlsUse, target: &Target, settings: &SessionSettings) -> Settings {
     use postino_smtp::client::TlsUse as MachineTls;
     let tls = match tls {
         TlsUse::Never => MachineTls::Never,
         TlsUse::IfOffered => MachineTls::Opportunistic,
-        TlsUse::Verified => MachineTls::Required,
+        TlsUse::Required => MachineTls::Required,
     };
+    let relay = target.security.relay();
     Settings {
         tls,
+        credentials: relay.and_then(|relay| relay.credentials.clone()),
         ..Settings::new(settings.hello.clone())
     }
 }

@@ -147,6 +147,17 @@ impl Remote {
             .map(|(&(index, _), told)| verdict(index, told, target))
             .collect();
         record(&Span::current(), report);
+        if report
+            .recipients
+            .iter()
+            .any(|told| wants_login(told, target).is_some())
+        {
+            // The login may have expired; a new connection logs in again.
+            return Transacted::Done {
+                verdicts,
+                session: None,
+            };
+        }
         // After a refusal the server's transaction is reset first.
         let limit = self.config.quit_timeout.get();
         let session = match timeout(limit, session.step()).await {
@@ -270,6 +281,18 @@ fn insists_on_tls(report: &Report, target: &Target) -> Option<Reply> {
     })
 }
 
+/// The deferral for a smart host's reply that asks for a login or rejects ours (RFC 4954 section 6).
+fn wants_login(told: &RecipientReport, target: &Target) -> Option<Reply> {
+    match (&told.outcome, target.security.relay()) {
+        (Told::Refused(reply), Some(_)) if matches!(reply.code(), 530 | 534 | 535 | 538) => {
+            let why = target.security.explain(&format!("login required: {reply}"));
+            let text = format!("{target}: {why}");
+            Some(Reply::new(451, EnhancedStatus::temporary(7, 0), text))
+        }
+        _ => None,
+    }
+}
+
 /// What a host's answer means for a recipient, and whether the next host is to be asked
 /// (RFC 5321 section 5.1): after a refusal for now, not after one for good; and never once the final
 /// dot may have arrived, since the host may have taken the letter.
@@ -278,6 +301,9 @@ fn verdict(recipient: u32, told: &RecipientReport, target: &Target) -> Verdict {
         remote: target.host.clone(),
         ..Attempted::ours(recipient, reply)
     };
+    if let Some(reply) = wants_login(told, target) {
+        return Verdict::Open(Attempted::ours(recipient, &reply));
+    }
     match &told.outcome {
         Told::Delivered(reply) => Verdict::Final(theirs(reply)),
         // What this host does not offer; it was not even asked.
@@ -313,7 +339,7 @@ mod tests {
         Target {
             host: "mx.example".into(),
             address: ([192, 0, 2, 1], 25).into(),
-            verified: false,
+            security: crate::remote::security::Security::May,
         }
     }
 

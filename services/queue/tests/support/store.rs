@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use postino_proto::mail::v1::{Envelope, LocalTarget, Origin, Recipient};
-use postino_proto::routing::v1::{Host, Hosts, TlsPolicy};
+use postino_proto::routing::v1::{Host, Hosts, Route, TlsLevel, TlsPolicy};
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::*;
 use postino_queue::ports::{Body, CallError, Routing, Store};
@@ -509,6 +509,8 @@ pub(crate) struct MemoryRouting {
     hosts: HashMap<String, Vec<SocketAddr>>,
     /// Questions for a plan that get no answer.
     pub(crate) failing_plans: Mutex<u32>,
+    /// The level of every hop. `None`: routing is of a release without routes.
+    pub(crate) level: Mutex<Option<TlsLevel>>,
 }
 
 impl MemoryRouting {
@@ -546,6 +548,21 @@ impl Routing for MemoryRouting {
             }
             _ => Ok(Ok(vec![recipient(None)])),
         }
+    }
+
+    async fn route(
+        &self,
+        domain: &Domain,
+        _: Option<&Domain>,
+    ) -> Result<Option<Result<Route, Reply>>, CallError> {
+        let Some(level) = *self.level.lock().expect("lock") else {
+            return Ok(None);
+        };
+        let mut route = self.plan(domain).await?.map(Route::from);
+        for hop in route.iter_mut().flat_map(|route| &mut route.hops) {
+            hop.set_tls(level);
+        }
+        Ok(Some(route))
     }
 
     async fn plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, CallError> {

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
-use postino_types::{Recipient, Reply, Secret};
+use postino_types::{Recipient, Reply};
 
+use super::login::Login;
 use super::report::{SessionFailure, Stage};
 use super::transaction::{FinalDot, Transaction};
 use super::{Action, Capabilities, Channel, Letter, Protocol, Settings, TlsUse, Wait};
-use crate::sasl::{self, Mechanism};
-use crate::{AuthCommand, Command, DotStuffer, RcptCommand, ReplyParser};
+use crate::{Command, DotStuffer, RcptCommand, ReplyParser};
 
 /// The client's side of one connection. See the module's page for how to drive it.
 #[derive(Debug)]
@@ -21,6 +21,7 @@ pub struct Client {
     /// Replies that will come, in order.
     awaited: VecDeque<Awaited>,
     transaction: Option<Transaction>,
+    login: Option<Login>,
     input: BytesMut,
     parser: ReplyParser,
     /// Whole replies that came.
@@ -73,6 +74,7 @@ impl Client {
             phase: Phase::Opening,
             awaited: VecDeque::from([Awaited::Greeting]),
             transaction: None,
+            login: None,
             input: BytesMut::new(),
             replies: 0,
             output: BytesMut::new(),
@@ -232,6 +234,10 @@ impl Client {
         let Some(awaited) = self.awaited.pop_front() else {
             return self.on_unasked(reply);
         };
+        let reply = match (&self.login, awaited) {
+            (Some(login), Awaited::Auth) => login.without_secrets(reply),
+            _ => reply,
+        };
         // RFC 5321 section 3.8: 421 may answer anything, and ends the connection.
         if reply.code() == 421 && awaited != Awaited::Quit {
             return self.on_refusal(awaited, reply);
@@ -253,6 +259,7 @@ impl Client {
             Awaited::StartTls if reply.code() == 220 => self.start_tls(),
             Awaited::StartTls if self.settings.tls == TlsUse::Opportunistic => self.log_in(),
             Awaited::StartTls => self.fail(SessionFailure::TlsNotOffered),
+            Awaited::Auth if reply.code() == 334 => self.on_challenge(reply),
             Awaited::Auth if reply.is_positive() => self.ready(),
             Awaited::Greeting | Awaited::Ehlo | Awaited::Helo | Awaited::Auth => {
                 self.on_refusal(awaited, reply);
@@ -312,16 +319,23 @@ impl Client {
             return self.ready();
         };
         let open = self.channel == Channel::Plain && self.settings.tls != TlsUse::Never;
-        if open || !self.offered.auth.contains(&Mechanism::Plain) {
+        let Some((auth, login)) = Login::start(credentials, &self.offered.auth).filter(|_| !open)
+        else {
             return self.fail(SessionFailure::AuthNotOffered);
-        }
-        let initial: Secret = sasl::plain_response(credentials);
-        let mechanism = Mechanism::Plain.name().to_owned();
-        let auth = AuthCommand {
-            mechanism,
-            initial: Some(initial),
         };
+        self.login = Some(login);
         self.command(Command::Auth(auth), Awaited::Auth);
+    }
+
+    fn on_challenge(&mut self, challenge: Reply) {
+        let Some(response) = self.login.as_mut().and_then(Login::next_response) else {
+            // RFC 4954 section 4: "*" cancels the exchange.
+            self.output.extend_from_slice(b"*\r\n");
+            return self.on_refusal(Awaited::Auth, challenge);
+        };
+        self.output.extend_from_slice(response.expose().as_bytes());
+        self.output.extend_from_slice(b"\r\n");
+        self.awaited.push_back(Awaited::Auth);
     }
 
     fn ready(&mut self) {

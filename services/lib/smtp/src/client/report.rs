@@ -83,8 +83,8 @@ pub enum SessionFailure {
     /// TLS could not be set up; with opportunistic TLS, the driver may connect again without.
     #[error("TLS could not be set up: {0}")]
     TlsFailed(String),
-    /// A login is needed, and AUTH PLAIN is not offered.
-    #[error("the server does not offer AUTH PLAIN")]
+    /// A login is needed, and neither AUTH PLAIN nor LOGIN is offered.
+    #[error("the server does not offer AUTH PLAIN or LOGIN")]
     AuthNotOffered,
     /// The peer does not speak the protocol.
     #[error("the server broke the protocol: {0}")]

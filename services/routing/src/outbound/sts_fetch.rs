@@ -1,0 +1,104 @@
+//! Fetches an MTA-STS policy over HTTPS (RFC 8461 section 3.3).
+
+use std::error::Error;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::FutureExt as _;
+use futures::future::select_ok;
+use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
+use http::{Request, StatusCode};
+use http_body_util::{BodyExt as _, Empty, Limited};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use postino_net::{ClientTls, Connection, Verification};
+use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
+
+use super::sts_policy::Policy;
+use crate::dns::{Dns as _, Resolver};
+use crate::records::Answer;
+
+/// The largest policy and the largest response header, in bytes.
+const MAX_SIZE: usize = 64 << 10;
+/// The most addresses of a policy host that are tried.
+const MAX_ADDRESSES: usize = 4;
+/// The delay between connection attempts (RFC 8305 section 5).
+const STAGGER: Duration = Duration::from_millis(250);
+
+type FetchError = Box<dyn Error + Send + Sync>;
+
+/// An HTTPS client for policy hosts. It follows no redirects and uses no proxy.
+pub(super) struct Fetcher {
+    pub(super) resolver: Arc<Resolver>,
+    pub(super) tls: ClientTls,
+    pub(super) port: u16,
+    /// For one whole fetch, with the wait for a permit.
+    pub(super) timeout: Duration,
+    pub(super) permits: Semaphore,
+}
+
+impl Fetcher {
+    /// The policy of a domain, or the reason why there is none.
+    pub(super) async fn fetch(&self, domain: &str) -> Result<Policy, FetchError> {
+        let host = format!("mta-sts.{domain}");
+        let fetch = async {
+            let _permit = self.permits.acquire().await?;
+            let connection = Connection::plain(self.connect(&host).await?)?;
+            let verification = Verification::Name(host.clone());
+            get(self.tls.connect(connection, &verification).await?, &host).await
+        };
+        let body = tokio::time::timeout(self.timeout, fetch).await??;
+        Ok(std::str::from_utf8(&body)?.parse::<Policy>()?)
+    }
+
+    async fn connect(&self, host: &str) -> Result<TcpStream, FetchError> {
+        let addresses = match self.resolver.addresses(host).await.answer {
+            Answer::Found(addresses) => addresses,
+            Answer::Failed(why) => return Err(why.into()),
+            Answer::NoName | Answer::NoRecords => Vec::new(),
+        };
+        let addresses =
+            crate::plan::order_addresses(&addresses, MAX_ADDRESSES, &mut fastrand::Rng::new());
+        if addresses.is_empty() {
+            return Err(format!("{host} has no address").into());
+        }
+        let mut attempts = Vec::new();
+        for (place, address) in (0..).zip(addresses) {
+            attempts.push(connect_after(STAGGER * place, address, self.port).boxed());
+        }
+        Ok(select_ok(attempts).await?.0)
+    }
+}
+
+async fn connect_after(delay: Duration, address: IpAddr, port: u16) -> std::io::Result<TcpStream> {
+    tokio::time::sleep(delay).await;
+    TcpStream::connect((address, port)).await
+}
+
+async fn get(connection: Connection, host: &str) -> Result<Bytes, FetchError> {
+    let (mut sender, driver) = http1::Builder::new()
+        .max_buf_size(MAX_SIZE)
+        .handshake(TokioIo::new(connection))
+        .await?;
+    // Dropped with this future, which closes the connection.
+    let mut tasks = tokio::task::JoinSet::new();
+    tasks.spawn(driver);
+    let request = Request::get("/.well-known/mta-sts.txt")
+        .header(HOST, host)
+        .header(USER_AGENT, "Postino")
+        .body(Empty::<Bytes>::new())?;
+    let (head, body) = sender.send_request(request).await?.into_parts();
+    if head.status != StatusCode::OK {
+        return Err(format!("HTTP status {}", head.status).into());
+    }
+    // RFC 8461 section 3.2: other types may be content that users of the web server control.
+    let media_type = head.headers.get(CONTENT_TYPE);
+    let media_type = media_type.and_then(|value| value.to_str().ok()?.split(';').next());
+    if !media_type.is_some_and(|found| found.trim().eq_ignore_ascii_case("text/plain")) {
+        return Err("the media type is not text/plain".into());
+    }
+    Ok(Limited::new(body, MAX_SIZE).collect().await?.to_bytes())
+}

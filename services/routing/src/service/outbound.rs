@@ -1,0 +1,144 @@
+//! The `Outbound` gRPC service, and its routes as plans for a queue of an older release.
+
+use std::sync::Arc;
+
+use postino_client::StoreClient;
+use postino_config::outbound::OutboundConfig;
+use postino_proto::routing::v1::outbound_server::{Outbound, OutboundServer};
+use postino_proto::routing::v1::routing_server::RoutingServer;
+use postino_proto::routing::v1::{
+    FindRouteRequest, FindRouteResponse, Hop, Host, Hosts, Refusal, Route, TlsLevel, TlsPolicy,
+    find_route_response,
+};
+use postino_telemetry::Registry;
+use postino_types::{Domain, Reply};
+use tonic::{Request, Response, Status};
+
+use super::{RoutingService, bad_address};
+use crate::config::RoutingConfig;
+use crate::directory::Directory;
+use crate::dns::Dns;
+use crate::outbound::{OutboundError, Policies, Requirement};
+use crate::transport::NextHop;
+
+impl<R: Directory, D: Dns> RoutingService<R, D> {
+    /// Adds smart hosts and transport security. MTA-STS policies are cached in `store`.
+    pub fn with_outbound(
+        mut self,
+        routing: &RoutingConfig,
+        outbound: &OutboundConfig,
+        store: StoreClient,
+        registry: &Registry,
+    ) -> Result<Self, OutboundError> {
+        let metrics = self.metrics.clone();
+        self.policies = Some(Policies::new(routing, outbound, store, metrics, registry)?);
+        Ok(self)
+    }
+
+    /// The `Routing` and `Outbound` servers to mount.
+    pub fn servers(self, max_message: usize) -> (RoutingServer<Self>, OutboundServer<Self>) {
+        let service = Arc::new(self);
+        let routing = RoutingServer::from_arc(Arc::clone(&service))
+            .max_decoding_message_size(max_message)
+            .max_encoding_message_size(max_message);
+        let outbound = OutboundServer::from_arc(service)
+            .max_decoding_message_size(max_message)
+            .max_encoding_message_size(max_message);
+        (routing, outbound)
+    }
+
+    async fn route(&self, domain: &Domain, sender: Option<&Domain>) -> Result<Route, Reply> {
+        let Some(policies) = &self.policies else {
+            let plan = self.traced_plan(domain, None).await;
+            return Requirement::fixed(TlsLevel::May).apply(domain, plan);
+        };
+        let routes = self.planner.transports();
+        let rank = routes.rank(domain);
+        let Some(smart) = policies.selection.smart_host(domain, sender, rank) else {
+            let plan = self.traced_plan(domain, None);
+            return policies.secure(domain, routes.find(domain), plan).await;
+        };
+        let next_hop = NextHop {
+            host: smart.host.clone(),
+            port: smart.port,
+        };
+        let plan = self.traced_plan(domain, Some(&next_hop)).await;
+        Ok(Route {
+            site: format!("{next_hop}/{}", smart.name),
+            smart_host: smart.name.clone(),
+            ..Requirement::fixed(TlsLevel::Verify).apply(domain, plan)?
+        })
+    }
+
+    /// The answer to `Routing.Plan`. If `Hosts` cannot express the route, the call fails: the older
+    /// queue then postpones the message without counting an attempt, so it cannot bounce.
+    pub(super) async fn plain_plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, Status> {
+        let Some(policies) = &self.policies else {
+            return Ok(self.traced_plan(domain, None).await);
+        };
+        let too_old = || Status::failed_precondition("this route needs Outbound.FindRoute");
+        let routes = self.planner.transports();
+        // The request does not name the sender.
+        let rank = routes.rank(domain);
+        if policies.selection.may_use_smart_host(domain, rank) {
+            return Err(too_old());
+        }
+        let mut ttl_seconds = 0;
+        let plan = async {
+            let hosts = self.traced_plan(domain, None).await?;
+            ttl_seconds = hosts.ttl_seconds;
+            Ok(hosts)
+        };
+        let route = match policies.secure(domain, routes.find(domain), plan).await {
+            Ok(route) => route,
+            Err(reply) => return Ok(Err(reply)),
+        };
+        let hosts: Option<Vec<Host>> = route.hops.into_iter().map(plain_host).collect();
+        Ok(Ok(Hosts {
+            site: route.site,
+            hosts: hosts.ok_or_else(too_old)?,
+            ttl_seconds,
+        }))
+    }
+}
+
+/// A hop in the terms of `Routing.Plan`; `None` if these cannot express it.
+fn plain_host(hop: Hop) -> Option<Host> {
+    let tls = match hop.tls() {
+        TlsLevel::None | TlsLevel::May => TlsPolicy::Opportunistic,
+        TlsLevel::Verify | TlsLevel::MtaSts => TlsPolicy::Verified,
+        TlsLevel::Encrypt | TlsLevel::Dane | TlsLevel::Unspecified => return None,
+    };
+    Some(Host {
+        tls: tls.into(),
+        ..hop.host?
+    })
+}
+
+#[tonic::async_trait]
+impl<R: Directory, D: Dns> Outbound for RoutingService<R, D> {
+    async fn find_route(
+        &self,
+        request: Request<FindRouteRequest>,
+    ) -> Result<Response<FindRouteResponse>, Status> {
+        let request = request.into_inner();
+        let sender = match request.sender_domain.as_str() {
+            "" => None,
+            name => Some(name.parse::<Domain>()),
+        };
+        let sender = sender
+            .transpose()
+            .map_err(|error| Status::invalid_argument(format!("sender_domain: {error}")))?;
+        let route = match request.domain.parse::<Domain>() {
+            Ok(domain) => self.route(&domain, sender.as_ref()).await,
+            Err(error) => Err(bad_address(&error.to_string())),
+        };
+        let result = match route {
+            Ok(route) => find_route_response::Result::Route(route),
+            Err(reply) => find_route_response::Result::Failure(Refusal::from(&reply)),
+        };
+        Ok(Response::new(FindRouteResponse {
+            result: Some(result),
+        }))
+    }
+}

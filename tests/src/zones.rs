@@ -1,0 +1,83 @@
+//! A DNS tree of the tests' own, signed by ldns and served by Knot, which validates nothing.
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::Result;
+use tempfile::TempDir;
+
+use crate::dns::Dns;
+use crate::program::run;
+
+/// Zones below one signed root. Records are lines of a zone file, with absolute names.
+pub struct Zones {
+    directory: TempDir,
+    delegations: Vec<String>,
+    /// Each zone's name and file.
+    files: Vec<(String, PathBuf)>,
+}
+
+impl Zones {
+    /// An empty tree.
+    pub fn new() -> Result<Self> {
+        Ok(Self {
+            directory: TempDir::with_prefix("postino-zones-")?,
+            delegations: vec!["ns.test. A 127.0.0.1".to_owned()],
+            files: Vec::new(),
+        })
+    }
+
+    /// Adds a zone without DNSSEC.
+    pub fn unsigned(&mut self, zone: &str, records: &[String]) -> Result<()> {
+        let file = self.write(zone, records)?;
+        self.delegations.push(format!("{zone} NS ns.test."));
+        self.files.push((zone.to_owned(), file));
+        Ok(())
+    }
+
+    /// Adds a zone that is signed with NSEC. Returns the signed file, which a test may damage.
+    pub async fn signed(&mut self, zone: &str, records: &[String]) -> Result<PathBuf> {
+        let (file, key) = self.sign(zone, records, &[]).await?;
+        self.delegations.push(format!("{zone} NS ns.test."));
+        let ds = fs::read_to_string(self.directory.path().join(format!("{key}.ds")))?;
+        self.delegations.push(ds);
+        Ok(file)
+    }
+
+    /// Signs the root with NSEC3 opt-out, as large TLDs do, and serves the tree. Returns the server
+    /// and the file with the trust anchor.
+    pub async fn serve(&mut self) -> Result<(Dns, PathBuf)> {
+        let records = self.delegations.clone();
+        let (_, key) = self.sign(".", &records, &["-n", "-p", "-t", "0"]).await?;
+        let anchor = self.directory.path().join(format!("{key}.key"));
+        Ok((Dns::knot(&self.files).await?, anchor))
+    }
+
+    /// Returns the signed file and the base name of the key's files.
+    async fn sign(
+        &mut self,
+        zone: &str,
+        records: &[String],
+        flags: &[&str],
+    ) -> Result<(PathBuf, String)> {
+        let file = self.write(zone, records)?;
+        let directory = self.directory.path().to_string_lossy();
+        let generate = ["ldns-keygen", "-k", "-a", "ECDSAP256SHA256", zone];
+        let key = run("env", &[&["-C", &directory][..], &generate].concat()).await?;
+        let key = key.success()?.trim().to_owned();
+        let (name, program) = (file.to_string_lossy(), ["-C", &directory, "ldns-signzone"]);
+        let sign = [&program[..], flags, &[&name, &key]].concat();
+        run("env", &sign).await?.success()?;
+        let signed = PathBuf::from(format!("{name}.signed"));
+        self.files.push((zone.to_owned(), signed.clone()));
+        Ok((signed, key))
+    }
+
+    fn write(&self, zone: &str, records: &[String]) -> Result<PathBuf> {
+        let file = self.directory.path().join(format!("zone-{zone}txt"));
+        let head =
+            format!("$TTL 60\n{zone} SOA ns.test. x.test. 1 60 60 60 60\n{zone} NS ns.test.");
+        fs::write(&file, format!("{head}\n{}\n", records.join("\n")))?;
+        Ok(file)
+    }
+}
