@@ -78,6 +78,14 @@ impl mail::v1::Envelope {
         self.reverse_path.parse()
     }
 
+    /// The reverse-path that remote recipients get: the rewritten one of a forwarded message.
+    pub fn remote_reverse_path(&self) -> Result<ReversePath, AddressError> {
+        match self.forward_path.is_empty() {
+            true => self.parsed_reverse_path(),
+            false => self.forward_path.parse(),
+        }
+    }
+
     /// A recipient by its index.
     pub fn recipient(&self, index: u32) -> Option<&mail::v1::Recipient> {
         self.recipients.get(usize::try_from(index).ok()?)

@@ -51,6 +51,7 @@ fn envelopes_are_golden() {
         origin: Some(origin),
         message_id: "<m>".into(),
         spam: false,
+        forward_path: String::new(),
     };
     check(
         envelope,

@@ -8,8 +8,8 @@ use postino_client::AdminClient;
 use postino_client::credential::Params;
 use postino_config::{ByteSize, ByteSizeError};
 use postino_proto::admin::v1::{
-    AddAccountRequest, ListAccountsRequest, RemoveAccountRequest, SetPasswordRequest,
-    SetQuotaRequest,
+    AddAccountRequest, ListAccountsRequest, RemoveAccountRequest, SetDisabledRequest,
+    SetPasswordRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::{AccountEntry, AccountState};
 use postino_types::Secret;
@@ -42,6 +42,10 @@ pub enum AccountAction {
     },
     /// Remove an account with all its mail.
     Remove { address: String },
+    /// Refuse all logins of an account and end its sessions; it still receives mail.
+    Disable { address: String },
+    /// Let a disabled account log in again.
+    Enable { address: String },
     /// Set a new password.
     Passwd {
         address: String,
@@ -156,6 +160,14 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
             admin.remove_account(request).await?;
             told(json, &format!("removed {address}"), &address);
         }
+        AccountAction::Disable { address } => {
+            admin.set_disabled(set_disabled(&address, true)).await?;
+            told(json, &format!("disabled {address}"), &address);
+        }
+        AccountAction::Enable { address } => {
+            admin.set_disabled(set_disabled(&address, false)).await?;
+            told(json, &format!("enabled {address}"), &address);
+        }
         AccountAction::Passwd {
             address,
             password_stdin,
@@ -183,6 +195,11 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
         AccountAction::Import { file } => import::run(admin, &file, json).await?,
     }
     Ok(())
+}
+
+fn set_disabled(address: &str, disabled: bool) -> SetDisabledRequest {
+    let address = address.to_owned();
+    SetDisabledRequest { address, disabled }
 }
 
 /// Tells what was done with an account.
@@ -275,6 +292,7 @@ async fn list(admin: &AdminClient, domain: String) -> Result<Vec<Row>, AdminErro
 fn row(entry: AccountEntry) -> Row {
     let state = match entry.state() {
         _ if entry.moving.is_some() => "moving",
+        AccountState::Active if entry.disabled => "disabled",
         AccountState::Unspecified | AccountState::Active => "active",
         AccountState::Creating => "creating",
         AccountState::Removing => "removing",

@@ -129,9 +129,30 @@ pub struct RatesConfig {
     pub user_logins: u32,
     /// Letters of one user.
     pub user_letters: u32,
+    /// Remote recipients of one user in an hour. The store counts them, so this holds for all processes
+    /// together.
+    pub user_recipients_per_hour: u32,
+    /// Remote recipients of one user in a day, counted in the same way.
+    pub user_recipients_per_day: u32,
+    /// Whether those two limits apply: "on", "off", or "auto", which is on unless the cluster was created
+    /// by a release without them.
+    pub recipient_limits: RecipientLimits,
     /// Networks that may bring any number, such as those of one's own servers, and of a filter in front
     /// that brings everybody's mail.
     pub exempt: Vec<IpNet>,
+}
+
+/// Whether users' recipients are limited.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RecipientLimits {
+    /// On in a new cluster, off in an upgraded one.
+    #[default]
+    Auto,
+    /// On.
+    On,
+    /// Off.
+    Off,
 }
 
 impl Default for RatesConfig {
@@ -144,6 +165,9 @@ impl Default for RatesConfig {
             // More than people write, and less than whoever has stolen a password wants to.
             user_logins: 600,
             user_letters: 600,
+            user_recipients_per_hour: 1_000,
+            user_recipients_per_day: 5_000,
+            recipient_limits: RecipientLimits::default(),
             exempt: loopback(),
         }
     }

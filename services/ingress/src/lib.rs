@@ -5,8 +5,8 @@
 //! `250` only after the store has letter and envelope on disk at a majority. It keeps nothing that
 //! a crash could lose.
 
-#[expect(dead_code, reason = "no check uses every stage and verdict")]
 mod checks;
+mod cluster_age;
 mod config;
 mod metrics;
 mod rates;
@@ -26,7 +26,9 @@ use postino_types::Domain;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-pub use config::{AuthenticationConfig, DmarcMode, FromCheck, IngressConfig, RatesConfig};
+pub use config::{
+    AuthenticationConfig, DmarcMode, FromCheck, IngressConfig, RatesConfig, RecipientLimits,
+};
 pub use spam::config::{MilterAddress, MilterConfig, OnFailure, RspamdConfig, SpamConfig};
 pub use spam::dns_list::DnsList;
 pub use spam::sender::SenderPattern;

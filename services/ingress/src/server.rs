@@ -10,6 +10,7 @@ use postino_smtp::server::{AuthOffer, PlaintextAuth, Role, Settings, TlsOffer};
 use tokio::net::TcpListener;
 
 use crate::checks::Checks;
+use crate::cluster_age::ClusterAge;
 use crate::metrics::Metrics;
 use crate::rates::Rates;
 use crate::session::Session;
@@ -35,6 +36,7 @@ pub(crate) struct Server {
     pub(crate) metrics: Metrics,
     pub(crate) rates: Rates,
     pub(crate) checks: Checks,
+    pub(crate) cluster_age: ClusterAge,
     /// For letters that come in.
     pub(crate) memory: LetterMemory,
 }
@@ -59,6 +61,7 @@ impl Server {
     ) -> Arc<Self> {
         let metrics = Metrics::new(&surroundings.registry);
         Arc::new(Self {
+            cluster_age: ClusterAge::new(clients.store.clone()),
             checks: Checks::new(&config, &clients, &surroundings),
             rates: Rates::new(&config.rates),
             memory: LetterMemory::new(config.letter_memory, &config.rates.exempt),

@@ -113,12 +113,7 @@ impl Store for StoreClient {
     }
 
     async fn dkim_keys(&self, domain: &str) -> Result<DkimKeys, CallError> {
-        let record = match self.record(RecordKind::Dkim, domain).await {
-            // With `grpc.tls`, a store of a release without records denies the call. There are no
-            // keys until every store is upgraded.
-            Err(failure) if failure.code() == Some(Code::PermissionDenied) => None,
-            other => other?,
-        };
+        let record = self.record(RecordKind::Dkim, domain).await?;
         DkimKeys::decode(record.unwrap_or_default().value)
             .map_err(|_| CallError::Refused(format!("the DKIM keys of {domain} are damaged")))
     }

@@ -26,6 +26,9 @@ pub struct RoutingConfig {
     /// Addresses under which the world reaches this server: hosts that have one of them are
     /// ourselves, and get no mail from us.
     pub own_addresses: Vec<IpAddr>,
+    /// Whether mail that an alias forwards to another server gets a sender in the alias's domain (SRS), so
+    /// that it passes SPF there. Bounces to that address go back to the original sender.
+    pub srs: bool,
     /// How deep aliases may lead to aliases.
     pub alias_depth: usize,
     /// Most targets of one address after aliases.
@@ -77,6 +80,7 @@ impl Default for RoutingConfig {
             dns: None,
             postmaster: None,
             own_addresses: Vec::new(),
+            srs: true,
             alias_depth: 10,
             alias_targets: 1000,
             smtp_port: crate::site::SMTP_PORT,

@@ -16,6 +16,7 @@ use tracing::{Instrument, Span};
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
 use crate::expansion::{Expansion, Relay, Rules, Step};
+use crate::forwarding::Forwarding;
 use crate::metrics::Metrics;
 use crate::outbound::Policies;
 use crate::plan::Planned;
@@ -29,6 +30,7 @@ pub struct RoutingService<R, D> {
     rules: Rules,
     metrics: Metrics,
     policies: Option<Policies>,
+    forwarding: Option<Forwarding>,
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {
@@ -40,12 +42,20 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             rules,
             metrics,
             policies: None,
+            forwarding: None,
         }
     }
 
     /// The metrics, which the other services of routing share.
     pub fn metrics(&self) -> Metrics {
         self.metrics.clone()
+    }
+
+    /// Leads mail for SRS addresses back to the senders that they stand for.
+    #[must_use]
+    pub fn with_forwarding(mut self, forwarding: Forwarding) -> Self {
+        self.forwarding = Some(forwarding);
+        self
     }
 
     /// The server to mount.
@@ -63,7 +73,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         relay: Relay,
         announced: Option<u64>,
     ) -> Step {
-        let (step, limited) = match self.expand(recipient, relay).await {
+        let (step, limited) = match self.expand_or_reverse(recipient, relay).await {
             Ok(expanded) => expanded,
             Err(error) => {
                 tracing::warn!(%error, "a recipient cannot be resolved");
@@ -95,6 +105,33 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             Step::Refused(_) | Step::Lookup(_) => false,
         };
         Ok(leads_there && account != 0)
+    }
+
+    /// The expansion of a recipient, or of the sender that it stands for.
+    async fn expand_or_reverse(
+        &self,
+        recipient: &Recipient,
+        relay: Relay,
+    ) -> Result<(Step, Option<LocalTarget>), DirectoryUnavailable> {
+        let reversed = match (&self.forwarding, recipient) {
+            (Some(forwarding), Recipient::Address(address)) => forwarding.reverse(address).await,
+            _ => Ok(None),
+        };
+        match reversed.map_err(|error| DirectoryUnavailable(error.to_string()))? {
+            None => self.expand(recipient, relay).await,
+            Some(Err(refusal)) => Ok((Step::Refused(refusal), None)),
+            Some(Ok(sender)) => {
+                let (mut step, limited) = self
+                    .expand(&Recipient::Address(sender), Relay::Allowed)
+                    .await?;
+                if let Step::Targets(targets) = &mut step {
+                    for target in targets {
+                        target.original = recipient.to_string();
+                    }
+                }
+                Ok((step, limited))
+            }
+        }
     }
 
     /// Where the expansion of a recipient ends, and the mailbox whose quota matters.

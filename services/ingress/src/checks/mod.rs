@@ -141,8 +141,6 @@ pub(crate) struct Mail {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Message<'a> {
     pub(crate) mail: &'a Mail,
-    /// The accepted recipients, as the client named them.
-    pub(crate) recipients: &'a [String],
     /// The same block that [`Stages::header`] took.
     pub(crate) header: &'a Bytes,
     /// The id that the message gets, unless its shard is unavailable.

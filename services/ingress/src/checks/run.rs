@@ -74,12 +74,10 @@ impl SessionChecks {
     pub(crate) async fn end(
         &mut self,
         queue_id: QueueId,
-        recipients: &[String],
         header: &Bytes,
     ) -> Result<Outcome, Reply> {
         let message = Message {
             mail: &self.mail,
-            recipients,
             header,
             queue_id,
         };

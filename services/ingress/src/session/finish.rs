@@ -31,6 +31,8 @@ pub(super) struct Finish<'a> {
     /// The header block, if the chunks start after it; otherwise empty.
     pub(super) header: &'a [u8],
     pub(super) spam: bool,
+    /// The reverse-path for remote recipients; empty if it is that of the transaction.
+    pub(super) forward_path: &'a str,
     /// Whether the header has 8-bit bytes after its edits.
     pub(super) eight_bit: bool,
 }
@@ -85,6 +87,7 @@ impl Finish<'_> {
             eight_bit,
             accepted_ms,
             spam: self.spam,
+            forward_path: self.forward_path.to_owned(),
             origin: Some(self.origin.clone()),
             ..Envelope::default()
         }

@@ -54,7 +54,7 @@ fn not_yours() -> Reply {
 }
 
 /// The addresses of a `From:` field as text.
-fn from_addresses(value: &[u8]) -> Vec<String> {
+pub(super) fn from_addresses(value: &[u8]) -> Vec<String> {
     let text = |octets: &[u8]| String::from_utf8_lossy(octets).into_owned();
     let address = |item| match item {
         AddressItem::Mailbox(mailbox) => {

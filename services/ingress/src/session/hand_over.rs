@@ -29,11 +29,11 @@ impl Session {
     pub(super) async fn hand_over(
         &mut self,
         mut letter: Letter,
-        transaction: Transaction,
+        mut transaction: Transaction,
         summary: DataSummary,
     ) -> HandOver {
-        let handed = match self.run_final_checks(&mut letter, &transaction).await {
-            Ok(outcome) => self.store(letter, &transaction, summary, outcome).await,
+        let handed = match self.run_final_checks(&mut letter).await {
+            Ok(outcome) => self.store(letter, &mut transaction, summary, outcome).await,
             Err(reply) => Err(reply),
         };
         match handed {
@@ -42,24 +42,20 @@ impl Session {
         }
     }
 
-    async fn run_final_checks(
-        &mut self,
-        letter: &mut Letter,
-        transaction: &Transaction,
-    ) -> Result<Outcome, Reply> {
+    async fn run_final_checks(&mut self, letter: &mut Letter) -> Result<Outcome, Reply> {
         let checks = self.checks.as_mut().ok_or_else(unavailable)?;
         if let Some(header) = letter.header.close() {
             checks.header(&header).await?;
         }
         let (id, header) = (letter.upload.queue_id(), letter.header.block());
-        checks.end(id, &transaction.accepted, &header).await
+        checks.end(id, &header).await
     }
 
     /// Stores a message as the checks have decided.
     async fn store(
         &self,
         mut letter: Letter,
-        transaction: &Transaction,
+        transaction: &mut Transaction,
         mut summary: DataSummary,
         outcome: Outcome,
     ) -> Result<QueueId, Reply> {
@@ -76,6 +72,8 @@ impl Session {
         let scanner = std::mem::replace(&mut letter.scanner, Scanner::new(Limits::default()));
         let mut structure = scanner.finish();
         self.check_from(transaction, &structure).await?;
+        let spam = outcome.verdict == Verdict::Spam;
+        let forward_path = self.admit_remote(transaction, &structure, spam).await?;
         let mut header = letter.header.block();
         let edited = edited(&header, &outcome.edits);
         let mut eight_bit =
@@ -109,7 +107,8 @@ impl Session {
             trace: &letter.trace,
             top: &edited.top,
             header: &header,
-            spam: outcome.verdict == Verdict::Spam,
+            spam,
+            forward_path: &forward_path,
             eight_bit,
         };
         let handed = self.submit(letter.upload, finish, kept.as_deref()).await;

@@ -10,6 +10,7 @@ mod from;
 mod hand_over;
 mod header;
 mod mail;
+mod outbound;
 mod rcpt;
 mod replace;
 

@@ -99,6 +99,7 @@ fn verdict(answer: Result<ResolveResponse, CallError>) -> Result<Vec<Target>, Re
 impl Transaction {
     /// Adds where a recipient's mail goes; a mailbox that is reached twice gets one copy.
     fn add(&mut self, recipient: String, targets: Vec<Target>, limit: usize) -> Result<(), Reply> {
+        let is_remote_only = targets.iter().all(|target| target.local.is_none());
         let new: Vec<(Place, Target)> = targets
             .into_iter()
             .map(|target| (Place::of(&target), target))
@@ -114,6 +115,7 @@ impl Transaction {
                 self.targets.push(target);
             }
         }
+        self.has_remote_only |= is_remote_only;
         self.accepted.push(recipient);
         Ok(())
     }
@@ -171,6 +173,7 @@ mod tests {
             body: postino_smtp::BodyKind::SevenBit,
             announced: 0,
             targets: Vec::new(),
+            has_remote_only: false,
             places: HashSet::new(),
             accepted: Vec::new(),
             refusal: None,
@@ -206,6 +209,20 @@ mod tests {
             added.expect("room");
         }
         assert_eq!(transaction.targets.len(), 50_000);
+    }
+
+    #[test]
+    fn spam_reaches_local_members_only_and_is_never_dropped_silently() {
+        let bob = || local("bob@example.org", 8);
+        let with = |targets| {
+            let mut transaction = transaction();
+            transaction.add("bob".into(), vec![bob()], 9).expect("room");
+            transaction.add("alias".into(), targets, 9).expect("room");
+            transaction.drop_forwarding().map(|()| transaction.targets)
+        };
+        assert_eq!(with(vec![remote("x@example.net"), bob()]), Ok(vec![bob()]));
+        let refusal = with(vec![remote("x@example.net")]).expect_err("refused");
+        assert_eq!(refusal.code(), 550);
     }
 
     #[test]

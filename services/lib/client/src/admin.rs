@@ -4,6 +4,8 @@ mod dkim;
 
 use std::time::Duration;
 
+use postino_proto::admin::v1::SetDisabledRequest;
+use postino_proto::admin::v1::accounts_client::AccountsClient;
 use postino_proto::admin::v1::admin_client::AdminClient as Stub;
 use postino_proto::admin::v1::{
     AddAccountRequest, AddAccountResponse, AddAliasRequest, AddAliasResponse,
@@ -66,6 +68,15 @@ impl AdminClient {
             endpoints,
             limit,
         }
+    }
+
+    /// Disables or enables an account's logins.
+    pub async fn set_disabled(&self, request: SetDisabledRequest) -> Result<(), CallError> {
+        self.call(Repeat::Always, async |channel| {
+            let mut stub = AccountsClient::new(channel);
+            stub.set_disabled(request.clone()).await.map(drop)
+        })
+        .await
     }
 
     calls! {

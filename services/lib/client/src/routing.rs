@@ -6,13 +6,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use postino_config::{Duration, SettingError};
 use postino_proto::routing::v1::authentication_client::AuthenticationClient;
+use postino_proto::routing::v1::forwarding_client::ForwardingClient;
 use postino_proto::routing::v1::outbound_client::OutboundClient;
 use postino_proto::routing::v1::reputation_client::ReputationClient;
 use postino_proto::routing::v1::routing_client::RoutingClient as Stub;
 use postino_proto::routing::v1::selectors_client::SelectorsClient;
 use postino_proto::routing::v1::{
     CheckSenderRequest, CheckSenderResponse, LookUpSelectorRequest, PlanRequest, PlanResponse,
-    ResolveRequest, ResolveResponse, VerifyRequest, VerifyResponse,
+    ResolveRequest, ResolveResponse, RewriteRequest, RewriteResponse, VerifyRequest,
+    VerifyResponse,
 };
 use postino_proto::routing::v1::{FindRouteRequest, FindRouteResponse};
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
@@ -194,6 +196,18 @@ impl RoutingClient {
             async move {
                 let mut stub = ReputationClient::new(channel);
                 stub.look_up_client(request).await.map(Response::into_inner)
+            }
+        })
+        .await
+    }
+
+    /// The reverse-path for forwarded copies of a message.
+    pub async fn rewrite(&self, request: RewriteRequest) -> Result<RewriteResponse, CallError> {
+        self.call(|channel| {
+            let request = request.clone();
+            async move {
+                let rewritten = ForwardingClient::new(channel).rewrite(request).await;
+                rewritten.map(Response::into_inner)
             }
         })
         .await

@@ -147,6 +147,14 @@ const TABLE: &[Row] = &[
         ],
         &[ACCESS, STORE],
     ),
+    // Limits on sending, and forwarding.
+    ("postino.store.v1.Sending", &["CountRecipients"], &[INGRESS]),
+    (
+        "postino.admin.v1.Accounts",
+        &["SetDisabled"],
+        &[ADMIN, STORE],
+    ),
+    ("postino.routing.v1.Forwarding", &["Rewrite"], &[INGRESS]),
     // Wrong passwords: whoever takes log-ins tells of them, and store nodes share the count.
     (
         "postino.store.v1.Logins",

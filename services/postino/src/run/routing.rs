@@ -1,6 +1,7 @@
 //! Routing in this process.
 
 use anyhow::Result;
+use postino_routing::Forwarding;
 
 use super::grpc::Grpc;
 use super::process::Process;
@@ -18,6 +19,9 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
     let selectors =
         postino_routing::SelectorService::new(&process.config.routing, routing.metrics())?;
     grpc.add(selectors.server());
+    let forwarding = Forwarding::new(&process.config.routing, process.directory.clone());
+    let routing = routing.with_forwarding(forwarding.clone());
+    grpc.add(forwarding.server());
     let routing = routing.with_outbound(
         &process.config.routing,
         &process.config.outbound,

@@ -109,7 +109,7 @@ impl Parcel {
         Ok(Self {
             id,
             reverse_path: envelope
-                .parsed_reverse_path()
+                .remote_reverse_path()
                 .map_err(|_| broken("the reverse-path is no address"))?,
             recipients: recipients.iter().filter_map(address).collect(),
             size: letter.size,

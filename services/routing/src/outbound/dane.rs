@@ -118,6 +118,10 @@ impl DaneLookup {
     }
 
     async fn look_up(&self, destination: &Destination, deadline: Instant) -> (Dane, Duration) {
+        let (Destination::Host(name, _) | Destination::Mx(name, _)) = destination;
+        if is_private(name) {
+            return (Dane::Off, Duration::MAX);
+        }
         let (mut hosts, domains, port, ttl) = match destination {
             Destination::Host(host, port) => (vec![host.clone()], vec![], *port, Duration::MAX),
             Destination::Mx(domain, port) => {
@@ -207,6 +211,24 @@ fn requirement(mut records: Vec<Tlsa>, base: &str, domains: &[String]) -> HostDa
     HostDane::Usable { records, names }
 }
 
+/// Whether a name is below a suffix of private networks. The root zone proves that these do not exist, so
+/// every answer for them would be bogus.
+fn is_private(name: &str) -> bool {
+    const SUFFIXES: [&str; 9] = [
+        ".corp",
+        ".home",
+        ".home.arpa",
+        ".internal",
+        ".intranet",
+        ".lan",
+        ".local",
+        ".localdomain",
+        ".private",
+    ];
+    let name = format!(".{name}");
+    SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -241,5 +263,11 @@ mod tests {
         let mixed = [unusable, vec![ee.clone()]].concat();
         assert_eq!(of(mixed), usable(ee, &["mx.test"]));
         assert_eq!(of(vec![ta.clone()]), usable(ta, &["mx.test", "a.test"]));
+    }
+
+    #[test]
+    fn private_suffixes_are_not_validated() {
+        assert!(is_private("mail.corp.internal") && is_private("lan"));
+        assert!(!is_private("lan.example.org") && !is_private("example.milan"));
     }
 }

@@ -59,7 +59,7 @@ pub(crate) use watched::Faults;
 pub use watched::{Image, Point};
 
 #[cfg(any(test, feature = "faults"))]
-#[cfg_attr(not(test), expect(clippy::unwrap_used, reason = "test support"))]
+#[expect(clippy::unwrap_used, reason = "test support")]
 mod watched {
     use std::collections::HashMap;
     use std::fs::{self, File};

@@ -129,7 +129,7 @@ impl Context {
     }
 
     /// An account whose credential can be changed, and where it lives.
-    async fn owner(&self, group: &Group, address: &str) -> Result<Owner, Status> {
+    pub(super) async fn owner(&self, group: &Group, address: &str) -> Result<Owner, Status> {
         let entry = self.find_account(group, address).await?;
         match entry.state() {
             AccountState::Active => Ok(Owner {

@@ -11,6 +11,7 @@ mod arguments;
 mod caller;
 mod records;
 
+use postino_proto::admin::v1::accounts_server::Accounts;
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::audit_server::Audit;
 use postino_proto::admin::v1::backup_server::Backup;
@@ -165,6 +166,16 @@ audited! {
         others {
             list_keys(ListDkimKeysRequest) -> DkimKeyList;
         }
+    }
+}
+
+audited! {
+    Accounts by context {
+        acts {
+            set_disabled(SetDisabledRequest) -> SetDisabledResponse;
+        }
+        polls {}
+        others {}
     }
 }
 

@@ -137,5 +137,6 @@ pub(super) fn account_entry(
         moving: row.moving,
         quota_octets: row.quota_octets,
         quota_messages: row.quota_messages,
+        disabled: row.disabled,
     }))
 }

@@ -15,6 +15,7 @@ mod change;
 mod checksums;
 mod convert;
 mod directory;
+mod disabling;
 mod dkim;
 mod greylist;
 mod intake;
@@ -33,6 +34,7 @@ mod records;
 mod removal;
 mod saga;
 mod same_cluster;
+mod sending;
 mod spool;
 mod steps;
 mod trace;
@@ -44,6 +46,7 @@ use std::sync::Arc;
 use postino_client::StoreClient;
 use postino_config::{AuthConfig, ThrottleConfig};
 use postino_proto::admin::v1::CredentialCost;
+use postino_proto::admin::v1::accounts_server::AccountsServer;
 use postino_proto::admin::v1::admin_server::AdminServer;
 use postino_proto::admin::v1::audit_server::AuditServer;
 use postino_proto::admin::v1::backup_server::BackupServer;
@@ -60,6 +63,7 @@ use postino_proto::store::v1::logins_server::LoginsServer;
 use postino_proto::store::v1::mail_store_server::MailStoreServer;
 use postino_proto::store::v1::marks_server::MarksServer;
 use postino_proto::store::v1::records_server::RecordsServer;
+use postino_proto::store::v1::sending_server::SendingServer;
 use postino_proto::store::v1::shards_server::ShardsServer;
 use postino_proto::store::v1::spool_server::SpoolServer;
 use postino_proto::store::v1::transfer_server::TransferServer;
@@ -199,6 +203,7 @@ impl Context {
         );
         add!(
             audited: AdminServer,
+            AccountsServer,
             AuditServer,
             BackupServer,
             DkimServer,
@@ -207,6 +212,8 @@ impl Context {
             PlacementServer
         );
         let (accounts, comparer) = (&self.accounts, &self.comparer);
+        let sending = sending::SendingLimits::new(self.shards.clone());
+        add!(sending: SendingServer);
         add!(accounts: TransferServer);
         add!(comparer: ChecksumsServer);
         let greylisting = greylist::Greylisting::new(self.shards.clone());

@@ -120,7 +120,8 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::CallOffAccountMove(_)
         | Kind::RecordQuota(_)
         | Kind::RecordAct(_)
-        | Kind::RecordBackup(_) => true,
+        | Kind::RecordBackup(_)
+        | Kind::SetDisabled(_) => true,
     }
 }
 
@@ -193,7 +194,8 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::RecordQuota(_)
         | Kind::RecordAct(_)
         | Kind::RecordBackup(_)
-        | Kind::PutRecord(_) => None,
+        | Kind::PutRecord(_)
+        | Kind::SetDisabled(_) => None,
     }
 }
 

@@ -9,7 +9,7 @@
 //! | 5     | the control group knows where the audit log begins                |
 //! | 6     | a removed mailbox knows how far it is emptied                     |
 //! | 7     | `RemoveLetters`: operators take letters out of the queue          |
-//! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk   |
+//! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk; `SetDisabled` |
 //!
 //! A build supports some levels and reports which. Each shard stores its level, which only rises:
 //! by a command, once every node supports more (`placement/levels`). A command that needs more than
@@ -67,6 +67,8 @@ const REMOVED_LETTERS: u32 = 7;
 pub const RECORDS: u32 = 8;
 /// The level at which a delivery can name another mailbox than INBOX.
 pub(crate) const DESTINATIONS: u32 = 8;
+/// The level at which an account can be disabled.
+const DISABLED_ACCOUNTS: u32 = 8;
 
 /// Lowers the highest level of a process; only in builds for tests, which run two builds side by
 /// side with it.
@@ -146,6 +148,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::RecordAct(_) => AUDIT,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
         Kind::PutRecord(_) => RECORDS,
+        Kind::SetDisabled(_) => DISABLED_ACCOUNTS,
         Kind::Accept(_)
         | Kind::Settle(_)
         | Kind::Retry(_)

@@ -1,31 +1,22 @@
 //! Whether DMARC policies are enforced or only recorded.
 
-use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
-
 use postino_client::{CallError, StoreClient};
-use postino_proto::CREATED_AT_LEVEL;
-use postino_proto::store::v1::RecordKind;
 
 use super::decision::Action;
+use crate::cluster_age::ClusterAge;
 use crate::config::DmarcMode;
-
-/// How long the store's answer is cached. It can change while a cluster is created or restored.
-const CACHE_TTL: Duration = Duration::from_secs(60);
 
 /// The setting, and what `auto` means in this cluster.
 pub(super) struct Enforcement {
     mode: DmarcMode,
-    store: StoreClient,
-    cached: Mutex<Option<(bool, Instant)>>,
+    cluster_age: ClusterAge,
 }
 
 impl Enforcement {
     pub(super) fn new(mode: DmarcMode, store: StoreClient) -> Self {
         Self {
             mode,
-            store,
-            cached: Mutex::default(),
+            cluster_age: ClusterAge::new(store),
         }
     }
 
@@ -45,24 +36,9 @@ impl Enforcement {
     }
 
     async fn is_on(&self) -> Result<bool, CallError> {
-        if self.mode != DmarcMode::Auto {
-            return Ok(self.mode == DmarcMode::Enforce);
+        match self.mode {
+            DmarcMode::Auto => self.cluster_age.is_new().await,
+            mode => Ok(mode == DmarcMode::Enforce),
         }
-        let cached = *self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((is_on, _)) = cached.filter(|(_, read)| read.elapsed() < CACHE_TTL) {
-            return Ok(is_on);
-        }
-        let is_on = match self
-            .store
-            .record(RecordKind::Cluster, CREATED_AT_LEVEL)
-            .await
-        {
-            Ok(record) => record.is_some(),
-            // A store of an earlier release denies calls that it does not know.
-            Err(CallError::Refused { .. }) => false,
-            Err(error) => cached.ok_or(error)?.0,
-        };
-        *self.cached.lock().unwrap_or_else(PoisonError::into_inner) = Some((is_on, Instant::now()));
-        Ok(is_on)
     }
 }

@@ -255,7 +255,7 @@ impl Authenticator {
         }))
     }
 
-    /// The account's credential, at most 1 s old; `None` if the account is gone or has none.
+    /// The account's credential, at most 1 s old; `None` if the account is gone, disabled or has none.
     async fn credential(
         &self,
         account: AccountId,
@@ -269,7 +269,7 @@ impl Authenticator {
         };
         let asked = Instant::now();
         let credential = match self.directory.store().get_credential(request).await {
-            Ok(found) => found.credential,
+            Ok(found) => found.credential.filter(|credential| !credential.disabled),
             Err(error) if error.is_not_found() => None,
             Err(error) => return Err(error.into()),
         };

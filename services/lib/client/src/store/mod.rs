@@ -8,6 +8,7 @@ mod homes;
 mod logins;
 mod mailbox;
 mod records;
+mod sending;
 mod settings;
 mod spool;
 

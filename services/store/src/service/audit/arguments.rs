@@ -38,6 +38,7 @@ arguments! {
     RemoveAccountRequest { address };
     SetPasswordRequest { address, revoke_app_passwords } secret { credential };
     SetQuotaRequest { address, octets, messages };
+    SetDisabledRequest { address, disabled };
     AddAppPasswordRequest { address, name };
     RevokeAppPasswordRequest { address, name };
     MoveAccountRequest { address, shard };

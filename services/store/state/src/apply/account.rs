@@ -4,7 +4,7 @@ use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AddAppPasswordCommand, AppPassword, Credential, Done, DropAccountAnswer, DropAccountCommand,
     InitAccountCommand, RefusalKind, RevokeAppPasswordCommand, SetCredentialCommand,
-    SetQuotaCommand, SpecialUse,
+    SetDisabledCommand, SetQuotaCommand, SpecialUse,
 };
 use postino_store_db::Family;
 use postino_types::MailboxName;
@@ -154,8 +154,17 @@ pub(super) fn set_credential(commit: &mut Commit<'_>, command: SetCredentialComm
                 true => Vec::new(),
                 false => old.app_passwords,
             },
+            disabled: old.disabled,
             ..command.credential.unwrap_or_default()
         })
+    })
+}
+
+/// Disables or enables all passwords of an account.
+pub(super) fn set_disabled(commit: &mut Commit<'_>, command: &SetDisabledCommand) -> Outcome {
+    let disabled = command.disabled;
+    change_credential(commit, command.account, |old| {
+        Ok(Credential { disabled, ..old })
     })
 }
 

@@ -17,7 +17,7 @@ use postino_proto::store::v1::{
     AccountEntry, AccountState, ActivateAccountCommand, AddDomainCommand, AllocateNodeCommand,
     AllocatedNode, CloseAccountCommand, CreateAccountCommand, Done, ForgetAccountCommand,
     NodeState, RecordBackupCommand, RecordKind, RefusalKind, RemoveAliasCommand,
-    RemoveDomainCommand, SetAliasCommand, SetQuotaCommand,
+    RemoveDomainCommand, SetAliasCommand, SetDisabledCommand, SetQuotaCommand,
 };
 use postino_store_db::Family;
 
@@ -138,6 +138,7 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
         quota_octets: command.quota_octets,
         quota_messages: command.quota_messages,
         moving: None,
+        disabled: false,
     };
     commit.put(Family::Directory, directory::account(space, id), &row);
     commit
@@ -155,6 +156,7 @@ pub(super) fn entry(id: u64, row: AccountRow) -> Answer {
         moving: row.moving,
         quota_octets: row.quota_octets,
         quota_messages: row.quota_messages,
+        disabled: row.disabled,
     })
 }
 
@@ -277,6 +279,17 @@ pub(super) fn record_quota(commit: &mut Commit<'_>, command: &SetQuotaCommand) -
         quota_messages: command.messages,
         ..row
     };
+    let key = directory::account(commit.space(), command.account);
+    commit.put(Family::Directory, key, &row);
+    Ok(Answer::Done(Done {}))
+}
+
+/// Notes for listings whether an account is disabled.
+pub(super) fn record_disabled(commit: &mut Commit<'_>, command: &SetDisabledCommand) -> Outcome {
+    let Some(mut row) = commit.directory_account(command.account)? else {
+        return Err(refuse(RefusalKind::NotFound, "there is no such account"));
+    };
+    row.disabled = command.disabled;
     let key = directory::account(commit.space(), command.account);
     commit.put(Family::Directory, key, &row);
     Ok(Answer::Done(Done {}))

@@ -215,6 +215,10 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::RaiseLevel(command) => level::raise(commit, &command),
         Kind::RecordAct(command) => audit::record(commit, &command),
         Kind::PutRecord(command) => records::put(commit, command),
+        Kind::SetDisabled(command) => match commit.space().shard().is_control() {
+            true => directory::record_disabled(commit, &command),
+            false => account::set_disabled(commit, &command),
+        },
     }
 }
 

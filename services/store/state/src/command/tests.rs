@@ -81,6 +81,7 @@ fn uids() -> Vec<proto::UidRange> {
 
 fn credential() -> proto::Credential {
     proto::Credential {
+        disabled: false,
         epoch: 1,
         password_hash: "h".into(),
         has_scram: true,
@@ -637,6 +638,13 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 ttl_ms: 5,
             }),
             "01d2040c080212016b1a017620002805",
+        ),
+        (
+            Kind::SetDisabled(proto::SetDisabledCommand {
+                account: 2,
+                disabled: true,
+            }),
+            "01da040408021001",
         ),
         (
             Kind::Deliver(proto::DeliverCommand {

@@ -77,6 +77,8 @@ pub struct AccountRow {
     /// While it moves to another shard.
     #[prost(message, optional, tag = "9")]
     pub moving: Option<AccountMove>,
+    #[prost(bool, tag = "10")]
+    pub disabled: bool,
 }
 
 /// The control group's counters, and what the cluster knows of itself.

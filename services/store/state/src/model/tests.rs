@@ -348,6 +348,7 @@ fn rows_of_accounts_and_mailboxes_are_golden() {
         mac: Bytes::from_static(b"M"),
     };
     let credential = Credential {
+        disabled: false,
         epoch: 1,
         password_hash: "h".into(),
         has_scram: true,
@@ -390,6 +391,7 @@ fn rows_of_the_directory_are_golden() {
     };
     check(address, b"\x01\x08\x01\x12\x03c@d\x1a\x03A@b");
     let account = directory::AccountRow {
+        disabled: false,
         address: "A@b".into(),
         domain: "b".into(),
         local_part: "a".into(),

@@ -1,0 +1,120 @@
+//! The conditions for remote recipients: a user's limits, and the rules for forwarded mail.
+
+use postino_message::Structure;
+use postino_proto::routing::v1::RewriteRequest;
+use postino_proto::store::v1::CountRecipientsRequest;
+use postino_types::{Domain, EnhancedStatus, Reply};
+
+use super::from::from_addresses;
+use super::mail::Transaction;
+use super::{Session, unavailable};
+use crate::config::RecipientLimits;
+
+impl Session {
+    /// Lets a message go to its remote recipients. Returns the reverse-path that they get, if that is
+    /// another than the message came with. Takes forwarding targets of spam out of the transaction.
+    pub(super) async fn admit_remote(
+        &self,
+        transaction: &mut Transaction,
+        structure: &Structure,
+        is_spam: bool,
+    ) -> Result<String, Reply> {
+        if is_spam && self.user.is_none() {
+            transaction.drop_forwarding()?;
+        }
+        let mut remote = transaction
+            .targets
+            .iter()
+            .filter(|target| target.local.is_none());
+        let Some(first) = remote.next() else {
+            return Ok(String::new());
+        };
+        if self.user.is_some() {
+            self.count_recipients(1 + remote.count()).await?;
+            return Ok(String::new());
+        }
+        if transaction.reverse_path.is_null() || claims_domain_of(structure, &first.original) {
+            return Ok(String::new());
+        }
+        let request = RewriteRequest {
+            sender: transaction.reverse_path.to_string(),
+            recipient: first.original.clone(),
+        };
+        match self.server.clients.routing.rewrite(request).await {
+            Ok(rewritten) => Ok(rewritten.reverse_path),
+            Err(error) if error.is_unknown_method() => Ok(String::new()),
+            Err(error) => {
+                tracing::warn!(%error, "the sender of a forwarded message cannot be rewritten");
+                Err(unavailable())
+            }
+        }
+    }
+
+    /// Counts a user's remote recipients, or refuses the message. While the store cannot count, it passes.
+    async fn count_recipients(&self, recipients: usize) -> Result<(), Reply> {
+        let rates = &self.server.config.rates;
+        let exempt = postino_net::is_within(&rates.exempt, self.peer.ip());
+        let Some(user) = self.user.as_ref().filter(|_| !exempt) else {
+            return Ok(());
+        };
+        let applies = match rates.recipient_limits {
+            RecipientLimits::Auto => self.server.cluster_age.is_new().await.unwrap_or(false),
+            mode => mode == RecipientLimits::On,
+        };
+        if !applies {
+            return Ok(());
+        }
+        let request = CountRecipientsRequest {
+            account: user.account.get(),
+            shard: user.shard.get(),
+            recipients: u32::try_from(recipients).unwrap_or(u32::MAX),
+            per_hour: rates.user_recipients_per_hour,
+            per_day: rates.user_recipients_per_day,
+        };
+        match self.server.clients.store.count_recipients(request).await {
+            Ok(counted) if counted.allowed => Ok(()),
+            Ok(_) => {
+                tracing::warn!(
+                    account = request.account,
+                    "an account is over its recipient limit"
+                );
+                self.server.metrics.letter_limited("recipients");
+                let text = "This message exceeds your hourly or daily recipient limit";
+                Err(Reply::new(450, EnhancedStatus::temporary(7, 1), text))
+            }
+            Err(error) => {
+                tracing::warn!(%error, "an account's recipients cannot be counted");
+                Ok(())
+            }
+        }
+    }
+}
+
+impl Transaction {
+    /// Spam is not forwarded. If a recipient would then get no copy at all, the message is refused, so
+    /// that the sender of a false positive learns of it and no bounce goes to a forged address.
+    pub(super) fn drop_forwarding(&mut self) -> Result<(), Reply> {
+        if self.has_remote_only {
+            let text = "This message is classed as spam, and is not forwarded";
+            return Err(Reply::new(550, EnhancedStatus::permanent(7, 1), text));
+        }
+        self.targets.retain(|target| target.local.is_some());
+        Ok(())
+    }
+}
+
+/// Whether From claims the domain of `recipient`, a subdomain or a parent. An SRS address there would
+/// give a forged From an aligned SPF pass at the next server.
+fn claims_domain_of(structure: &Structure, recipient: &str) -> bool {
+    let domain = |address: &str| {
+        let domain: Domain = address.rsplit_once('@')?.1.parse().ok()?;
+        Some(format!(".{domain}"))
+    };
+    let Some(ours) = domain(recipient) else {
+        return false;
+    };
+    let fields = structure.fields().filter(|field| field.is("From"));
+    let authors = fields.flat_map(|field| from_addresses(&field.unfolded()));
+    let mut claimed = authors.filter_map(|author| domain(&author));
+    claimed.any(|claimed| claimed.ends_with(&ours) || ours.ends_with(&claimed))
+}
