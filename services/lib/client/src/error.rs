@@ -64,6 +64,14 @@ impl CallError {
         }
     }
 
+    /// Whether the peer is of an earlier release that lacks the method. With `grpc.tls` such a peer denies
+    /// the call, because the method is not in its table of callers.
+    pub fn is_unknown_method(&self) -> bool {
+        matches!(self, Self::Refused { code, text }
+            if *code == Code::Unimplemented
+                || (*code == Code::PermissionDenied && text.contains(" may not call /")))
+    }
+
     /// Whether the same call may work later.
     pub fn permanence(&self) -> Permanence {
         let temporary = match self {

@@ -6,7 +6,6 @@ use postino_proto::store::v1::{
     PutRecordRequest, PutRecordResponse, Record, RecordKind,
 };
 use postino_types::ShardId;
-use tonic::Code;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
@@ -31,10 +30,7 @@ impl StoreClient {
         };
         match self.get_record(request).await {
             Ok(response) => Ok(response.record),
-            Err(CallError::Refused {
-                code: Code::Unimplemented,
-                ..
-            }) => Ok(None),
+            Err(error) if error.is_unknown_method() => Ok(None),
             Err(error) => Err(error),
         }
     }
