@@ -89,8 +89,8 @@ pub enum Readiness {
     NoCluster,
     /// These shards have no leader that this node knows of.
     NoLeader(Vec<u32>),
-    /// This node's replicas of these shards have not caught up yet, or go no further. In a new cluster,
-    /// all shards are behind until they have reached the feature level of this build.
+    /// This node's replicas of these shards have not caught up yet, or go no further. After a start,
+    /// all shards are behind until they have reached the feature level that all nodes support.
     Behind(Vec<u32>),
     /// It has joined, and shards lack replicas that are still to come.
     Newcomer,

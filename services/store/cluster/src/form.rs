@@ -44,7 +44,37 @@ pub async fn form(
     if !others.is_empty() {
         spread_leads(channels, &first, members.len()).await;
     }
+    await_levels(channels, &first).await;
     Ok(identity)
+}
+
+/// Waits for a while until the shards have the feature level that all nodes support, so that the next
+/// admin command can use every feature.
+async fn await_levels(channels: &Channels, endpoint: &str) {
+    let deadline = Instant::now() + SETTLE;
+    while Instant::now() < deadline {
+        match has_risen(channels, endpoint).await {
+            Ok(true) => return,
+            Err(status) if status.code() == Code::Unimplemented => return,
+            Ok(false) | Err(_) => sleep(Duration::from_millis(50)).await,
+        }
+    }
+}
+
+async fn has_risen(channels: &Channels, endpoint: &str) -> Result<bool, Status> {
+    let mut cluster = NodesClient::new(channel(channels, endpoint).await?);
+    let overview = cluster.get_overview(proto::GetOverviewRequest {}).await?;
+    let overview = overview.into_inner();
+    let known = overview.nodes.iter().map(|node| node.highest_level);
+    let supported = known.filter(|level| *level > 0).min();
+    // A shard without rows shows level 0, and is at the first one.
+    let has = |level| {
+        overview
+            .shards
+            .iter()
+            .all(|shard| shard.level.max(1) >= level)
+    };
+    Ok(supported.is_some_and(has))
 }
 
 /// Waits until every node leads as many shards as the others, for a while: a cluster serves before

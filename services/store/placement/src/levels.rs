@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use postino_proto::store::v1::NodeState;
 use postino_store_state::levels::MARKS;
-use postino_types::ShardId;
+use postino_types::{NodeId, ShardId};
 use tokio::time::Instant;
 
 use super::facts::Facts;
@@ -66,21 +66,29 @@ fn next(facts: &Facts, heard: &Heard) -> Option<Raise> {
     (!shards.is_empty()).then_some(Raise { level, shards })
 }
 
-/// Whether some shard is still at the first level, although the nodes support more. The first rise goes
-/// straight to the highest level that all of them support.
-pub(super) fn is_first_rise_pending(heard: &Heard) -> bool {
+/// Whether some shard is about to rise. A silent node holds the levels where they are, and nobody waits
+/// for that; but in a new cluster a silent node is one that is just joining.
+pub(super) fn is_rise_pending(facts: &Facts, heard: &Heard) -> bool {
+    let supported = heard.nodes.values().map(|node| node.highest_level).min();
+    let Some(supported) = supported.filter(|level| *level >= MARKS) else {
+        return false;
+    };
+    let is_there =
+        |node: &NodeId| facts.state(*node) == NodeState::Removed || heard.is_alive(*node);
+    let wanted = match facts.nodes.keys().all(is_there) {
+        true => supported,
+        false => MARKS,
+    };
     let has_risen = |shard: ShardId| {
         let mut groups = heard.nodes.keys().filter_map(|node| heard.of(*node, shard));
-        groups.any(|group| group.level >= MARKS)
+        groups.any(|group| group.level >= wanted)
     };
-    let can_rise = heard.nodes.values().all(|node| node.highest_level >= MARKS);
-    can_rise && !heard.shards().into_iter().all(has_risen)
+    !heard.shards().into_iter().all(has_risen)
 }
 
 #[cfg(test)]
 mod tests {
     use postino_proto::cluster::v1::{Group, Node, ReportRequest};
-    use postino_types::NodeId;
 
     use super::*;
     use crate::reports::Reports;
@@ -158,13 +166,18 @@ mod tests {
     }
 
     #[test]
-    fn only_a_new_cluster_waits_for_its_first_rise() {
-        let pending = |highest, shards| is_first_rise_pending(&cluster(highest, shards).1);
-        assert!(pending(&[7, 7], &[1, 0]));
-        assert!(pending(&[7, 7], &[7, 0]));
-        assert!(!pending(&[7, 7], &[7, 7]));
+    fn a_starting_node_waits_only_for_a_rise_that_can_happen() {
+        let pending = |highest, shards| {
+            let (facts, heard) = cluster(highest, shards);
+            is_rise_pending(&facts, &heard)
+        };
+        assert!(pending(&[8, 8], &[1, 0]));
+        assert!(pending(&[8, 0], &[1, 0]), "a node is joining");
+        assert!(pending(&[8, 8], &[8, 7]), "restored, or upgraded last");
+        assert!(!pending(&[8, 8], &[8, 8]));
         // A rolling upgrade must not make nodes wait.
-        assert!(!pending(&[8, 8], &[7, 7]));
-        assert!(!pending(&[7, 1], &[1, 1]));
+        assert!(!pending(&[8, 7], &[7, 7]));
+        assert!(!pending(&[8, 0], &[7, 7]));
+        assert!(!pending(&[8, 1], &[1, 1]));
     }
 }

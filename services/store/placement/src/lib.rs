@@ -80,8 +80,8 @@ pub struct Placement {
     control_term: AtomicU64,
     /// This node is about to stop: it wants no leads.
     stopping: AtomicBool,
-    /// The shards have had their first rise of the feature level. Never unset: an upgrade must not make
-    /// a node unready.
+    /// No rise of the feature level was pending at some time since the start. Never unset: an upgrade
+    /// of other nodes must not make this one unready.
     risen: AtomicBool,
     /// Somebody asked to even out; until that is done.
     rebalancing: AtomicBool,
@@ -104,7 +104,7 @@ impl Placement {
         self.control_term.fetch_max(term, Ordering::Relaxed) <= term
     }
 
-    /// Whether the cluster is past its first rise of the feature level, so that every feature works.
+    /// Whether the shards have reached the feature level that the nodes supported when this one started.
     pub fn has_risen(&self) -> bool {
         self.risen.load(Ordering::Relaxed)
     }

@@ -8,7 +8,6 @@ use postino_proto::cluster::v1::{ReportRequest, ReportResponse};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::{group_out, node_in, node_out};
 use postino_store_raft::{Group, NodeAddress, RaftNode};
-use postino_store_state::levels::MARKS;
 use postino_types::ShardId;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Status};
@@ -26,7 +25,7 @@ const TRIES: usize = 6;
 pub async fn run(context: Context, node: RaftNode, stop: CancellationToken) {
     let interval = context.config.placement.interval.get();
     // A restart does not wait for an answer.
-    if context.shards.level(ShardId::CONTROL) >= MARKS {
+    if context.shards.level(ShardId::CONTROL) >= context.shards.cluster().levels().highest {
         context.placement.rise();
     }
     loop {
@@ -56,7 +55,7 @@ async fn tell(context: &Context, node: &RaftNode) -> Result<(), Status> {
             group.hear(leader.term, node_in(leading));
         }
     }
-    if !answer.first_rise_pending {
+    if !answer.rise_pending {
         context.placement.rise();
     }
     if answer.clock_ms > 0 {

@@ -22,7 +22,7 @@ use super::Context;
 use super::conductor::GIVE_LEAD;
 use super::driver::WORK;
 use super::facts::{Facts, members, record};
-use super::levels::is_first_rise_pending;
+use super::levels::is_rise_pending;
 use super::overview::overview;
 use super::renewal;
 
@@ -39,8 +39,8 @@ pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportRes
     context.placement.reports.take(report, now);
     let heard = context.heard();
     let facts = context.placement.facts();
-    let first_rise_pending = is_first_rise_pending(&heard);
-    if first_rise_pending && !context.placement.has_risen() {
+    let rise_pending = is_rise_pending(&facts, &heard);
+    if rise_pending && !context.placement.has_risen() {
         context.placement.plan_now.notify_one();
     }
     let left = id.map_or_else(Vec::new, |id| facts.left(id, &heard));
@@ -65,7 +65,7 @@ pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportRes
         left: left.into_iter().map(ShardId::get).collect(),
         clock_ms: heard.clock_ms(now).unwrap_or(0),
         duties,
-        first_rise_pending,
+        rise_pending,
     })
 }
 
