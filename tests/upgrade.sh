@@ -1,35 +1,15 @@
 #!/usr/bin/env bash
 # Stores of an older build and of this one side by side, rolled from the one to the other under load:
 # tests/tests/upgrade.rs, where otherwise this build stands in for the older one.
-# usage: upgrade.sh [COMMIT]      the older build; left out, the newest that knows fewer feature levels, or
-#                               the first whose data can be opened
+# usage: upgrade.sh [COMMIT]      the older build; left out, the latest release
 # It is built in ~/.cache/postino-older, and kept there until another one is wanted.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
-levels=services/store/state/src/levels.rs
+released=193acd2
 place=${HOME:-/tmp}/.cache/postino-older
-[ $# -le 1 ] || { sed -n '4,5s/^# //p' "$0" >&2; exit 2; }
+[ $# -le 1 ] || { sed -n '4s/^# //p' "$0" >&2; exit 2; }
 
-highest() { sed -n 's/^const HIGHEST: u32 = \([0-9]*\);$/\1/p'; }
-
-# The first build whose data this one opens: until 0.1.0 is released, formats change without a way over.
-first=33b51df
-
-# The newest commit whose highest feature level is lower than that of the files here, or the first.
-older() {
-    local now commit level
-    now=$(highest <"$top/$levels")
-    for commit in $(git -C "$top" rev-list --first-parent "$first..HEAD"); do
-        # Before the store was split into crates, the file had another place.
-        level=$({ git -C "$top" show "$commit:$levels" 2>/dev/null ||
-            git -C "$top" show "$commit:services/store/src/levels.rs"; } | highest)
-        [ "$level" -ge "$now" ] || { echo "$commit"; return; }
-    done
-    echo "$first"
-}
-
-commit=${1:-}
-[ -n "$commit" ] || commit=$(older)
+commit=${1:-$released}
 commit=$(git -C "$top" rev-parse --verify "$commit^{commit}")
 git -C "$top" log -1 --format='the older build: %h %s' "$commit"
 "$top/deploy/packages.sh" build

@@ -1,5 +1,5 @@
 //! How fast the log is on this machine, by hand:
-//! `cargo test --release -p postino-store load -- --ignored --nocapture`.
+//! `cargo test --release -p postino-store-raft load -- --ignored --nocapture`.
 
 use std::time::{Duration, Instant};
 

@@ -137,6 +137,13 @@ mod tests {
     }
 
     #[test]
+    fn the_first_ranges_end_with_the_mailboxes() {
+        let mut kinds = RowKind::moving_first(Space::new(ShardId::new(1), 1), ID);
+        let place = kinds.position(|(kind, _)| kind == RowKind::Mailbox);
+        assert_eq!(place, Some(FIRST as usize - 1));
+    }
+
+    #[test]
     fn whoever_goes_on_from_a_place_gets_the_rest_and_nothing_twice() {
         let directory = tempfile::tempdir().unwrap();
         let db = Db::open(directory.path(), &DbSettings::default()).unwrap();

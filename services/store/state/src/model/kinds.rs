@@ -47,7 +47,8 @@ macro_rules! row_kinds {
 }
 
 // The order is persisted (`DoomedRow`) and sent between builds (`RowsPlace`). A new kind that moves
-// shifts those positions, so it must be left out of both below its feature level.
+// shifts those positions, so it must be left out of both below its feature level. A new `Mark`
+// also needs a case in `spool::may_be_of` and in the reaper, and a new `MailboxList` one in `doom`.
 row_kinds! {
     Credential: Mailbox, account::CREDENTIAL, Account;
     Name: Mailbox, mailbox::NAME, MailboxList;
