@@ -73,7 +73,7 @@ impl SyncQueue {
 
     /// Takes what waits for the next sync.
     #[cfg(test)]
-    pub fn take(&self) -> Vec<Callback> {
+    pub(crate) fn take(&self) -> Vec<Callback> {
         std::mem::take(&mut self.shared.lock().callbacks)
     }
 

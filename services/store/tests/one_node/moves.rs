@@ -398,6 +398,8 @@ async fn with_a_long_move_ahead_and(
 ) -> (Node, Account) {
     let slowly = |config: &mut StoreConfig| {
         config.placement.account_rate = ByteSize::kib(64);
+        // Or the leader ends the hold of `close_in_vain` after 20 s, as one that was left behind.
+        config.backup.hold = postino_config::Duration::mins(10);
         set(config);
     };
     let mut node = Node::start_with(directory, slowly).await;

@@ -57,7 +57,12 @@ impl Bench {
         let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
         let notifier = Arc::new(Notifier::default());
         Self {
-            applier: Applier::new(db.clone(), Arc::clone(&notifier), Levels::up_to(7), 0),
+            applier: Applier::new(
+                db.clone(),
+                Arc::clone(&notifier),
+                Levels::up_to(u32::MAX),
+                0,
+            ),
             notifier,
             space: db.space(shard).unwrap(),
             db,
