@@ -18,9 +18,10 @@ pub(super) fn domains(header: &[u8], also: &[String]) -> (Vec<Domain>, FromProbl
         }
         Some(())
     };
-    let (mut count, mut invalid) = (0, false);
+    let (mut count, mut invalid, mut has_at) = (0, false, false);
     for field in fields(header).filter(|field| field.is("From")) {
         count += 1;
+        has_at |= field.decoded().contains('@');
         for item in addresses(&field.unfolded()) {
             // A name with an unquoted comma reads as an address without a domain.
             if let AddressItem::Mailbox(mailbox) = item
@@ -36,6 +37,8 @@ pub(super) fn domains(header: &[u8], also: &[String]) -> (Vec<Domain>, FromProbl
     let problem = match domains.len() {
         found if found > MAX_DOMAINS => return (Vec::new(), FromProblem::TooManyDomains),
         _ if count > 1 => FromProblem::SeveralFields,
+        // `MAILER-DAEMON`, `<>` or an empty group: no domain is claimed, so no policy applies.
+        0 if count == 1 && !has_at => FromProblem::None,
         found if found == 0 || count == 0 || invalid => FromProblem::Invalid,
         _ => FromProblem::None,
     };
@@ -69,7 +72,9 @@ mod tests {
             ),
             ("From: a@a.test, b@b..test", "a.test", Invalid),
             ("From: a@[192.0.2.1]", "", Invalid),
-            ("From: nobody:;", "", Invalid),
+            ("From: nobody:;", "", None),
+            ("From: MAILER-DAEMON (Mail System)", "", None),
+            ("From: \"ceo@a.test\"", "", Invalid),
             ("Subject: a@a.test", "", Invalid),
             (
                 "From: a@a.t, a@b.t, a@c.t, a@d.t, a@e.t, a@f.t",
