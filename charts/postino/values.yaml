@@ -60,6 +60,19 @@ domains: []
 # the oldest account there is.
 postmaster: ""
 
+# Sends all mail through this server, with verified TLS. Most clouds block port 25. More smart hosts, and
+# their domains, go into config.outbound.smart_hosts.
+smartHost:
+  # Empty: mail goes directly to each domain's MX hosts.
+  host: ""
+  # 465 is implicit TLS; any other port uses STARTTLS.
+  port: 587
+  # Empty: no login.
+  username: ""
+  # The Secret with the password, and its key there. Only queue pods mount it.
+  existingSecret: ""
+  passwordKey: password
+
 cluster:
   # Mail shards. Fixed for the life of the cluster.
   shards: 64
@@ -74,8 +87,8 @@ cluster:
 
 # Settings of the binary, by section, as `postino config default` prints them. Units as there:
 # "50 MiB", "5d". The chart sets the rest: addresses, endpoints, hostname, TLS, shards, drain. And loopback is
-# not trusted by default: auth.plaintext is "never", and auth.throttle.exempt, ingress.rates.exempt and
-# access.rates.exempt are empty.
+# not trusted by default: auth.plaintext is "never", and auth.throttle.exempt, ingress.rates.exempt,
+# ingress.authentication.exempt, ingress.spam.allow_networks and access.rates.exempt are empty.
 config: {}
 #  ingress:
 #    max_size: 25 MiB
@@ -347,8 +360,8 @@ networkPolicy:
   # Name servers, as egress rules; empty: everyone at port 53, as many clusters have them on the nodes or in the
   # cloud, and the cluster's own pods at theirs. Routing may also ask config.routing.dns.
   dns: []
-  # Where the queue delivers to. The hosts of config.routing.routes are added by their addresses; of those that
-  # have names, only the ports are.
+  # Where the queue delivers to. Smart hosts and the hosts of config.routing.routes are added by their addresses;
+  # of those that have names, only the ports are. Routing reaches the same networks at port 443, for MTA-STS.
   smtp:
     ports: [25]
     cidrs: [0.0.0.0/0, "::/0"]

@@ -16,12 +16,22 @@ OWNED = {
 }
 
 
+# Settings whose defaults are empty, and so do not show their shape. The binary checks the rest.
+SHAPES = {
+    "outbound.smart_hosts": {"type": "object", "additionalProperties": {"type": "object", "required": ["host"]}},
+    "outbound.tls_policy": {"type": "object", "additionalProperties": {"type": "string"}},
+    "ingress.milters": {"type": "array", "items": {"type": "object", "required": ["address"]}},
+}
+
+
 def settings(sample):
     """The schema of the settings in a configuration file; those without a default are texts."""
     return setting(tomllib.loads(re.sub(r"(?m)^# (\w+) =$", r'\1 = ""', sample)), "")
 
 
 def setting(value, path):
+    if path in SHAPES:
+        return SHAPES[path]
     if isinstance(value, dict):
         inner = {key: setting(v, f"{path}.{key}" if path else key) for key, v in value.items()}
         kept = {k: v for k, v in inner.items() if (f"{path}.{k}" if path else k) not in OWNED}
@@ -60,6 +70,8 @@ RULES = {
     "domains": {"type": "array", "items": NAME, "uniqueItems": True},
     "clusterDomain": NAME | {"pattern": r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"},
     "postmaster": {"type": "string", "pattern": r"^$|^[^@\s]+@[^@\s]+$"},
+    "smartHost.port": PORT,
+    "smartHost.passwordKey": {"type": "string", "pattern": r"^[-._a-zA-Z0-9]+$"},
     "cluster.shards": {"type": "integer", "minimum": 1, "maximum": 1024},
     "cluster.initDeadlineSeconds": {"type": "integer", "minimum": 60},
     "drainSeconds": {"type": "integer", "minimum": 1, "maximum": 3600},

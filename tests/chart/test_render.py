@@ -226,6 +226,38 @@ class Render(unittest.TestCase):
         for address in ("10.0.0.25/32", "2001:db8::25/128", "2001:db8::26/128"):
             self.assertEqual(reached("queue", address), {("TCP", 25)}, address)
 
+    def test_smart_hosts_and_filters_are_configured_and_reached(self):
+        milters = [{"address": "inet:10.0.0.7:8891", "on_failure": "accept"}, {"address": "unix:/run/milter"}]
+        outbound = {"tls_policy": {"*": "encrypt", ".bank.example": "verify"},
+                    "smart_hosts": {"shop": {"host": "10.0.0.9", "tls": "implicit", "senders": ["shop.example"]}}}
+        objects = chart.rendered({
+            "smartHost": {"host": "smtp.example.net", "username": "u", "existingSecret": "relay"},
+            "config": {"outbound": outbound, "ingress": {"milters": milters, "rspamd": {"url": "http://rspamd:11333"}}}})
+        settings = tomllib.loads(chart.settings(objects, "queue"))
+        self.assertEqual(settings["ingress"]["milters"], milters)
+        self.assertEqual(settings["ingress"]["authentication"]["exempt"], [])
+        outbound["smart_hosts"]["default"] = {
+            "host": "smtp.example.net", "port": 587, "username": "u", "password_file": "/etc/postino/smart-host/password"}
+        self.assertEqual(settings["outbound"], outbound)
+        for role, pod in chart.tiers(objects):
+            secrets = [volume.get("secret", {}).get("secretName") for volume in pod["volumes"]]
+            self.assertEqual("relay" in secrets, role == "queue", role)
+
+        def reached(role):
+            rules = chart.named(objects, "NetworkPolicy", f"-{role}")["spec"]["egress"]
+            return {(peer.get("ipBlock", {}).get("cidr"), port["port"])
+                    for rule in rules for port in rule["ports"] for peer in rule.get("to", [{}])}
+
+        self.assertLessEqual({("0.0.0.0/0", 587), ("10.0.0.9/32", 465)}, reached("queue"))
+        self.assertLessEqual({("10.0.0.7/32", 8891), (None, 11333)}, reached("ingress"))
+        self.assertIn(("0.0.0.0/0", 443), reached("routing"))
+        self.assertNotIn(("0.0.0.0/0", 443), reached("ingress") | reached("access"))
+        if binary.PATH:
+            with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
+                file.write(chart.settings(objects, "ingress"))
+                file.flush()
+                binary.run("config", "check", "--config", file.name)
+
     def test_name_servers_are_reached_wherever_a_cluster_has_them(self):
         """On the node or in the cloud, where no selector finds them; as pods, at the ports that these have."""
         peers = {"k8s-app": "kube-dns", "kubernetes.io/metadata.name": "openshift-dns"}
@@ -442,6 +474,7 @@ class Render(unittest.TestCase):
         for config, roles in (
             ({"ingress": {"max_errors": 5}}, {"ingress"}),
             ({"store": {"mailbox_limit": 100}}, {"store"}),
+            ({"outbound": {"dane": False}}, {"routing", "queue"}),
             ({"auth": {"scram": False}}, {"store", "ingress", "access"}),
             ({"net": {"per_address": 10}}, set(chart.ROLES)),
         ):

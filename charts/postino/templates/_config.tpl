@@ -8,9 +8,17 @@ of the binary takes: whole numbers are written as such here.
 {{- $own := "" -}}
 {{- $tables := "" -}}
 {{- range $key, $value := .table -}}
+{{- /* Keys may be domain patterns. */ -}}
+{{- if not (regexMatch "^[A-Za-z0-9_-]+$" $key) }}{{- $key = toJson $key }}{{- end -}}
 {{- if kindIs "map" $value -}}
 {{- $inner := ternary $key (printf "%s.%s" $path $key) (eq $path "") -}}
 {{- $tables = printf "%s%s" $tables (include "postino.toml" (dict "path" $inner "table" $value)) -}}
+{{- else if and (kindIs "slice" $value) $value (kindIs "map" (first $value)) -}}
+{{- $items := list -}}
+{{- range $item := $value -}}
+{{- $items = append $items (printf "{%s}" (include "postino.toml" (dict "path" "" "table" $item) | trim | replace "\n" ", ")) -}}
+{{- end -}}
+{{- $own = printf "%s%s = [%s]\n" $own $key (join ", " $items) -}}
 {{- else if kindIs "float64" $value -}}
 {{- $own = printf "%s%s = %s\n" $own $key (ternary (printf "%d" (int64 $value)) (toString $value) (eq $value (floor $value))) -}}
 {{- else if not (kindIs "invalid" $value) -}}
@@ -22,6 +30,22 @@ of the binary takes: whole numbers are written as such here.
 {{- end -}}
 {{- $own -}}
 {{- $tables -}}
+{{- end -}}
+
+{{/* config.outbound with the smart host of the value `smartHost`, as JSON. */}}
+{{- define "postino.outbound" -}}
+{{- $outbound := deepCopy (.Values.config.outbound | default dict) -}}
+{{- with .Values.smartHost -}}
+{{- if ne (empty .username) (empty .existingSecret) }}{{- fail "smartHost.username and smartHost.existingSecret go together" }}{{- end -}}
+{{- if .host -}}
+{{- $host := dict "host" .host "port" (int .port) -}}
+{{- if .username -}}
+{{- $host = merge $host (dict "username" .username "password_file" (printf "/etc/postino/smart-host/%s" .passwordKey)) -}}
+{{- end -}}
+{{- $outbound = merge $outbound (dict "smart_hosts" (dict "default" $host)) -}}
+{{- end -}}
+{{- end -}}
+{{- $outbound | toJson -}}
 {{- end -}}
 
 {{/*
@@ -87,8 +111,10 @@ these are others than before, its pods must start anew.
 {{- /* The binary trusts loopback. In a pod nobody is a neighbour there: the sidecar of a mesh brings all clients from it. */ -}}
 {{- $all := mergeOverwrite (dict
       "auth" (dict "plaintext" "never" "throttle" (dict "exempt" list))
-      "ingress" (dict "rates" (dict "exempt" list))
+      "ingress" (dict "rates" (dict "exempt" list) "authentication" (dict "exempt" list) "spam" (dict "allow_networks" list))
       "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) -}}
+{{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
+{{- if has $role (list "routing" "queue") }}{{- $sections = append $sections "outbound" }}{{- end -}}
 {{- $chosen := $all -}}
 {{- if eq $which "own" -}}
 {{- $chosen = dict -}}

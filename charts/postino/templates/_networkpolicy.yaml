@@ -94,12 +94,38 @@ spec:
 {{- $out = append $out (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" (list (dict "protocol" "UDP" "port" (int $at.port)) (dict "protocol" "TCP" "port" (int $at.port)))) }}
 {{- end }}
 {{- end }}
-{{- /* Other servers, and those of the transport map. */ -}}
-{{- if eq $role "queue" }}
+{{- /* Content filters: at their address, or, if they have a name, at their port anywhere. */ -}}
+{{- $filters := list }}
+{{- $url := get (dict "ingress" (dig "ingress" "rspamd" "url" "" $.Values.config) "access" (dig "access" "training" "url" "" $.Values.config)) $role }}
+{{- with $url }}
+{{- $host := (urlParse .).host }}
+{{- $filters = append $filters (ternary $host (printf "%s:80" $host) (regexMatch ":[0-9]+$" $host)) }}
+{{- end }}
+{{- range $milter := ternary (dig "ingress" "milters" list $.Values.config) list (eq $role "ingress") }}
+{{- if hasPrefix "inet:" $milter.address }}{{- $filters = append $filters (trimPrefix "inet:" $milter.address) }}{{- end }}
+{{- end }}
+{{- range $filter := $filters }}
+{{- $at := include "postino.address" $filter | fromJson }}
+{{- $rule := dict "ports" (list (dict "protocol" "TCP" "port" (int $at.port))) }}
+{{- with $at.cidr }}{{- $rule = set $rule "to" (list (dict "ipBlock" (dict "cidr" .))) }}{{- end }}
+{{- $out = append $out $rule }}
+{{- end }}
+{{- /* The Internet. Routing fetches MTA-STS policies; the queue reaches other servers, routes and smart hosts. */ -}}
+{{- $outbound := include "postino.outbound" $ | fromJson }}
 {{- $numbers := list }}
+{{- $hops := list }}
+{{- if and (eq $role "routing") (dig "mta_sts" true $outbound) }}
+{{- $numbers = list (int (dig "mta_sts_port" 443 $outbound)) }}
+{{- else if eq $role "queue" }}
 {{- range $port := $policy.smtp.ports }}{{- $numbers = append $numbers (int $port) }}{{- end }}
-{{- range $route := dig "routing" "routes" list $.Values.config }}
-{{- $at := include "postino.address" (regexReplaceAll "^.*=" $route "" | trim) | fromJson }}
+{{- range $route := dig "routing" "routes" list $.Values.config }}{{- $hops = append $hops (regexReplaceAll "^.*=" $route "" | trim) }}{{- end }}
+{{- range $host := dig "smart_hosts" dict $outbound }}
+{{- $hops = append $hops (printf "[%s]:%d" (trimAll "[]" $host.host) (int ($host.port | default (ternary 465 587 (eq ($host.tls | default "") "implicit"))))) }}
+{{- end }}
+{{- end }}
+{{- if or $numbers (eq $role "queue") }}
+{{- range $hop := $hops }}
+{{- $at := include "postino.address" $hop | fromJson }}
 {{- if $at.cidr }}
 {{- $out = append $out (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" (list (dict "protocol" "TCP" "port" (int $at.port)))) }}
 {{- else }}

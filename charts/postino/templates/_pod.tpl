@@ -240,6 +240,9 @@ spec:
         {{- with include "postino.certificateMounts" . | trim }}
         {{- . | nindent 8 }}
         {{- end }}
+        {{- if and (eq $name "queue") $.Values.smartHost.existingSecret }}
+        - {name: smart-host, mountPath: /etc/postino/smart-host, readOnly: true}
+        {{- end }}
         {{- with $tier.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -257,6 +260,11 @@ spec:
     {{- end }}
     {{- with include "postino.certificateVolumes" . | trim }}
     {{- . | nindent 4 }}
+    {{- end }}
+    {{- if and (eq $name "queue") $.Values.smartHost.existingSecret }}
+    - name: smart-host
+      secret:
+        secretName: {{ $.Values.smartHost.existingSecret | quote }}
     {{- end }}
     {{- with $tier.extraVolumes }}
     {{- toYaml . | nindent 4 }}
