@@ -610,6 +610,18 @@ spec:
             app.kubernetes.io/component: jaeger
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+    - ports:
+      - port: 443
+        protocol: TCP
+      to:
+      - ipBlock:
+          cidr: 0.0.0.0/0
+          except:
+          - 10.0.0.0/8
+      - ipBlock:
+          cidr: ::/0
+          except:
+          - fd00::/8
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -954,8 +966,14 @@ data:
     from_check = "owned"
     max_size = "80 MiB"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "[::]:2080"
@@ -1032,8 +1050,14 @@ data:
     from_check = "owned"
     max_size = "80 MiB"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "[::]:2080"
@@ -1109,8 +1133,14 @@ data:
     from_check = "owned"
     max_size = "80 MiB"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "[::]:2080"
@@ -1187,8 +1217,14 @@ data:
     from_check = "owned"
     max_size = "80 MiB"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     admin = "off"
@@ -1273,8 +1309,14 @@ data:
     from_check = "owned"
     max_size = "80 MiB"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     account = "[::]:2443"
@@ -2553,7 +2595,7 @@ spec:
         app.kubernetes.io/version: 0.1.0
         team: mail
       annotations:
-        checksum/config: 5b33141cb025b1b966fc3ad1cb1867205537a9f6202a878d9cbbf452af276ba0
+        checksum/config: bfe014a0b720afeeb4c9bac620162c9cfd309be74397ef5ff3696fc6a64ab827
         example.org/team: mail
     spec:
       serviceAccountName: postman

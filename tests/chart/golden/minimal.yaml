@@ -468,6 +468,14 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+    - ports:
+      - port: 443
+        protocol: TCP
+      to:
+      - ipBlock:
+          cidr: 0.0.0.0/0
+      - ipBlock:
+          cidr: ::/0
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -752,8 +760,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "0.0.0.0:2080"
@@ -795,8 +809,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "0.0.0.0:2080"
@@ -834,8 +854,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "0.0.0.0:2080"
@@ -877,8 +903,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     admin = "off"
@@ -927,8 +959,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     admin = "off"
@@ -1664,7 +1702,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.1.0
       annotations:
-        checksum/config: 0dad45a70adbc699bffa02a2aecf2d8b3bf9d8b19a5d39a1d2c530be0f860d59
+        checksum/config: 34129737831d6c8edb6a0277903ac7e3172eb28fa7468558cec910c7eb1dfd6c
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false

@@ -457,6 +457,14 @@ spec:
       - namespaceSelector:
           matchLabels:
             kubernetes.io/metadata.name: tracing
+    - ports:
+      - port: 443
+        protocol: TCP
+      to:
+      - ipBlock:
+          cidr: 0.0.0.0/0
+      - ipBlock:
+          cidr: ::/0
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -768,8 +776,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "0.0.0.0:2080"
@@ -812,8 +826,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "0.0.0.0:2080"
@@ -852,8 +872,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "0.0.0.0:2080"
@@ -896,8 +922,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     admin = "off"
@@ -948,8 +980,14 @@ data:
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     admin = "off"
@@ -1686,7 +1724,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.1.0
       annotations:
-        checksum/config: da8e4928b3fb2a2feeb8c9bcfa53b7af7cf5ae548794dfcdef37dd7216e1f846
+        checksum/config: 208cc4da127e535b2a7e78d64af91181b352c53d426752723c418e4f78c69f99
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
     spec:
       serviceAccountName: mail-mta

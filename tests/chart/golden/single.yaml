@@ -37,8 +37,14 @@ data:
     [grpc]
     insecure = true
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "[::]:2080"
@@ -74,8 +80,14 @@ data:
     [grpc]
     insecure = true
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "[::]:2080"
@@ -107,8 +119,14 @@ data:
     [grpc]
     insecure = true
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     http = "[::]:2080"
@@ -144,8 +162,14 @@ data:
     [grpc]
     insecure = true
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     admin = "off"
@@ -189,8 +213,14 @@ data:
     [grpc]
     insecure = true
     
+    [ingress.authentication]
+    exempt = []
+    
     [ingress.rates]
     exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
     
     [listen]
     account = "[::]:2443"
@@ -898,7 +928,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.1.0
       annotations:
-        checksum/config: 81ebc0069f9be8f502f5f53cdd49b13e9bec99c1861d5e965d12df653f1266e2
+        checksum/config: de5b4f6fdc4490f03ff8ca6227a4888084e66107d8b0de0a7ea3483e0026dc02
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
