@@ -46,9 +46,10 @@ async fn a_new_cluster_applies_dmarc_policies() -> Result<()> {
             "Junk",
             ["dkim=none", "dmarc=fail (policy quarantine"],
         ),
+        (OTHER, "MAILER-DAEMON", "INBOX", ["spf=pass", "arc=none"]),
         (
             OTHER,
-            "nobody:;",
+            "a@[192.0.2.1]",
             "Junk",
             ["arc=none", "dmarc=permerror (no valid From domain"],
         ),
