@@ -181,7 +181,7 @@ mod tests {
 
     /// Names the directory of the process that is to end.
     const DIRECTORY: &str = "POSTINO_TEST_FAILING_SYNC";
-    const NAME: &str = "raft::sync::tests::a_failed_sync_is_told_and_ends_the_process";
+    const NAME: &str = "sync::tests::a_failed_sync_is_told_and_ends_the_process";
     const SIGABRT: i32 = 6;
 
     /// Syncs once, and fails to do it again. What the callbacks are told is in files.
