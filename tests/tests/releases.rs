@@ -29,6 +29,8 @@ async fn the_backup_of_every_release_is_restored() -> Result<()> {
             continue;
         };
         let admin = async |command: &[&str]| cluster.command(command).await?.success();
+        // Needs the feature level of this build.
+        admin(&["domain", "dkim", "generate", "kept.test"]).await?;
         let imap = cluster.imap()?;
         same(see_at(imap, admin).await?, &then, imap).await?;
 

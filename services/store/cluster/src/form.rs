@@ -50,7 +50,7 @@ pub async fn form(
 
 /// Waits for a while until the shards have the feature level that all nodes support, so that the next
 /// admin command can use every feature.
-async fn await_levels(channels: &Channels, endpoint: &str) {
+pub(crate) async fn await_levels(channels: &Channels, endpoint: &str) {
     let deadline = Instant::now() + SETTLE;
     while Instant::now() < deadline {
         match has_risen(channels, endpoint).await {

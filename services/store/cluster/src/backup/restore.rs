@@ -44,6 +44,9 @@ pub async fn restore(
                 status.message()
             ))
         })?;
+    } else {
+        // A backup of an earlier release has a lower feature level.
+        crate::form::await_levels(channels, first).await;
     }
     Ok(id)
 }
