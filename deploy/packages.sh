@@ -20,6 +20,8 @@ test=(
     rspamd python3-milter
     # An independent DKIM implementation; the second package gives it Ed25519.
     python3-dkim python3-nacl
+    # Signing and verifying for Postfix; an ACME server.
+    opendkim opendmarc pebble
     # Libraries of the servers below.
     libdb5.3 libgnutls-dane0 libgnutls30 libidn12 libidn2-0 libnsl2 libpcre2-8-0 libcrypt1
     libevent-2.1-7 libpam0g libssl3 zlib1g
