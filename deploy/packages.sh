@@ -16,8 +16,8 @@ test=(
     sasl2-bin libsasl2-modules ldnsutils knot
     # Real clients.
     swaks libnet-ssleay-perl isync neomutt getmail6
-    # Content filters.
-    rspamd python3-milter
+    # Content filters. The chart's rspamd keeps its Bayes tokens in Redis or Valkey.
+    rspamd redis-server python3-milter
     # An independent DKIM implementation; the second package gives it Ed25519.
     python3-dkim python3-nacl
     # Signing and verifying for Postfix; an ACME server.

@@ -69,9 +69,17 @@ smartHost:
   port: 587
   # Empty: no login.
   username: ""
-  # The Secret with the password, and its key there. Only queue pods mount it.
+  # The Secret with the password, and its key there. Only queue pods mount it, at /etc/postino/smart-host, so its
+  # other keys can hold the passwords of more smart hosts.
   existingSecret: ""
   passwordKey: password
+
+# Private CAs that routing and the queue trust besides the system's: for smart hosts, MTA-STS and the TLS policy
+# "verify". Pods read them at startup.
+outboundCa:
+  # A ConfigMap with PEM certificates, and its key there.
+  existingConfigMap: ""
+  key: ca.crt
 
 cluster:
   # Mail shards. Fixed for the life of the cluster.
@@ -92,6 +100,19 @@ cluster:
 config: {}
 #  ingress:
 #    max_size: 25 MiB
+#    authentication:
+#      dmarc: enforce
+#      trusted_arc_sealers: [lists.example.net]
+#    spam:
+#      dns_lists: ["block.example*6", "allow.example*-4"]
+#      no_reverse_dns: 2
+#      greylist: true
+#    rates:
+#      user_recipients_per_day: 500
+#  routing:
+#    dns: 192.0.2.53:53    # Your own recursive resolver, for DNS lists and DANE.
+#  outbound:
+#    tls_policy: {bank.example: verify}
 #  auth:
 #    concurrency: 8    # Passwords that a pod checks at once: 19 MiB each (auth.argon2.memory), of its limit.
 #  queue:
@@ -241,6 +262,48 @@ keda:
   # Seconds between two looks.
   pollingInterval: 30
 
+# ---- Content filtering -----------------------------------------------------------------------
+
+# An rspamd that scans all mail, and a Valkey for what it learns. While no rspamd pod answers, mail is deferred
+# (config.ingress.rspamd.on_failure).
+rspamd:
+  enabled: false
+  image: rspamd/rspamd:3.14.3
+  replicas: 2
+  # Whether mail that users move into or out of Junk trains the Bayes classifier.
+  training: true
+  # The Secret with the password of rspamd's controller and of Valkey, and its key there. Empty: the chart generates
+  # a password and keeps it across upgrades. Tools that only render, such as Argo CD, need an existing Secret.
+  existingSecret: ""
+  passwordKey: password
+  # Files of rspamd's local.d, by name. null removes one. Postino does the greylisting and the signing.
+  config:
+    worker-normal.inc: "count = 2;"
+    greylist.conf: "enabled = false;"
+    dkim_signing.conf: "enabled = false;"
+    # Rare tokens expire after 100 days. Valkey evicts them first when it is full.
+    classifier-bayes.conf: "expire = 8640000;"
+  resources:
+    requests: {cpu: 200m, memory: 512Mi}
+    limits: {memory: 2Gi}
+  # For rspamd and Valkey, on top of the same keys of podDefaults.
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  networkPolicy: {extraIngress: [], extraEgress: []}
+  valkey:
+    image: valkey/valkey:8.1.10-alpine
+    # Keep it at half of the memory limit: a snapshot can double the use.
+    maxMemory: 512mb
+    resources:
+      requests: {cpu: 50m, memory: 128Mi}
+      limits: {memory: 1Gi}
+    persistence:
+      # Empty: the chart creates a claim, which `helm uninstall` leaves.
+      existingClaim: ""
+      size: 2Gi
+      storageClassName: ""
+
 # ---- Backups ---------------------------------------------------------------------------------
 
 # A CronJob that takes backups of the running cluster onto a volume. README.md tells how to restore one.
@@ -361,7 +424,8 @@ networkPolicy:
   # cloud, and the cluster's own pods at theirs. Routing may also ask config.routing.dns.
   dns: []
   # Where the queue delivers to. Smart hosts and the hosts of config.routing.routes are added by their addresses;
-  # of those that have names, only the ports are. Routing reaches the same networks at port 443, for MTA-STS.
+  # of those that have names, only the ports are. Routing reaches the same networks at port 443, for MTA-STS,
+  # and rspamd at 443 and 11335.
   smtp:
     ports: [25]
     cidrs: [0.0.0.0/0, "::/0"]

@@ -439,3 +439,86 @@ tests:
         exp_alerts:
           - {exp_labels: {severity: warning, namespace: post, release: mail, certificate: grpc}}
           - {exp_labels: {severity: warning, namespace: post, release: mail, certificate: mail}}
+
+  - name: logins, TLS policies, DANE and signing fail
+    interval: 1m
+    input_series:
+      # One failed login, then failures from the 70th minute.
+      - {series: 'postino_queue_secured_connections_total{namespace="post",pod="mail-postino-queue-a",policy="smart-host",outcome="login_failed"}', values: "0x4 1x64 2+1x30"}
+      - {series: 'postino_queue_secured_connections_total{namespace="post",pod="mail-postino-queue-a",policy="dane",outcome="tls_failed"}', values: "0+1x100"}
+      - {series: 'postino_queue_secured_connections_total{namespace="post",pod="mail-postino-queue-a",policy="mta-sts",outcome="tls_failed"}', values: "0x10 4x89"}
+      - {series: 'postino_queue_secured_connections_total{namespace="post",pod="mail-postino-queue-a",policy="verify",outcome="failed"}', values: "0+1x100"}
+      - {series: 'postino_routing_dane_off{namespace="post",pod="mail-postino-routing-a"}', values: "0x9 1x90"}
+      # The store is away for a minute, and later for good.
+      - {series: 'postino_queue_dkim_signings_total{namespace="post",pod="mail-postino-queue-a",outcome="failed"}', values: "0x4 9x44 10+1x50"}
+      - {series: 'postino_queue_dkim_signings_total{namespace="post",pod="mail-postino-queue-a",outcome="unsigned"}', values: "0+9x100"}
+    alert_rule_test:
+      - {eval_time: 60m, alertname: PostinoSmartHostLoginFails}
+      - eval_time: 80m
+        alertname: PostinoSmartHostLoginFails
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+      - {eval_time: 30m, alertname: PostinoTlsPolicyFails}
+      - eval_time: 50m
+        alertname: PostinoTlsPolicyFails
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail, policy: dane}}]
+      - {eval_time: 69m, alertname: PostinoDaneOff}
+      - eval_time: 70m
+        alertname: PostinoDaneOff
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 19m, alertname: PostinoDkimSigningFails}
+      - {eval_time: 49m, alertname: PostinoDkimSigningFails}
+      - eval_time: 70m
+        alertname: PostinoDkimSigningFails
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+
+  - name: filters and DNS lookups fail, and an account is over its limit
+    interval: 1m
+    input_series:
+      - {series: 'postino_ingress_spam_checks_total{namespace="post",pod="mail-postino-ingress-a",check="rspamd",result="error"}', values: "0+26x60"}
+      - {series: 'postino_ingress_spam_checks_total{namespace="post",pod="mail-postino-ingress-a",check="rspamd",result="pass"}', values: "0+74x60"}
+      - {series: 'postino_ingress_spam_checks_total{namespace="post",pod="mail-postino-ingress-a",check="milter",result="error"}', values: "0+24x60"}
+      - {series: 'postino_ingress_spam_checks_total{namespace="post",pod="mail-postino-ingress-a",check="milter",result="reject"}', values: "0+76x60"}
+      - {series: 'postino_ingress_spam_checks_total{namespace="post",pod="mail-postino-ingress-a",check="greylist",result="error"}', values: "0+9x60"}
+      - {series: 'postino_ingress_dns_list_lookups_total{namespace="post",pod="mail-postino-ingress-a",list="block.example",result="error"}', values: "0+51x60"}
+      - {series: 'postino_ingress_dns_list_lookups_total{namespace="post",pod="mail-postino-ingress-a",list="block.example",result="not_listed"}', values: "0+49x60"}
+      - {series: 'postino_ingress_dns_list_lookups_total{namespace="post",pod="mail-postino-ingress-a",list="allow.example",result="error"}', values: "0+49x60"}
+      - {series: 'postino_ingress_dns_list_lookups_total{namespace="post",pod="mail-postino-ingress-a",list="allow.example",result="listed"}', values: "0+51x60"}
+      - {series: 'postino_ingress_authentication_results_total{namespace="post",pod="mail-postino-ingress-a",method="dmarc",result="temperror"}', values: "0+26x60"}
+      - {series: 'postino_ingress_authentication_results_total{namespace="post",pod="mail-postino-ingress-a",method="dmarc",result="pass"}', values: "0+74x60"}
+      - {series: 'postino_ingress_authentication_results_total{namespace="post",pod="mail-postino-ingress-a",method="spf",result="pass"}', values: "0+100x60"}
+      - {series: 'postino_access_spam_training_total{namespace="post",pod="mail-postino-access-a",outcome="failed"}', values: "0+1x60"}
+      - {series: 'postino_ingress_letters_limited_total{namespace="post",pod="mail-postino-ingress-a",of="network"}', values: "0+5x60"}
+      - {series: 'postino_ingress_letters_limited_total{namespace="post",pod="mail-postino-ingress-a",of="recipients"}', values: "_x30 1 2x29"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: PostinoFilterFails}
+      - eval_time: 12m
+        alertname: PostinoFilterFails
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail, check: rspamd}}]
+      - {eval_time: 30m, alertname: PostinoDnsListFails}
+      - eval_time: 32m
+        alertname: PostinoDnsListFails
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail, list: block.example}}]
+      - {eval_time: 30m, alertname: PostinoVerificationFails}
+      - eval_time: 32m
+        alertname: PostinoVerificationFails
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 30m, alertname: PostinoSpamTrainingFails}
+      - eval_time: 40m
+        alertname: PostinoSpamTrainingFails
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 29m, alertname: PostinoRecipientLimitReached}
+      - eval_time: 32m
+        alertname: PostinoRecipientLimitReached
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+
+  - name: occasional failures of training and verification are tolerated
+    interval: 1m
+    input_series:
+      - {series: 'postino_access_spam_training_total{namespace="post",pod="mail-postino-access-a",outcome="failed"}', values: "0+1x60"}
+      - {series: 'postino_access_spam_training_total{namespace="post",pod="mail-postino-access-a",outcome="ham"}', values: "0+1x60"}
+      - {series: 'postino_ingress_authentication_results_total{namespace="post",pod="mail-postino-ingress-a",method="dmarc",result="temperror"}', values: "0+24x60"}
+      - {series: 'postino_ingress_authentication_results_total{namespace="post",pod="mail-postino-ingress-a",method="dmarc",result="fail"}', values: "0+76x60"}
+      - {series: 'postino_ingress_authentication_results_total{namespace="post",pod="mail-postino-ingress-a",method="spf",result="temperror"}', values: "0+100x60"}
+    alert_rule_test:
+      - {eval_time: 60m, alertname: PostinoSpamTrainingFails}
+      - {eval_time: 60m, alertname: PostinoVerificationFails}

@@ -11,7 +11,7 @@ import yaml
 
 # The kinds that helm finds in the chart, or asks for.
 RESOURCES = {
-    "v1": [("configmaps", "ConfigMap"), ("pods", "Pod"), ("services", "Service"),
+    "v1": [("configmaps", "ConfigMap"), ("pods", "Pod"), ("secrets", "Secret"), ("services", "Service"),
            ("serviceaccounts", "ServiceAccount"), ("persistentvolumeclaims", "PersistentVolumeClaim")],
     "apps/v1": [("deployments", "Deployment"), ("statefulsets", "StatefulSet")],
     "autoscaling/v2": [("horizontalpodautoscalers", "HorizontalPodAutoscaler")],

@@ -54,3 +54,9 @@
 - {values: {config: {listen: {smtp: "0.0.0.0:25"}}}, says: additional properties 'listen' not allowed}
 - {values: {config: {grpc: {insecure: true}}}, says: additional properties 'insecure' not allowed}
 - {values: {config: {grpc: {tls: {key: /key}}}}, says: additional properties 'key' not allowed}
+# The chart's rspamd, and settings that values replace.
+- {values: {rspamd: {enabled: true}, config: {ingress: {rspamd: {url: "http://other:11333"}}}}, says: rspamd.enabled sets}
+- {values: {rspamd: {enabled: true}, config: {access: {training: {url: "http://other:11334"}}}}, says: rspamd.enabled sets}
+- {values: {rspamd: {config: {actions.conf: {reject: 20}}}}, says: "at '/rspamd/config/actions.conf'"}
+- {values: {rspamd: {valkey: {maxMemory: 512Mi}}}, says: "at '/rspamd/valkey/maxMemory'"}
+- {values: {outboundCa: {existingConfigMap: cas}, config: {outbound: {ca_file: /ca.pem}}}, says: sets config.outbound.ca_file}

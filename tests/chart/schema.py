@@ -57,6 +57,8 @@ OBJECTS = {"type": "array", "items": {"type": "object"}}
 CIDRS = {"type": "array", "items": {"type": "string", "pattern": r"^[0-9a-fA-F:.]+/[0-9]{1,3}$"}}
 WEB = {"type": "string", "pattern": r"^$|^https?://[^/:]+(:[0-9]+)?(/.*)?$"}
 LENGTH = {"type": "string", "pattern": r"^([0-9]+(h|m|s))+$"}
+# Of a Secret or a ConfigMap.
+KEY = {"type": "string", "pattern": r"^[-._a-zA-Z0-9]+$"}
 SIZE = {"type": "string", "pattern": r"^[1-9][0-9]*(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)$"}
 
 
@@ -71,7 +73,15 @@ RULES = {
     "clusterDomain": NAME | {"pattern": r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"},
     "postmaster": {"type": "string", "pattern": r"^$|^[^@\s]+@[^@\s]+$"},
     "smartHost.port": PORT,
-    "smartHost.passwordKey": {"type": "string", "pattern": r"^[-._a-zA-Z0-9]+$"},
+    "smartHost.passwordKey": KEY,
+    "outboundCa.key": KEY,
+    "rspamd.passwordKey": KEY,
+    "rspamd.config": {"type": "object", "propertyNames": KEY, "additionalProperties": {"type": "string"}},
+    "rspamd.nodeSelector": TEXTS,
+    "rspamd.tolerations": OBJECTS,
+    "rspamd.valkey.maxMemory": {"type": "string", "pattern": r"^[1-9][0-9]*(mb|gb)$"},
+    "rspamd.valkey.resources": OBJECT,
+    "rspamd.valkey.persistence.size": SIZE,
     "cluster.shards": {"type": "integer", "minimum": 1, "maximum": 1024},
     "cluster.initDeadlineSeconds": {"type": "integer", "minimum": 60},
     "drainSeconds": {"type": "integer", "minimum": 1, "maximum": 3600},

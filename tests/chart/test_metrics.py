@@ -24,6 +24,11 @@ ALICE, BOB, PASSWORD = "alice@example.org", "bob@example.org", "postino-dev"
 # Nobody listens there.
 DEAD = "127.0.0.1:1"
 LISTENERS = ("smtp", "submission", "submissions", "imap", "imaps", "pop3", "pop3s", "http", "admin")
+# Every check runs, and its peer is down.
+CHECKS = ("ingress.authentication.exempt=[]", "ingress.spam.allow_networks=[]", 'ingress.spam.dns_lists=["block.example"]',
+          f"ingress.rspamd.url=http://{DEAD}", "ingress.rspamd.on_failure=accept", f"access.training.url=http://{DEAD}",
+          "ingress.rates.exempt=[]", "ingress.rates.user_recipients_per_hour=5",
+          'outbound.tls_policy={"secure.example" = "encrypt"}')
 # What happens to be so, or not: labels whose values tell how something ended, or which certificates there are.
 FATES = "outcome|reason|code|result|site|certificate"
 
@@ -42,7 +47,9 @@ class Postino(contextlib.ExitStack):
         log = self.enter_context(open(f"{self.scratch}/postino.log", "w"))
         self.callback(processes.end, subprocess.Popen(
             [binary.PATH, "dev", "--data", data, "--dns", DEAD, "--route", f"dead.example={DEAD}",
+             "--route", f"secure.example={DEAD}",
              "--set", "store.census_interval=1s", "--set", "routing.dns_timeout=100ms",
+             *(part for setting in CHECKS for part in ("--set", setting)),
              *(part for name in LISTENERS for part in (f"--{name}", "127.0.0.1:0"))],
             # Nobody takes the traces, but there are some.
             env={"OTEL_EXPORTER_OTLP_ENDPOINT": f"http://{DEAD}"}, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
@@ -71,12 +78,18 @@ class Postino(contextlib.ExitStack):
         """Does something of everything."""
         with smtplib.SMTP("127.0.0.1", self.ports["submission"], timeout=30) as client:
             client.login(ALICE, PASSWORD)
-            for to in (BOB, "a@dead.example", "b@unknown.example"):
+            for to in (BOB, "a@dead.example", "b@unknown.example", "c@secure.example"):
                 client.sendmail(ALICE, [to], letter(to))
+            # Over the recipient limit.
+            with contextlib.suppress(smtplib.SMTPDataError, smtplib.SMTPRecipientsRefused):
+                client.sendmail(ALICE, [f"{number}@dead.example" for number in range(3)], letter("many@dead.example"))
+        with smtplib.SMTP("127.0.0.1", self.ports["smtp"], timeout=30) as client:
+            client.sendmail("a@unknown.example", [BOB], letter(BOB).replace(ALICE, "a@unknown.example"))
         with imaplib.IMAP4("127.0.0.1", self.ports["imap"], timeout=30) as client:
             client.login(BOB, PASSWORD)
             client.select()
             client.fetch("1", "(RFC822)")
+            client.copy("1", "Junk")
         client = poplib.POP3("127.0.0.1", self.ports["pop3"], timeout=30)
         client.user(BOB)
         client.pass_(PASSWORD)

@@ -93,7 +93,7 @@ class Render(unittest.TestCase):
         """It refuses those that want a user or group that is not their namespace's."""
         openshift = ("--api-versions", "security.openshift.io/v1")
         for flags, wanted in (((), {"runAsUser", "runAsGroup", "fsGroup"}), (openshift, set())):
-            objects = chart.rendered({"backup": {"enabled": True}, "jaeger": {"enabled": True}}, *flags)
+            objects = chart.rendered({name: {"enabled": True} for name in ("backup", "jaeger", "rspamd")}, *flags)
             for name, pod in chart.pods(objects):
                 self.assertEqual({"runAsUser", "runAsGroup", "fsGroup"} & pod["securityContext"].keys(), wanted, name)
             for one in objects:
@@ -258,6 +258,14 @@ class Render(unittest.TestCase):
                 file.flush()
                 binary.run("config", "check", "--config", file.name)
 
+    def test_private_cas_are_mounted_where_they_are_read(self):
+        objects = chart.rendered({"outboundCa": {"existingConfigMap": "cas", "key": "bundle.pem"}})
+        for role, pod in chart.tiers(objects):
+            names = {one["name"] for one in pod["volumes"] if one.get("configMap", {}).get("name") == "cas"}
+            files = [f"{one['mountPath']}/bundle.pem" for one in pod["containers"][0]["volumeMounts"] if one["name"] in names]
+            setting = tomllib.loads(chart.settings(objects, role))["outbound"]["ca_file"]
+            self.assertEqual(files, [setting] if role in ("routing", "queue") else [], role)
+
     def test_name_servers_are_reached_wherever_a_cluster_has_them(self):
         """On the node or in the cloud, where no selector finds them; as pods, at the ports that these have."""
         peers = {"k8s-app": "kube-dns", "kubernetes.io/metadata.name": "openshift-dns"}
@@ -277,7 +285,7 @@ class Render(unittest.TestCase):
         for values, objects in self.each():
             secrets = {"minimal": "mail-postino-grpc", "full": "mail-postino-grpc", "pem": "mail-grpc"}.get(values)
             for name, pod in chart.pods(objects):
-                if name.endswith("-jaeger"):
+                if name.endswith(("-jaeger", "-rspamd", "-valkey")):
                     continue
                 role = next(role for role in (*chart.ROLES, "cluster-init", "check", "guard", "backup-claim", "backup") if f"-{role}" in name)
                 wanted = set()
@@ -290,7 +298,7 @@ class Render(unittest.TestCase):
                 found = {(one["mountPath"], volumes.pop(one["name"])) for one in container.get("volumeMounts", [])
                          if one["name"] in volumes}
                 with self.subTest(pod=name):
-                    self.assertEqual({one for one in found if one[0] != "/etc/postino/tls"}, wanted)
+                    self.assertEqual({one for one in found if one[0] not in ("/etc/postino/tls", "/etc/postino/rspamd")}, wanted)
                     self.assertEqual(volumes, {})
                     named = {one["value"] for one in container.get("env", []) if one["name"] == "POSTINO_CERTIFICATE"}
                     self.assertEqual(named, {f"{path}/tls.crt" for path, _ in wanted if path.endswith("/admin")})
@@ -370,7 +378,7 @@ class Render(unittest.TestCase):
 
     def test_every_image_is_pulled_with_the_secrets(self):
         secrets = [{"name": "pull"}]
-        objects = chart.rendered({"image": {"pullSecrets": secrets}, "jaeger": {"enabled": True}, "backup": {"enabled": True}})
+        objects = chart.rendered({"image": {"pullSecrets": secrets}} | {name: {"enabled": True} for name in ("backup", "jaeger", "rspamd")})
         for name, pod in chart.pods(objects):
             self.assertEqual(pod.get("imagePullSecrets"), secrets, name)
 

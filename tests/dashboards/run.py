@@ -38,6 +38,11 @@ VARIABLES = {"$namespace": ".*", "$release": ".*|", "$__rate_interval": "20s", "
 MAY_BE_EMPTY = {
     "Writes slowed down to": "the database keeps up with so little",
     "Connections turned away": "there is room for all clients",
+    "DMARC actions": "loopback is exempt from verification",
+    "Spam checks by result": "no spam check is configured",
+    "Spam checks, 95 %": "no spam check is configured",
+    "DNS list lookups": "no DNS list is configured",
+    "Connections with required TLS": "no route requires TLS",
 }
 # What other servers say to a recipient, by domain.
 ELSEWHERE = {"takes.example": b"250 ok", "defers.example": b"451 later", "refuses.example": b"550 no"}

@@ -189,6 +189,88 @@ groups:
           summary: 'a quarter of the questions to the DNS have no answer'
           description: 'Mail to these domains waits. Do the name servers answer that the routing pods ask?'
           runbook_url: '{{ $runbooks }}/PostinoDnsFails.md'
+      - alert: PostinoSmartHostLoginFails
+        # Retries back off, so failures can be far apart.
+        expr: sum by (namespace) (increase(postino_queue_secured_connections_total{outcome="login_failed", {{ $pods }}}[1h])) > 1
+        for: 5m
+        labels: {severity: critical, release: {{ $release }}}
+        annotations:
+          summary: 'a smart host rejects the login'
+          description: 'Mail through it is deferred. postino queue list shows the reply.'
+          runbook_url: '{{ $runbooks }}/PostinoSmartHostLoginFails.md'
+      - alert: PostinoTlsPolicyFails
+        expr: sum by (namespace, policy) (increase(postino_queue_secured_connections_total{outcome="tls_failed", {{ $pods }}}[1h])) > 5
+        for: 30m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'connections fail the TLS policy {{ "{{ $labels.policy }}" }}'
+          description: 'The messages are deferred and will bounce unless TLS is repaired. postino queue list shows the hosts and the reasons.'
+          runbook_url: '{{ $runbooks }}/PostinoTlsPolicyFails.md'
+      - alert: PostinoDaneOff
+        expr: max by (namespace) (postino_routing_dane_off{ {{- $pods -}} }) > 0
+        for: 1h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'DANE is off because DNSSEC does not work through the resolver'
+          description: 'Mail is delivered without checking TLSA records. Set routing.dns to a resolver that passes DNSSEC records.'
+          runbook_url: '{{ $runbooks }}/PostinoDaneOff.md'
+      - alert: PostinoDkimSigningFails
+        expr: sum by (namespace) (increase(postino_queue_dkim_signings_total{outcome="failed", {{ $pods }}}[15m])) > 0
+        for: 20m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'outgoing messages cannot be signed'
+          description: 'They are deferred. postino queue list shows the reason.'
+          runbook_url: '{{ $runbooks }}/PostinoDkimSigningFails.md'
+  - name: postino-filters
+    rules:
+      - alert: PostinoFilterFails
+        expr: |
+          sum by (namespace, check) (rate(postino_ingress_spam_checks_total{check=~"rspamd|milter", result="error", {{ $pods }}}[10m]))
+            > 0.25 * sum by (namespace, check) (rate(postino_ingress_spam_checks_total{ {{- $pods -}} }[10m]))
+        for: 10m
+        labels: {severity: critical, release: {{ $release }}}
+        annotations:
+          summary: 'over a quarter of the {{ "{{ $labels.check }}" }} checks fail'
+          description: 'Mail is deferred, or accepted unscanned if on_failure is accept. The ingress logs give the error.'
+          runbook_url: '{{ $runbooks }}/PostinoFilterFails.md'
+      - alert: PostinoSpamTrainingFails
+        expr: |
+          sum by (namespace) (increase(postino_access_spam_training_total{outcome="failed", {{ $pods }}}[6h])) > 2
+            unless sum by (namespace) (increase(postino_access_spam_training_total{outcome=~"spam|ham", {{ $pods }}}[6h])) > 0
+        for: 30m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'rspamd has learned nothing for six hours, and training fails'
+          description: 'Check the controller password, and that Valkey or Redis is running. The access logs give the error.'
+          runbook_url: '{{ $runbooks }}/PostinoSpamTrainingFails.md'
+      - alert: PostinoDnsListFails
+        expr: |
+          sum by (namespace, list) (rate(postino_ingress_dns_list_lookups_total{result="error", {{ $pods }}}[30m]))
+            > 0.5 * sum by (namespace, list) (rate(postino_ingress_dns_list_lookups_total{ {{- $pods -}} }[30m]))
+        for: 30m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'over half of the lookups in {{ "{{ $labels.list }}" }} fail'
+          description: 'The list has no effect. Many lists refuse queries from public resolvers.'
+          runbook_url: '{{ $runbooks }}/PostinoDnsListFails.md'
+      - alert: PostinoVerificationFails
+        expr: |
+          sum by (namespace) (rate(postino_ingress_authentication_results_total{method="dmarc", result="temperror", {{ $pods }}}[15m]))
+            > 0.25 * sum by (namespace) (rate(postino_ingress_authentication_results_total{method="dmarc", {{ $pods }}}[15m]))
+        for: 30m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'DMARC ends in temperror for over a quarter of the incoming messages'
+          description: 'Forged mail may be accepted, and genuine mail deferred. Check the resolver of the routing pods.'
+          runbook_url: '{{ $runbooks }}/PostinoVerificationFails.md'
+      - alert: PostinoRecipientLimitReached
+        expr: sum by (namespace) (increase(postino_ingress_letters_limited_total{of="recipients", {{ $pods }}}[1h])) > 0
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'an account has reached its recipient limit'
+          description: 'Its password may be stolen. The ingress logs name the account.'
+          runbook_url: '{{ $runbooks }}/PostinoRecipientLimitReached.md'
   - name: postino-clients
     rules:
       - alert: PostinoIngressRefusesTemporarily

@@ -32,7 +32,7 @@ of the binary takes: whole numbers are written as such here.
 {{- $tables -}}
 {{- end -}}
 
-{{/* config.outbound with the smart host of the value `smartHost`, as JSON. */}}
+{{/* config.outbound with the values `smartHost` and `outboundCa`, as JSON. */}}
 {{- define "postino.outbound" -}}
 {{- $outbound := deepCopy (.Values.config.outbound | default dict) -}}
 {{- with .Values.smartHost -}}
@@ -44,6 +44,10 @@ of the binary takes: whole numbers are written as such here.
 {{- end -}}
 {{- $outbound = merge $outbound (dict "smart_hosts" (dict "default" $host)) -}}
 {{- end -}}
+{{- end -}}
+{{- if .Values.outboundCa.existingConfigMap -}}
+{{- if $outbound.ca_file }}{{- fail "outboundCa.existingConfigMap sets config.outbound.ca_file: remove one of them" }}{{- end -}}
+{{- $outbound = set $outbound "ca_file" (printf "/etc/postino/outbound-ca/%s" .Values.outboundCa.key) -}}
 {{- end -}}
 {{- $outbound | toJson -}}
 {{- end -}}
@@ -112,7 +116,7 @@ these are others than before, its pods must start anew.
 {{- $all := mergeOverwrite (dict
       "auth" (dict "plaintext" "never" "throttle" (dict "exempt" list))
       "ingress" (dict "rates" (dict "exempt" list) "authentication" (dict "exempt" list) "spam" (dict "allow_networks" list))
-      "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) -}}
+      "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) (include "postino.rspamd.settings" $ | fromJson) -}}
 {{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
 {{- if has $role (list "routing" "queue") }}{{- $sections = append $sections "outbound" }}{{- end -}}
 {{- $chosen := $all -}}

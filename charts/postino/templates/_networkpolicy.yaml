@@ -13,6 +13,27 @@
       "cluster-init" (list "store")
       "check" (list "store") -}}
 {{- if .Values.backup.enabled }}{{- $calls = set $calls "backup" (list "store") }}{{- end -}}
+{{- /* The chart's rspamd: each client to the pods that it connects to, and their port. */ -}}
+{{- $scans := dict -}}
+{{- if .Values.rspamd.enabled -}}
+{{- $scans = dict "ingress" (dict "to" "rspamd" "port" 11333) "rspamd" (dict "to" "valkey" "port" 6379) -}}
+{{- if .Values.rspamd.training }}{{- $scans = set $scans "access" (dict "to" "rspamd" "port" 11334) }}{{- end -}}
+{{- end -}}
+{{- /* The Internet. */ -}}
+{{- $internet := list -}}
+{{- range $cidr := $policy.smtp.cidrs -}}
+{{- $except := list -}}
+{{- range $part := $policy.smtp.except -}}
+{{- if eq (contains ":" $part) (contains ":" $cidr) }}{{- $except = append $except $part }}{{- end -}}
+{{- end -}}
+{{- $internet = append $internet (dict "ipBlock" (ternary (dict "cidr" $cidr "except" $except) (dict "cidr" $cidr) (gt (len $except) 0))) -}}
+{{- end -}}
+{{- /* The name server that the settings name. */ -}}
+{{- $resolver := list -}}
+{{- with dig "routing" "dns" "" .Values.config -}}
+{{- $at := include "postino.address" . | fromJson -}}
+{{- $resolver = list (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" (list (dict "protocol" "UDP" "port" (int $at.port)) (dict "protocol" "TCP" "port" (int $at.port)))) -}}
+{{- end -}}
 {{- /* Those that serve nothing. */ -}}
 {{- $commands := list "cluster-init" "check" "backup" -}}
 {{- /*
@@ -87,12 +108,9 @@ spec:
 {{- $out = append $out $rule }}
 {{- end }}
 {{- end }}
-{{- /* The name server that the settings name. */ -}}
-{{- if eq $role "routing" }}
-{{- with dig "routing" "dns" "" $.Values.config }}
-{{- $at := include "postino.address" . | fromJson }}
-{{- $out = append $out (dict "to" (list (dict "ipBlock" (dict "cidr" $at.cidr))) "ports" (list (dict "protocol" "UDP" "port" (int $at.port)) (dict "protocol" "TCP" "port" (int $at.port)))) }}
-{{- end }}
+{{- if eq $role "routing" }}{{- $out = concat $out $resolver }}{{- end }}
+{{- with get $scans $role }}
+{{- $out = append $out (include "postino.edge" (list $ "to" .to .port) | fromYaml) }}
 {{- end }}
 {{- /* Content filters: at their address, or, if they have a name, at their port anywhere. */ -}}
 {{- $filters := list }}
@@ -134,15 +152,7 @@ spec:
 {{- end }}
 {{- $ports := list }}
 {{- range $port := uniq $numbers }}{{- $ports = append $ports (dict "protocol" "TCP" "port" $port) }}{{- end }}
-{{- $to := list }}
-{{- range $cidr := $policy.smtp.cidrs }}
-{{- $except := list }}
-{{- range $part := $policy.smtp.except }}
-{{- if eq (contains ":" $part) (contains ":" $cidr) }}{{- $except = append $except $part }}{{- end }}
-{{- end }}
-{{- $to = append $to (dict "ipBlock" (ternary (dict "cidr" $cidr "except" $except) (dict "cidr" $cidr) (gt (len $except) 0))) }}
-{{- end }}
-{{- $out = append $out (dict "to" $to "ports" $ports) }}
+{{- $out = append $out (dict "to" $internet "ports" $ports) }}
 {{- end }}
 {{- /* helm test greets every protocol. */ -}}
 {{- if eq $role "check" }}
@@ -172,6 +182,36 @@ spec:
   {{- end }}
   egress:
     {{- toYaml $out | nindent 4 }}
+{{- end }}
+{{- range $component := ternary (list "rspamd" "valkey") list .Values.rspamd.enabled }}
+{{- $in := list }}
+{{- range $client, $edge := $scans }}
+{{- if eq $edge.to $component }}{{- $in = append $in (include "postino.edge" (list $ "from" $client $edge.port) | fromYaml) }}{{- end }}
+{{- end }}
+{{- $out := list }}
+{{- if eq $component "rspamd" }}
+{{- $in = concat $in $.Values.rspamd.networkPolicy.extraIngress }}
+{{- /* Its maps come by HTTPS, and fuzzy hashes are looked up at port 11335. */ -}}
+{{- $public := dict "to" $internet "ports" (list (dict "protocol" "TCP" "port" 443) (dict "protocol" "UDP" "port" 11335) (dict "protocol" "TCP" "port" 11335)) }}
+{{- $valkey := include "postino.edge" (list $ "to" $scans.rspamd.to $scans.rspamd.port) | fromYaml }}
+{{- $out = concat $dns $resolver (list $valkey $public) $.Values.rspamd.networkPolicy.extraEgress }}
+{{- end }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "postino.metadata" (list $ (printf "%s-%s" $full $component) "network") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- toYaml (merge (dict "app.kubernetes.io/component" $component) $selector) | nindent 6 }}
+  policyTypes: [Ingress, Egress]
+  ingress:
+    {{- toYaml $in | nindent 4 }}
+  {{- with $out }}
+  egress:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 {{- end }}
 {{- if .Values.jaeger.enabled }}
 ---
@@ -211,4 +251,15 @@ also after an IPv6 address without brackets, as the binary reads it.
 {{- if contains ":" $host }}{{- $cidr = printf "%s/128" $host }}{{- end -}}
 {{- if regexMatch "^[0-9.]+$" $host }}{{- $cidr = printf "%s/32" $host }}{{- end -}}
 {{- dict "port" $port "cidr" $cidr | toJson -}}
+{{- end -}}
+
+{{- /* A rule for one TCP port, "to" or "from" the pods of a component: (list $ "to" "rspamd" 11333). */ -}}
+{{- define "postino.edge" -}}
+{{ index . 1 }}:
+  - podSelector:
+      matchLabels:
+        {{- include "postino.selector" (index . 0) | nindent 8 }}
+        app.kubernetes.io/component: {{ index . 2 }}
+ports:
+  - {protocol: TCP, port: {{ index . 3 }}}
 {{- end -}}

@@ -98,6 +98,8 @@ by which the others know it again when it comes back without its disk.
 {{- $tier := include "postino.tier" . | fromJson -}}
 {{- $full := include "postino.fullname" $ -}}
 {{- $front := or (eq $name "ingress") (eq $name "access") -}}
+{{- $trains := and (eq $name "access") $.Values.rspamd.enabled $.Values.rspamd.training -}}
+{{- $outboundCa := and (has $name (list "routing" "queue")) $.Values.outboundCa.existingConfigMap -}}
 {{- /* Balancers outside the cluster lead to these only; the others' clients know sooner. */ -}}
 {{- $preStop := ternary (int $.Values.preStopSeconds) (min 5 (int $.Values.preStopSeconds) | int) $front -}}
 metadata:
@@ -243,6 +245,12 @@ spec:
         {{- if and (eq $name "queue") $.Values.smartHost.existingSecret }}
         - {name: smart-host, mountPath: /etc/postino/smart-host, readOnly: true}
         {{- end }}
+        {{- if $outboundCa }}
+        - {name: outbound-ca, mountPath: /etc/postino/outbound-ca, readOnly: true}
+        {{- end }}
+        {{- if $trains }}
+        - {name: rspamd, mountPath: /etc/postino/rspamd, readOnly: true}
+        {{- end }}
         {{- with $tier.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -265,6 +273,14 @@ spec:
     - name: smart-host
       secret:
         secretName: {{ $.Values.smartHost.existingSecret | quote }}
+    {{- end }}
+    {{- with $outboundCa }}
+    - name: outbound-ca
+      configMap:
+        name: {{ . | quote }}
+    {{- end }}
+    {{- if $trains }}
+    {{- include "postino.rspamd.secretVolume" $ | nindent 4 }}
     {{- end }}
     {{- with $tier.extraVolumes }}
     {{- toYaml . | nindent 4 }}

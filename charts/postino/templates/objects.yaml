@@ -4,7 +4,7 @@ patches of the values are applied to them (_patches.tpl).
 */ -}}
 {{- include "postino.guards" . -}}
 {{- $files := list "serviceaccount" "configmap" "tls" "grpc" "store" "tiers" "services" "gateway" "pdb"
-      "networkpolicy" "cluster-init" "backup" "monitoring" "jaeger" "check" "guard" "extra" -}}
+      "networkpolicy" "cluster-init" "backup" "monitoring" "jaeger" "rspamd" "check" "guard" "extra" -}}
 {{- $unused := .Values.patches -}}
 {{- range $file := $files -}}
 {{- $manifests := include (printf "%s/_%s.yaml" $.Template.BasePath $file) $ -}}

@@ -113,6 +113,15 @@ spec:
             app.kubernetes.io/component: jaeger
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+    - ports:
+      - port: 11334
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: rspamd
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -412,6 +421,15 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: jaeger
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 11333
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: rspamd
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
     - ports:
@@ -746,6 +764,133 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  name: mail-postino-rspamd
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: rspamd
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 11334
+        protocol: TCP
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 11333
+        protocol: TCP
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 6379
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: valkey
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 443
+        protocol: TCP
+      - port: 11335
+        protocol: UDP
+      - port: 11335
+        protocol: TCP
+      to:
+      - ipBlock:
+          cidr: 0.0.0.0/0
+          except:
+          - 10.0.0.0/8
+      - ipBlock:
+          cidr: ::/0
+          except:
+          - fd00::/8
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-valkey
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: valkey
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: rspamd
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 6379
+        protocol: TCP
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
   name: mail-postino-jaeger
   namespace: post
   labels:
@@ -897,6 +1042,29 @@ spec:
       app.kubernetes.io/component: access
 ---
 # Source: postino/templates/objects.yaml
+# _rspamd.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: mail-postino-rspamd
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rspamd
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: rspamd
+---
+# Source: postino/templates/objects.yaml
 # _serviceaccount.yaml
 apiVersion: v1
 kind: ServiceAccount
@@ -943,6 +1111,10 @@ data:
     [access.rates]
     exempt = []
     
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+    
     [auth]
     cache_entries = 50000
     concurrency = 8
@@ -971,6 +1143,9 @@ data:
     
     [ingress.rates]
     exempt = []
+    
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
     
     [ingress.spam]
     allow_networks = []
@@ -1028,6 +1203,10 @@ data:
     [access.rates]
     exempt = []
     
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+    
     [auth]
     cache_entries = 50000
     plaintext = "never"
@@ -1055,6 +1234,9 @@ data:
     
     [ingress.rates]
     exempt = []
+    
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
     
     [ingress.spam]
     allow_networks = []
@@ -1111,6 +1293,10 @@ data:
     [access.rates]
     exempt = []
     
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+    
     [auth]
     cache_entries = 50000
     plaintext = "never"
@@ -1138,6 +1324,9 @@ data:
     
     [ingress.rates]
     exempt = []
+    
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
     
     [ingress.spam]
     allow_networks = []
@@ -1194,6 +1383,10 @@ data:
     [access.rates]
     exempt = []
     
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+    
     [auth]
     cache_entries = 50000
     concurrency = 8
@@ -1222,6 +1415,9 @@ data:
     
     [ingress.rates]
     exempt = []
+    
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
     
     [ingress.spam]
     allow_networks = []
@@ -1286,6 +1482,10 @@ data:
     [access.rates]
     exempt = []
     
+    [access.training]
+    password = "file:/etc/postino/rspamd/password"
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11334"
+    
     [auth]
     cache_entries = 50000
     concurrency = 8
@@ -1314,6 +1514,9 @@ data:
     
     [ingress.rates]
     exempt = []
+    
+    [ingress.rspamd]
+    url = "http://mail-postino-rspamd.post.svc.cluster.example:11333"
     
     [ingress.spam]
     allow_networks = []
@@ -1727,7 +1930,26 @@ data:
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_password_hashes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} / postino_password_hashes_limit{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
         {"id": 35, "type": "timeseries", "title": "Log-ins that wait for that", "gridPos": {"x": 16, "y": 65, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
           "targets": [
-            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_password_hashes_waiting{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]}
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_password_hashes_waiting{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
+        {"id": 36, "type": "row", "title": "Authentication, filtering and transport security", "gridPos": {"x": 0, "y": 73, "w": 24, "h": 1}},
+        {"id": 37, "type": "timeseries", "title": "DMARC actions", "gridPos": {"x": 0, "y": 74, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "recorded: enforcement would have quarantined, deferred or refused the message", "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0, "noValue": "None"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{action}}", "expr": "sum by (action) (rate(postino_ingress_dmarc_actions_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]},
+        {"id": 38, "type": "timeseries", "title": "Spam checks by result", "gridPos": {"x": 8, "y": 74, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0, "noValue": "None"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{check}}: {{result}}", "expr": "sum by (check, result) (rate(postino_ingress_spam_checks_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]},
+        {"id": 39, "type": "timeseries", "title": "Spam checks, 95 %", "gridPos": {"x": 16, "y": 74, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0, "noValue": "None"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{check}}", "expr": "histogram_quantile(0.95, sum by (check, le) (rate(postino_ingress_spam_check_duration_seconds_bucket{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])))", "exemplar": true}]},
+        {"id": 40, "type": "timeseries", "title": "DNS list lookups", "gridPos": {"x": 0, "y": 82, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0, "noValue": "None"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{list}}: {{result}}", "expr": "sum by (list, result) (rate(postino_ingress_dns_list_lookups_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]},
+        {"id": 41, "type": "timeseries", "title": "DKIM signing", "gridPos": {"x": 8, "y": 82, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0, "noValue": "None"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{outcome}}", "expr": "sum by (outcome) (rate(postino_queue_dkim_signings_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]},
+        {"id": 42, "type": "timeseries", "title": "Connections with required TLS", "gridPos": {"x": 16, "y": 82, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "By TLS policy, or to a smart host", "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0, "noValue": "None"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{policy}}: {{outcome}}", "expr": "sum by (policy, outcome) (rate(postino_queue_secured_connections_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]}
       ]
     }
     
@@ -1982,6 +2204,64 @@ data:
         trace_storage: memory
 ---
 # Source: postino/templates/objects.yaml
+# _rspamd.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-rspamd-local
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rspamd
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+data:
+  actions.conf: reject = 20;
+  classifier-bayes.conf: expire = 8640000;
+  dkim_signing.conf: enabled = false;
+  greylist.conf: enabled = false;
+  worker-normal.inc: count = 2;
+---
+# Source: postino/templates/objects.yaml
+# _rspamd.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-rspamd-override
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rspamd
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+data:
+  logging.inc: |
+    type = "console";
+  options.inc: |
+    # Ingress enforces ingress.rspamd.max_size.
+    max_message = 1gb;
+  worker-normal.inc: |
+    bind_socket = "*:11333";
+    # A message streams in as slowly as its client sends it. Ingress enforces ingress.letter_timeout.
+    timeout = 1d;
+  worker-controller.inc: |
+    bind_socket = "*:11334";
+    # Loopback needs the password too: a mesh's sidecar connects from there.
+    secure_ip = [];
+    password = "{= env.PASSWORD|replace('\n', '')|pbkdf =}";
+  worker-proxy.inc: |
+    enabled = false;
+  redis.conf: |
+    servers = "mail-postino-valkey.post.svc.cluster.example:6379";
+    .load(key="password", priority=10) "$LOCAL_CONFDIR/secret/password"
+---
+# Source: postino/templates/objects.yaml
 # _extra.yaml
 apiVersion: v1
 data:
@@ -2017,6 +2297,31 @@ spec:
   resources:
     requests:
       storage: 2Ti
+---
+# Source: postino/templates/objects.yaml
+# _rspamd.yaml
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: mail-postino-valkey
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: valkey
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+spec:
+  accessModes: [ReadWriteOnce]
+  storageClassName: "fast"
+  resources:
+    requests:
+      storage: 2Gi
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -2246,6 +2551,53 @@ spec:
   ports:
     - {name: otlp, port: 4317, targetPort: otlp}
     - {name: ui, port: 16686, targetPort: ui}
+---
+# Source: postino/templates/objects.yaml
+# _rspamd.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-rspamd
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rspamd
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+spec:
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rspamd
+  ports:
+    - {name: scanner, port: 11333, targetPort: scanner}
+    - {name: controller, port: 11334, targetPort: controller}
+---
+# Source: postino/templates/objects.yaml
+# _rspamd.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-valkey
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: valkey
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+spec:
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: valkey
+  ports:
+    - {name: valkey, port: 6379, targetPort: valkey}
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml
@@ -2595,7 +2947,7 @@ spec:
         app.kubernetes.io/version: 0.1.0
         team: mail
       annotations:
-        checksum/config: bfe014a0b720afeeb4c9bac620162c9cfd309be74397ef5ff3696fc6a64ab827
+        checksum/config: fdb4235568760bfb920ec93e3deba8e83c033549193660560e72635aab30c1c0
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -2760,7 +3112,7 @@ spec:
         app.kubernetes.io/version: 0.1.0
         team: mail
       annotations:
-        checksum/config: 52e94093323708080d70f21c2bd450d0ca173eae4ca4b500efcf611613a1daeb
+        checksum/config: 60189fb6b2383f48946abc1334c5fa62f44ff5395955cbba7be193bdc1859c50
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -2866,6 +3218,7 @@ spec:
             - name: tls
               mountPath: /etc/postino/tls
               readOnly: true
+            - {name: rspamd, mountPath: /etc/postino/rspamd, readOnly: true}
       volumes:
         - name: config
           configMap:
@@ -2884,6 +3237,12 @@ spec:
           secret:
             secretName: mail-postino-tls
             defaultMode: 0440
+        - name: rspamd
+          secret:
+            secretName: "rspamd-password"
+            defaultMode: 0440
+            items:
+              - {key: "password", path: password}
 ---
 # Source: postino/templates/objects.yaml
 # _jaeger.yaml
@@ -2960,6 +3319,223 @@ spec:
         - name: config
           configMap:
             name: mail-postino-jaeger
+---
+# Source: postino/templates/objects.yaml
+# _rspamd.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mail-postino-rspamd
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: rspamd
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+spec:
+  replicas: 2
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: rspamd
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: rspamd
+        app.kubernetes.io/instance: mail
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: postino
+        app.kubernetes.io/part-of: postino
+        app.kubernetes.io/version: 0.1.0
+      annotations:
+        checksum/config: 2bfd1fa35b2ebe2fc11c8d0853fb57faa7c2cbbb1cec7198cc87be26b8c36406
+    spec:
+      serviceAccountName: postman
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      imagePullSecrets:
+        - name: pull
+      tolerations:
+      - key: mail
+        operator: Exists
+      priorityClassName: mail
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: postino
+                    app.kubernetes.io/instance: mail
+                    app.kubernetes.io/component: rspamd
+      containers:
+        - name: rspamd
+          image: "rspamd/rspamd:3.14.3"
+          command: [rspamd, --no-fork]
+          env:
+            - name: RSPAMD_PASSWORD
+              valueFrom:
+                secretKeyRef: {name: "rspamd-password", key: "password"}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          ports:
+            - {name: scanner, containerPort: 11333}
+            - {name: controller, containerPort: 11334}
+          startupProbe:
+            httpGet: {path: /ping, port: scanner}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 60
+          livenessProbe:
+            httpGet: {path: /ping, port: scanner}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /ping, port: scanner}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          # Keeps scanning until the Service has dropped the pod.
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 200m
+              memory: 512Mi
+          volumeMounts:
+            - {name: local, mountPath: /etc/rspamd/local.d, readOnly: true}
+            - {name: override, mountPath: /etc/rspamd/override.d, readOnly: true}
+            - {name: rspamd, mountPath: /etc/rspamd/secret, readOnly: true}
+            - {name: cache, mountPath: /var/lib/rspamd}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: local
+          configMap: {name: mail-postino-rspamd-local}
+        - name: override
+          configMap: {name: mail-postino-rspamd-override}
+        - name: rspamd
+          secret:
+            secretName: "rspamd-password"
+            defaultMode: 0440
+            items:
+              - {key: "password", path: password}
+        # Compiled rules and downloaded maps. The learned state is in Valkey.
+        - name: cache
+          emptyDir: {sizeLimit: 1Gi}
+        - name: tmp
+          emptyDir: {sizeLimit: 1Gi}
+---
+# Source: postino/templates/objects.yaml
+# _rspamd.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mail-postino-valkey
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: valkey
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: valkey
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: valkey
+        app.kubernetes.io/instance: mail
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: postino
+        app.kubernetes.io/part-of: postino
+        app.kubernetes.io/version: 0.1.0
+      annotations:
+        checksum/password: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
+    spec:
+      serviceAccountName: postman
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      imagePullSecrets:
+        - name: pull
+      tolerations:
+      - key: mail
+        operator: Exists
+      priorityClassName: mail
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: valkey
+          image: "valkey/valkey:8.1.10-alpine"
+          command: [valkey-server]
+          # Snapshots, not an append-only file: a crash loses a minute of training and never leaves a damaged file.
+          args: [--dir, /data, --save, "60 1", --requirepass, $(PASSWORD),
+                 --maxmemory, "512mb", --maxmemory-policy, volatile-ttl]
+          env:
+            - name: PASSWORD
+              valueFrom:
+                secretKeyRef: {name: "rspamd-password", key: "password"}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          ports:
+            - {name: valkey, containerPort: 6379}
+          livenessProbe:
+            tcpSocket: {port: valkey}
+            failureThreshold: 6
+          readinessProbe:
+            tcpSocket: {port: valkey}
+            periodSeconds: 5
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          volumeMounts:
+            - {name: data, mountPath: /data}
+      volumes:
+        - name: data
+          persistentVolumeClaim:
+            claimName: "mail-postino-valkey"
 ---
 # Source: postino/templates/objects.yaml
 # _store.yaml
@@ -3912,6 +4488,88 @@ spec:
             summary: 'a quarter of the questions to the DNS have no answer'
             description: 'Mail to these domains waits. Do the name servers answer that the routing pods ask?'
             runbook_url: 'deploy/runbooks/PostinoDnsFails.md'
+        - alert: PostinoSmartHostLoginFails
+          # Retries back off, so failures can be far apart.
+          expr: sum by (namespace) (increase(postino_queue_secured_connections_total{outcome="login_failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 1
+          for: 5m
+          labels: {severity: critical, release: "mail"}
+          annotations:
+            summary: 'a smart host rejects the login'
+            description: 'Mail through it is deferred. postino queue list shows the reply.'
+            runbook_url: 'deploy/runbooks/PostinoSmartHostLoginFails.md'
+        - alert: PostinoTlsPolicyFails
+          expr: sum by (namespace, policy) (increase(postino_queue_secured_connections_total{outcome="tls_failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 5
+          for: 30m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'connections fail the TLS policy {{ $labels.policy }}'
+            description: 'The messages are deferred and will bounce unless TLS is repaired. postino queue list shows the hosts and the reasons.'
+            runbook_url: 'deploy/runbooks/PostinoTlsPolicyFails.md'
+        - alert: PostinoDaneOff
+          expr: max by (namespace) (postino_routing_dane_off{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          for: 1h
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'DANE is off because DNSSEC does not work through the resolver'
+            description: 'Mail is delivered without checking TLSA records. Set routing.dns to a resolver that passes DNSSEC records.'
+            runbook_url: 'deploy/runbooks/PostinoDaneOff.md'
+        - alert: PostinoDkimSigningFails
+          expr: sum by (namespace) (increase(postino_queue_dkim_signings_total{outcome="failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[15m])) > 0
+          for: 20m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'outgoing messages cannot be signed'
+            description: 'They are deferred. postino queue list shows the reason.'
+            runbook_url: 'deploy/runbooks/PostinoDkimSigningFails.md'
+    - name: postino-filters
+      rules:
+        - alert: PostinoFilterFails
+          expr: |
+            sum by (namespace, check) (rate(postino_ingress_spam_checks_total{check=~"rspamd|milter", result="error", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[10m]))
+              > 0.25 * sum by (namespace, check) (rate(postino_ingress_spam_checks_total{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[10m]))
+          for: 10m
+          labels: {severity: critical, release: "mail"}
+          annotations:
+            summary: 'over a quarter of the {{ $labels.check }} checks fail'
+            description: 'Mail is deferred, or accepted unscanned if on_failure is accept. The ingress logs give the error.'
+            runbook_url: 'deploy/runbooks/PostinoFilterFails.md'
+        - alert: PostinoSpamTrainingFails
+          expr: |
+            sum by (namespace) (increase(postino_access_spam_training_total{outcome="failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[6h])) > 2
+              unless sum by (namespace) (increase(postino_access_spam_training_total{outcome=~"spam|ham", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[6h])) > 0
+          for: 30m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'rspamd has learned nothing for six hours, and training fails'
+            description: 'Check the controller password, and that Valkey or Redis is running. The access logs give the error.'
+            runbook_url: 'deploy/runbooks/PostinoSpamTrainingFails.md'
+        - alert: PostinoDnsListFails
+          expr: |
+            sum by (namespace, list) (rate(postino_ingress_dns_list_lookups_total{result="error", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[30m]))
+              > 0.5 * sum by (namespace, list) (rate(postino_ingress_dns_list_lookups_total{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[30m]))
+          for: 30m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'over half of the lookups in {{ $labels.list }} fail'
+            description: 'The list has no effect. Many lists refuse queries from public resolvers.'
+            runbook_url: 'deploy/runbooks/PostinoDnsListFails.md'
+        - alert: PostinoVerificationFails
+          expr: |
+            sum by (namespace) (rate(postino_ingress_authentication_results_total{method="dmarc", result="temperror", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[15m]))
+              > 0.25 * sum by (namespace) (rate(postino_ingress_authentication_results_total{method="dmarc", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[15m]))
+          for: 30m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'DMARC ends in temperror for over a quarter of the incoming messages'
+            description: 'Forged mail may be accepted, and genuine mail deferred. Check the resolver of the routing pods.'
+            runbook_url: 'deploy/runbooks/PostinoVerificationFails.md'
+        - alert: PostinoRecipientLimitReached
+          expr: sum by (namespace) (increase(postino_ingress_letters_limited_total{of="recipients", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 0
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'an account has reached its recipient limit'
+            description: 'Its password may be stolen. The ingress logs name the account.'
+            runbook_url: 'deploy/runbooks/PostinoRecipientLimitReached.md'
     - name: postino-clients
       rules:
         - alert: PostinoIngressRefusesTemporarily

@@ -81,6 +81,11 @@ ingress:
 access:
   autoscaling: {enabled: true}
 keda: {enabled: true, prometheus: "http://prometheus-operated.monitoring:9090"}
+rspamd:
+  enabled: true
+  existingSecret: rspamd-password
+  config: {actions.conf: "reject = 20;"}
+  valkey: {persistence: {storageClassName: fast}}
 backup:
   enabled: true
   timeZone: Europe/Vienna
