@@ -48,5 +48,11 @@ generated! {
     raft = "postino.raft.v1";
 }
 
+/// The key of the `RecordKind::Acme` record that has the certificate and its private key.
+pub const ACME_CERTIFICATE: &str = "certificate";
+
+/// The key of the `RecordKind::Web` record.
+pub const WEB_SITE: &str = "site";
+
 /// The key of the `RecordKind::Cluster` record that has the cluster's first feature level.
 pub const CREATED_AT_LEVEL: &str = "created-at-level";

@@ -35,7 +35,9 @@ def metrics():
     for path in glob.glob(f"{chart.TOP}/services/**/*.rs", recursive=True):
         found.update(re.findall(r'"(postino_[a-z0-9_]+)"', read(path)))
     for role in chart.ROLES:
-        for path in [shared, *glob.glob(f"{chart.TOP}/services/{role}/src/**/*.rs", recursive=True)]:
+        crates = [role, "web"] if role == "access" else [role]
+        own = [glob.glob(f"{chart.TOP}/services/{crate}/src/**/*.rs", recursive=True) for crate in crates]
+        for path in [shared, *(path for paths in own for path in paths)]:
             found.update(f"postino_{role}_{text}" for text in re.findall(r'"([a-z0-9_]+)"', read(path)))
     return found
 

@@ -18,12 +18,13 @@ const PURE: [&str; 8] = [
     "postino-dkim",
     "postino-archive",
 ];
-const SERVICES: [&str; 5] = [
+const SERVICES: [&str; 6] = [
     "postino-store",
     "postino-routing",
     "postino-queue",
     "postino-ingress",
     "postino-access",
+    "postino-web",
 ];
 /// The crates of the store, bottom first.
 const STORE: [&str; 6] = [

@@ -72,14 +72,14 @@ async fn the_records_that_it_prints_are_those_that_it_wants() -> Result<()> {
     let mut zone: Vec<&str> = lines
         .filter_map(|line| Some(line.split_once("  ; ")?.0))
         .collect();
-    assert_eq!(zone.len(), 12, "{text}");
+    assert_eq!(zone.len(), 16, "{text}");
     zone.push("new.test. NS ns.new.test.");
     let served = Dns::start(&zone).await?;
     let said = setup(&postino, &served, &smtp, &["--json"]).await?;
     let said: Value = serde_json::from_str(&said)?;
     let good = "good good good good bad good good";
     assert_eq!(states(&said)?, good, "{said:#}");
-    assert_eq!(records(&said), ["set"; 12], "{said:#}");
+    assert_eq!(records(&said), ["set"; 16], "{said:#}");
     assert_eq!(said["account"], Value::Null, "there is one already");
     Ok(())
 }

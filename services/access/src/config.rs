@@ -40,7 +40,7 @@ pub struct AccessConfig {
 pub struct AccessRatesConfig {
     /// Connections of one network, to all ports together: an IPv4 address, or an IPv6 /64.
     pub network_connections: u32,
-    /// Requests of one network for the page.
+    /// Requests of one network for the page, and as many to the web listener.
     pub network_requests: u32,
     /// Networks that may come as often as they like, such as that of a webmail.
     pub exempt: Vec<IpNet>,

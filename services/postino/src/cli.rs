@@ -151,6 +151,9 @@ pub(crate) struct RunArgs {
     /// HTTPS: the page where users change their password.
     #[arg(long, value_name = "ADDR:PORT")]
     pub(crate) account: Option<SocketAddr>,
+    /// MTA-STS, autoconfig and autodiscover: HTTPS, or HTTP on loopback and behind a proxy.
+    #[arg(long, value_name = "ADDR:PORT")]
+    pub(crate) web: Option<SocketAddr>,
     /// HTTP: /healthz, /readyz, /metrics; probes by gRPC.
     #[arg(long, value_name = "ADDR:PORT")]
     pub(crate) http: Option<SocketAddr>,

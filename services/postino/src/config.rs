@@ -23,6 +23,8 @@ use postino_routing::RoutingConfig;
 use postino_store::StoreConfig;
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
+use postino_web::WebConfig;
+use postino_web::acme::AcmeConfig;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::{ConfigAction, RunArgs};
@@ -48,8 +50,10 @@ pub(crate) struct Config {
     pub(crate) outbound: OutboundConfig,
     pub(crate) ingress: IngressConfig,
     pub(crate) access: AccessConfig,
+    pub(crate) web: WebConfig,
     pub(crate) auth: AuthConfig,
     pub(crate) tls: TlsConfig,
+    pub(crate) acme: AcmeConfig,
     pub(crate) net: NetConfig,
     pub(crate) grpc: GrpcConfig,
     pub(crate) telemetry: TelemetryConfig,
@@ -83,6 +87,9 @@ impl Config {
                 *setting = Listen::At(address);
             }
         }
+        if let Some(address) = arguments.web {
+            listen.web = Some(Listen::At(address));
+        }
         if let Some(data) = &arguments.data {
             self.data.clone_from(data);
         }
@@ -108,6 +115,8 @@ impl Config {
         self.access.check()?;
         self.auth.check()?;
         self.tls.check()?;
+        self.web.check()?;
+        self.acme.check(&self.hostname, &self.tls)?;
         self.net.check()?;
         self.grpc.check()?;
         self.telemetry.check()?;

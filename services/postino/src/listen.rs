@@ -74,6 +74,10 @@ pub(crate) struct ListenConfig {
     pub(crate) pop3s: Listen,
     /// HTTPS: the page where users change their password and make app passwords.
     pub(crate) account: Listen,
+    /// MTA-STS, autoconfig, autodiscover and ACME challenges. Unset: off, but `postino dev` takes
+    /// 127.0.0.1:2480 or a free port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) web: Option<Listen>,
     /// HTTP: /healthz, /readyz, /metrics; probes by gRPC.
     pub(crate) http: Listen,
     /// gRPC: admin commands, and the other processes of the system.
@@ -92,6 +96,7 @@ impl Default for ListenConfig {
             pop3: loopback(2110),
             pop3s: loopback(2995),
             account: Listen::Off,
+            web: None,
             http: loopback(2080),
             admin: loopback(2090),
         }
@@ -113,6 +118,7 @@ impl ListenConfig {
             wanted.push(("pop3", self.pop3));
             wanted.push(("pop3s", self.pop3s));
             wanted.push(("account", self.account));
+            wanted.push(("web", self.web.unwrap_or(Listen::Off)));
         }
         let on = |(name, listen)| match listen {
             Listen::Off => None,

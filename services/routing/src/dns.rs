@@ -105,6 +105,18 @@ impl Resolver {
         self.ask(name, kind, read).await.answer
     }
 
+    /// The target of a name's CNAME record, in lower case and without the final dot.
+    pub async fn alias(&self, name: &str) -> Answer<String> {
+        let target = |data: &RData| match data {
+            RData::CNAME(target) => {
+                let target = target.0.to_ascii().to_ascii_lowercase();
+                Some(target.trim_end_matches('.').to_owned())
+            }
+            _ => None,
+        };
+        self.ask(name, RecordType::CNAME, target).await.answer
+    }
+
     /// The TXT records at an `_mta-sts` name, with their TTL.
     pub(crate) async fn sts_records(&self, name: &str) -> Timed<String> {
         let text = |data: &RData| match read(data) {

@@ -53,6 +53,9 @@ fn serves_as_text(wanted: &str, found: &[&str]) -> bool {
         let ours = mechanisms(wanted);
         let theirs = mechanisms(&lower);
         ours.iter().all(|mechanism| theirs.contains(mechanism))
+    } else if let Some(id) = wanted.strip_prefix("v=STSv1; id=") {
+        // With another id, senders keep an outdated policy.
+        found.starts_with("v=STSv1") && tag("id") == Some(id)
     } else if wanted.starts_with("v=DMARC1") {
         found.starts_with("v=DMARC1") && matches!(tag("p"), Some("none" | "quarantine" | "reject"))
     } else {
@@ -92,6 +95,8 @@ mod tests {
             (dmarc, &["v=DMARC1; sp=reject"], false),
             (tls, &["v=TLSRPTv1; rua=https://b.test"], true),
             (tls, &["v=TLSRPTv1"], false),
+            ("v=STSv1; id=a1", &["v=STSv1;id=a1;"], true),
+            ("v=STSv1; id=a1", &["v=STSv1; id=a2"], false),
             ("v=DKIM1; k=rsa; p=AbCd", &["p=Ab Cd"], true),
             ("v=DKIM1; k=rsa; p=AbCd", &["v=DKIM1; k=rsa; p=Ab"], false),
         ] {

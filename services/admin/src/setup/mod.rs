@@ -7,15 +7,17 @@
 mod account;
 mod equivalent;
 mod judge;
+mod line;
 mod look;
 pub mod records;
+mod web;
 mod zone;
 
 use std::net::{IpAddr, SocketAddr};
 
 use clap::Args;
 use postino_config::Duration;
-use postino_proto::admin::v1::PublicDkimKey;
+use postino_proto::admin::v1::{PublicDkimKey, WebSite};
 use postino_routing::dns::Resolver;
 use postino_routing::transport::NextHop;
 use postino_routing::{Metrics, RoutingConfig};
@@ -99,6 +101,8 @@ struct Site {
     pop3: String,
     /// The domain's DKIM keys, as far as they are known.
     dkim: Vec<PublicDkimKey>,
+    /// What the web listeners serve, if any are known.
+    web: Option<WebSite>,
 }
 
 impl Site {
@@ -114,6 +118,7 @@ impl Site {
             hostname,
             addresses,
             dkim: Vec::new(),
+            web: None,
         }
     }
 
@@ -156,6 +161,7 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
     };
     let mut site = look::site(&resolver, &arguments, hostname).await;
     site.dkim = dkim_keys(&arguments).await?;
+    site.web = web_site(&arguments).await;
     let (findings, records) = tokio::join!(
         look::findings(&resolver, &site, &arguments),
         look::presence(&resolver, zone::wanted(&site))
@@ -191,6 +197,15 @@ async fn dkim_keys(arguments: &SetupArgs) -> Result<Vec<PublicDkimKey>, AdminErr
         Some(Ok(admin)) => Ok(dkim::list(&admin, domain).await.unwrap_or_default()),
         _ => Ok(Vec::new()),
     }
+}
+
+/// What the web listeners serve. `--check` asks only a system that the flags name.
+async fn web_site(arguments: &SetupArgs) -> Option<WebSite> {
+    let target = &arguments.target;
+    if arguments.check && target.data.is_none() && target.endpoint.is_none() {
+        return None;
+    }
+    target.admin().ok()?.web_site().await.ok()?
 }
 
 fn resolver(arguments: &SetupArgs) -> Result<Resolver, AdminError> {

@@ -9,8 +9,9 @@ use postino_routing::zone::{Data, Record};
 use postino_types::Domain;
 use serde_json::{Value, json};
 
+use super::line::Line;
 use super::zone::{self, Presence, Wanted};
-use super::{Site, is_within, look};
+use super::{Site, is_within, look, web};
 use crate::target::Target;
 use crate::{AdminError, dkim, output};
 
@@ -59,6 +60,7 @@ async fn site(arguments: DnsArgs, target: &Target) -> Result<Site, AdminError> {
     let host = |given: Option<Domain>| given.map_or(hostname.clone(), |name| name.to_string());
     let site = Site {
         dkim: dkim::list(&target.admin()?, &domain).await?,
+        web: target.admin()?.web_site().await?,
         outgoing: host(arguments.outgoing_hostname),
         submission: host(arguments.submission_hostname),
         imap: host(arguments.imap_hostname),
@@ -71,17 +73,20 @@ async fn site(arguments: DnsArgs, target: &Target) -> Result<Site, AdminError> {
 /// A name server refuses a zone file with records of other zones, such as PTR.
 fn in_zone(site: &Site) -> Vec<Wanted> {
     let mut all = zone::wanted(site);
-    all.retain(|wanted| is_within(&wanted.record.owner, &site.domain));
+    all.retain(|wanted| is_within(wanted.record.owner(), &site.domain));
     all
 }
 
 /// A record for the API of a DNS provider: a TXT value is whole and has no quotes.
-fn json(record: &Record) -> Value {
-    let value = match &record.data {
-        Data::Text(text) => text.clone(),
-        other => other.to_string(),
+fn json(record: &Line) -> Value {
+    let value = match record {
+        Line::Record(Record {
+            data: Data::Text(text),
+            ..
+        }) => text.clone(),
+        other => other.data(),
     };
-    json!({ "name": record.owner, "type": record.data.kind().as_str(), "value": value })
+    json!({ "name": record.owner(), "type": record.kind(), "value": value })
 }
 
 fn is_unsigned(site: &Site) -> bool {
@@ -110,6 +115,9 @@ pub(crate) async fn print(arguments: DnsArgs, target: &Target) -> Result<(), Adm
             ));
         }
     }
+    web::remark(&site)
+        .iter()
+        .for_each(|remark| output::aside(remark));
     if is_unsigned(&site) {
         output::aside(&format_args!("postino: {}", unsigned(&site)));
     }
@@ -153,12 +161,15 @@ pub(crate) async fn check(arguments: CheckArgs, target: &Target) -> Result<(), A
     if is_unsigned(&site) {
         output::aside(&format_args!("postino: {}", unsigned(&site)));
     }
+    web::remark(&site)
+        .iter()
+        .for_each(|remark| output::aside(remark));
     is_good.then_some(()).ok_or(AdminError::Shown)
 }
 
 /// The state of a record, and what to change.
-fn advice(record: &Record, presence: &Presence) -> String {
-    let what = format!("{} {}", record.data.kind().as_str(), record.owner);
+fn advice(record: &Line, presence: &Presence) -> String {
+    let what = format!("{} {}", record.kind(), record.owner());
     match presence {
         Presence::Set => format!("good  {what}"),
         Presence::Missing => format!("BAD   {what}: missing\n      -> add {record}"),

@@ -8,7 +8,8 @@ use postino_routing::zone::{Data, Record, Service, reverse_name};
 use serde_json::{Value, json};
 
 use super::equivalent::{is_dkim, serves};
-use super::{Site, is_within};
+use super::line::Line;
+use super::{Site, is_within, web};
 use crate::dkim;
 use crate::output::harmless;
 
@@ -22,7 +23,7 @@ pub(super) const SUBMISSION: u16 = 587;
 /// A record, and what it is for.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Wanted {
-    pub(super) record: Record,
+    pub(super) record: Line,
     pub(super) purpose: &'static str,
 }
 
@@ -49,7 +50,7 @@ pub(super) fn wanted(site: &Site) -> Vec<Wanted> {
     all.extend(addresses.map(|address| want("the host's address", host, Data::Address(*address))));
     all.extend(policies(site));
     all.extend(site.dkim.iter().map(|key| Wanted {
-        record: dkim::record(key),
+        record: Line::Record(dkim::record(key)),
         purpose: match key.state() {
             DkimKeyState::Pending => "the next key, which signs once it is published (DKIM)",
             DkimKeyState::Replaced => "a replaced key, for mail in transit (DKIM)",
@@ -57,6 +58,7 @@ pub(super) fn wanted(site: &Site) -> Vec<Wanted> {
         },
     }));
     all.extend(services(site));
+    all.extend(web::wanted(site));
     all.extend(site.sources.iter().map(|address| {
         let name = Data::Pointer(site.outgoing.clone());
         want("the address's name", &reverse_name(*address), name)
@@ -66,7 +68,7 @@ pub(super) fn wanted(site: &Site) -> Vec<Wanted> {
 
 fn want(purpose: &'static str, owner: &str, data: Data) -> Wanted {
     let owner = owner.to_owned();
-    let record = Record { owner, data };
+    let record = Line::Record(Record { owner, data });
     Wanted { record, purpose }
 }
 
@@ -162,9 +164,9 @@ pub(super) fn file(site: &Site, records: &[(Wanted, Presence)]) -> String {
     for (wanted, presence) in records {
         if wanted.purpose != purpose {
             purpose = wanted.purpose;
-            let elsewhere = match is_within(&wanted.record.owner, &site.domain) {
+            let elsewhere = match is_within(wanted.record.owner(), &site.domain) {
                 true => "",
-                false if wanted.record.owner.ends_with(".arpa") => {
+                false if wanted.record.owner().ends_with(".arpa") => {
                     "; set by whoever gave you the address"
                 }
                 false => "; in its own zone",
@@ -190,6 +192,7 @@ pub(super) fn file(site: &Site, records: &[(Wanted, Presence)]) -> String {
             "; DKIM: no key is known here; see postino domain dns {domain}"
         );
     }
+    text.extend(web::remark(site));
     text.trim_end().to_owned()
 }
 
@@ -200,9 +203,9 @@ pub(super) fn json((wanted, presence): &(Wanted, Presence)) -> Value {
         _ => &[],
     };
     json!({
-        "name": wanted.record.owner,
-        "type": wanted.record.data.kind().as_str(),
-        "data": wanted.record.data.to_string(),
+        "name": wanted.record.owner(),
+        "type": wanted.record.kind(),
+        "data": wanted.record.data(),
         "purpose": wanted.purpose,
         "state": match presence {
             Presence::Set => "set",
@@ -225,8 +228,8 @@ mod tests {
 
     fn lines(site: &Site) -> Vec<String> {
         let all = wanted(site).into_iter().map(|wanted| {
-            let Record { owner, data } = wanted.record;
-            format!("{owner} {} {data}", data.kind().as_str())
+            let line = wanted.record;
+            format!("{} {} {}", line.owner(), line.kind(), line.data())
         });
         all.collect()
     }

@@ -84,7 +84,8 @@ impl ListenerMetrics {
         };
     }
 
-    pub(crate) fn without_tls(&self) {
+    /// Counts a connection whose TLS handshake failed.
+    pub fn without_tls(&self) {
         self.no_tls.inc();
     }
 

@@ -79,8 +79,11 @@ const TABLE: &[Row] = &[
     (
         "postino.store.v1.Records",
         &["GetRecord", "ListRecords", "PutRecord"],
-        &[ROUTING, QUEUE, INGRESS],
+        &[ROUTING, QUEUE, INGRESS, ACCESS],
     ),
+    // The web listener.
+    ("postino.store.v1.Domains", &["ListHosted"], &[ACCESS]),
+    ("postino.admin.v1.Web", &["GetSite"], &[ADMIN, STORE]),
     // The spool: ingress brings letters, the queue works them off.
     (
         "postino.store.v1.Spool",

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 /// Where the structs are that make up [`super::Config`].
-const SOURCES: [&str; 20] = [
+const SOURCES: [&str; 22] = [
     include_str!("../config.rs"),
     include_str!("../listen.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
@@ -17,6 +17,8 @@ const SOURCES: [&str; 20] = [
     include_str!("../../../access/src/page/config.rs"),
     include_str!("../../../access/src/training/config.rs"),
     include_str!("../../../ingress/src/spam/config.rs"),
+    include_str!("../../../web/src/config.rs"),
+    include_str!("../../../web/src/acme/config.rs"),
     include_str!("../../../lib/config/src/shared.rs"),
     include_str!("../../../lib/config/src/throttle.rs"),
     include_str!("../../../lib/config/src/grpc.rs"),

@@ -99,6 +99,9 @@ mod tests {
             ),
             ("routing_client.attempt_timeout=1h", "routing_client"),
             ("tls.key=key.pem", "tls.certificate and tls.key"),
+            ("acme.enabled=true", "acme.enabled needs hostname"),
+            ("acme.directory=http://ca.test", "acme.directory"),
+            ("web.mta_sts.max_age=366d", "web.mta_sts.max_age"),
             ("grpc.tls.key=key.pem", "grpc.tls.certificate"),
             ("grpc.tls.trust_domain=A", "grpc.tls.trust_domain"),
         ] {

@@ -12,6 +12,7 @@ mod queue;
 mod routing;
 mod store;
 mod tiers;
+mod web;
 
 use anyhow::{Context, Result};
 use postino_admin::output;
@@ -39,6 +40,7 @@ pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     let config = Config::load(&arguments)?;
     let auth = config.auth.clone();
     let mut process = Process::prepare(config, Role::ALL.to_vec()).await?;
+    web::bind_for_dev(&mut process)?;
     process.start().await?;
     let endpoint = process
         .endpoint
@@ -55,6 +57,7 @@ pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     all_ready(&process).await?;
     let admin = AdminClient::new(vec![endpoint], process.channels.clone(), ADMIN);
     demo::make_once(process.data.path(), &admin, &auth).await?;
+    web::publish(&process).await;
     let ports = process.ports();
     let file = PortsFile::write(process.data.path(), &ports).context("ports.json")?;
     output::if_read(&demo::greeting(&ports));

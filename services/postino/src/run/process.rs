@@ -15,7 +15,7 @@ use postino_types::Domain;
 use super::directory::DataDirectory;
 use super::grpc::Grpc;
 use super::tiers::{Place, Tiers};
-use super::{access, descriptors, grpc, ingress, process_metrics, queue, routing, store};
+use super::{access, descriptors, grpc, ingress, process_metrics, queue, routing, store, web};
 use crate::config::Config;
 
 /// How often is tried to reach the store, and how often at most its nodes are asked for.
@@ -101,7 +101,7 @@ impl Process {
         })
     }
 
-    fn has(&self, role: Role) -> bool {
+    pub(super) fn has(&self, role: Role) -> bool {
         self.roles.contains(&role)
     }
 
@@ -118,6 +118,7 @@ impl Process {
             queue::start(self, &mut grpc).context("queue")?;
         }
         grpc::serve(self, grpc)?;
+        web::start(self).context("web")?;
         if self.has(Role::Ingress) {
             ingress::start(self).context("ingress")?;
         }
@@ -144,6 +145,11 @@ impl Process {
         let hostname = self.hostname.to_string();
         let made = TlsAcceptor::load(&self.config.tls, self.data.path(), &hostname, timeout)?;
         Ok(self.tls.get_or_init(|| made).clone())
+    }
+
+    /// The same, if a role has loaded it.
+    pub(super) fn loaded_tls(&self) -> Option<TlsAcceptor> {
+        self.tls.get().cloned()
     }
 
     /// Checks log-ins; all roles share its caches and limits.

@@ -19,6 +19,7 @@ pub(super) fn register(process: &Process) {
     let roles: Vec<&str> = process.roles.iter().map(|role| role.as_str()).collect();
     let (roles, started) = (roles.join(","), SystemTime::now());
     let certificates = certificates(process);
+    let tls = process.loaded_tls();
     let readiness = process.readiness.clone();
     process.registry.source(move |to| {
         let build = [("version", env!("CARGO_PKG_VERSION")), ("roles", &*roles)];
@@ -33,7 +34,9 @@ pub(super) fn register(process: &Process) {
             "Until when the certificates in use are good",
         );
         for (name, path) in &certificates {
-            if let Some(expiry) = end_of(path) {
+            let mail = tls.as_ref().filter(|_| *name == "mail");
+            let by_acme = mail.and_then(|tls| tls.replacement_expiry());
+            if let Some(expiry) = by_acme.or_else(|| end_of(path)) {
                 expiries.put(&[("certificate", name)], expiry);
             }
         }

@@ -40,6 +40,7 @@ mod steps;
 mod trace;
 mod transfer;
 mod watch;
+mod web;
 
 use std::sync::Arc;
 
@@ -54,10 +55,12 @@ use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
 use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
+use postino_proto::admin::v1::web_server::WebServer;
 use postino_proto::cluster::v1::cluster_server::ClusterServer;
 use postino_proto::cluster::v1::placement_server::PlacementServer;
 use postino_proto::store::v1::checksums_server::ChecksumsServer;
 use postino_proto::store::v1::directory_server::DirectoryServer;
+use postino_proto::store::v1::domains_server::DomainsServer;
 use postino_proto::store::v1::greylist_server::GreylistServer;
 use postino_proto::store::v1::logins_server::LoginsServer;
 use postino_proto::store::v1::mail_store_server::MailStoreServer;
@@ -196,6 +199,8 @@ impl Context {
             context: SpoolServer,
             MailStoreServer,
             DirectoryServer,
+            DomainsServer,
+            WebServer,
             LoginsServer,
             ShardsServer,
             MarksServer,

@@ -35,14 +35,28 @@ const fn roles(kind: RecordKind, access: Access) -> &'static [Role] {
         (RecordKind::Cluster, Access::Read) => &[Role::Ingress, Role::Routing, Role::Queue],
         (RecordKind::Dkim, _) => &[Role::Queue],
         (RecordKind::Srs | RecordKind::MtaSts, _) => &[Role::Routing],
-        (RecordKind::Acme | RecordKind::Report, _) => &[],
+        (RecordKind::Acme | RecordKind::Web, _) => &[Role::Access],
+        (RecordKind::Report, _) => &[],
     }
 }
 
 /// Refuses a caller whose certificate names no role with this access. Calls without a certificate come
 /// from this process, or over a listener without `grpc.tls`.
 fn authorize<T>(request: &Request<T>, kind: RecordKind, access: Access) -> Result<(), Status> {
-    let roles = roles(kind, access);
+    admit(request, kind, roles(kind, access))
+}
+
+/// The same for reading one record. Ingress reads the ACME certificate, but not the account key.
+fn authorize_get(request: &Request<GetRecordRequest>) -> Result<(), Status> {
+    match (request.get_ref().kind(), request.get_ref().key.as_str()) {
+        (kind @ RecordKind::Acme, postino_proto::ACME_CERTIFICATE) => {
+            admit(request, kind, &[Role::Ingress, Role::Access])
+        }
+        (kind, _) => authorize(request, kind, Access::Read),
+    }
+}
+
+fn admit<T>(request: &Request<T>, kind: RecordKind, roles: &[Role]) -> Result<(), Status> {
     let peer = request.extensions().get::<Peer>();
     let has = |role: &Role| peer.is_none_or(|peer| peer.parties.contains(Party::Role(*role)));
     match roles.iter().any(has) {
@@ -111,7 +125,7 @@ impl Records for SharedRecords {
         request: Request<GetRecordRequest>,
     ) -> Result<Response<GetRecordResponse>, Status> {
         let kind = request.get_ref().kind();
-        authorize(&request, kind, Access::Read)?;
+        authorize_get(&request)?;
         let record = self.get(kind, request.into_inner().key).await?;
         Ok(Response::new(GetRecordResponse { record }))
     }
@@ -152,6 +166,34 @@ mod tests {
             let allowed = authorize(&request, RecordKind::Dkim, Access::Read).is_ok();
             assert_eq!(allowed, party == Party::Role(Role::Queue), "{party}");
             assert!(authorize(&request, RecordKind::Cluster, Access::Write).is_err());
+        }
+    }
+
+    #[test]
+    fn ingress_reads_the_acme_certificate_and_no_other_acme_record() {
+        for party in Party::ALL {
+            let get = |key: &str| {
+                let mut request = Request::new(GetRecordRequest {
+                    kind: RecordKind::Acme.into(),
+                    key: key.into(),
+                });
+                request.extensions_mut().insert(Peer {
+                    parties: Parties::of(&[party]),
+                    serial: "01".into(),
+                    address: None,
+                });
+                request
+            };
+            let [is_access, is_ingress] =
+                [Role::Access, Role::Ingress].map(|role| party == Party::Role(role));
+            let certificate = get(postino_proto::ACME_CERTIFICATE);
+            assert_eq!(authorize_get(&certificate).is_ok(), is_access || is_ingress);
+            assert_eq!(authorize_get(&get("account")).is_ok(), is_access);
+            // Listing and writing.
+            for access in [Access::Read, Access::Write] {
+                let allowed = authorize(&certificate, RecordKind::Acme, access).is_ok();
+                assert_eq!(allowed, is_access, "{party}");
+            }
         }
     }
 

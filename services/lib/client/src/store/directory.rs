@@ -1,7 +1,11 @@
 //! The directory: domains, accounts, aliases; who lives.
 
 use postino_proto::store::v1::directory_client::DirectoryClient;
-use postino_proto::store::v1::{AnnounceRequest, AnnounceResponse, LookupRequest, LookupResponse};
+use postino_proto::store::v1::domains_client::DomainsClient;
+use postino_proto::store::v1::{
+    AnnounceRequest, AnnounceResponse, ListHostedRequest, ListHostedResponse, LookupRequest,
+    LookupResponse,
+};
 use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
@@ -13,4 +17,9 @@ unary! { DirectoryClient, quick:
     lookup(LookupRequest) -> LookupResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Tells that this process lives, and learns of its peers.
     announce(AnnounceRequest) -> AnnounceResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
+}
+
+unary! { DomainsClient, quick:
+    /// A page of the hosted domains.
+    list_hosted(ListHostedRequest) -> ListHostedResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
 }

@@ -3,7 +3,7 @@
 mod certificate;
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use postino_config::TlsConfig;
@@ -37,7 +37,15 @@ pub enum TlsError {
 #[derive(Clone)]
 pub struct TlsAcceptor {
     server: Arc<Reloaded<ServerConfig>>,
+    replacement: Arc<Mutex<Option<Replacement>>>,
     timeout: Duration,
+}
+
+/// A certificate that is used instead of the files.
+#[derive(Clone)]
+struct Replacement {
+    server: Arc<ServerConfig>,
+    expiry: Option<u64>,
 }
 
 impl std::fmt::Debug for TlsAcceptor {
@@ -69,14 +77,45 @@ impl TlsAcceptor {
         let make = move |texts: &Vec<Vec<u8>>| server(&certificate, &key, texts);
         Ok(Self {
             server: Arc::new(Reloaded::load(paths, config.reload.get(), make)?),
+            replacement: Arc::default(),
             timeout,
         })
+    }
+
+    /// Uses the chain and the private key in `pem` from the next handshake on, instead of the files.
+    /// `origin` names them in errors.
+    pub fn replace(&self, origin: &Path, pem: &[u8]) -> Result<(), TlsError> {
+        let chain = files::certificates(origin, pem)?;
+        let expiry = chain.first().and_then(postino_tls::expiry);
+        let replacement = Replacement {
+            server: Arc::new(server(origin, origin, &[pem.to_vec(), pem.to_vec()])?),
+            expiry: expiry.map(|expiry| expiry.as_secs()),
+        };
+        let held = self.replacement.lock();
+        *held.unwrap_or_else(PoisonError::into_inner) = Some(replacement);
+        Ok(())
+    }
+
+    fn replacement(&self) -> Option<Replacement> {
+        let held = self.replacement.lock();
+        held.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// When the certificate given to [`Self::replace`] expires, in Unix seconds.
+    pub fn replacement_expiry(&self) -> Option<u64> {
+        self.replacement()?.expiry
+    }
+
+    /// The current configuration, for a listener that does its own handshakes.
+    pub fn server_config(&self) -> Arc<ServerConfig> {
+        self.replacement()
+            .map_or_else(|| self.server.get(), |replacement| replacement.server)
     }
 
     /// Shakes hands as the server.
     pub async fn accept(&self, connection: Connection) -> Result<Connection, TlsError> {
         let (stream, peer, local) = connection.into_plain().ok_or(TlsError::AlreadyActive)?;
-        let acceptor = tokio_rustls::TlsAcceptor::from(self.server.get());
+        let acceptor = tokio_rustls::TlsAcceptor::from(self.server_config());
         let handshake = tokio::time::timeout(self.timeout, acceptor.accept(stream));
         match handshake.await {
             Ok(stream) => Ok(Connection::server_tls(stream?, peer, local)),

@@ -1,0 +1,58 @@
+//! Certificates by ACME (RFC 8555).
+//!
+//! One certificate serves all listeners of a cluster. A [`Renewal`] runs beside each web listener, and
+//! a [`Follower`] in each ingress and access process. They share records of kind `Acme`:
+//!
+//! | Key | Value |
+//! |---|---|
+//! | `account/CA` | the account key, which only access can read |
+//! | `schedule/CA` | backoff; the process that moves it ahead by compare-and-set places the order |
+//! | `challenge/NAME` | the key authorization, so that any web listener can answer |
+//! | `certificate` | chain and private key, which ingress can read too |
+
+pub(crate) mod challenge;
+mod config;
+mod follower;
+mod order;
+mod plan;
+mod records;
+mod renewal;
+
+pub use challenge::Challenge;
+pub use config::AcmeConfig;
+pub use follower::Follower;
+pub use renewal::Renewal;
+
+/// Why a step failed. All failures are retried.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AcmeError {
+    #[error("store: {0}")]
+    Store(#[from] postino_client::CallError),
+    #[error("a shared record cannot be read: {0}")]
+    Record(#[from] serde_json::Error),
+    #[error("CA: {}", causes(.0))]
+    Ca(#[from] instant_acme::Error),
+    #[error(transparent)]
+    Tls(#[from] postino_net::TlsError),
+    #[error(transparent)]
+    File(#[from] postino_tls::FileError),
+    #[error("challenge certificate: {0}")]
+    Generate(#[from] rcgen::Error),
+    #[error("challenge certificate: {0}")]
+    Key(#[from] rustls::Error),
+    #[error("no challenge is pending for this name")]
+    NoChallenge,
+    #[error("the CA's certificate cannot be read")]
+    Unreadable,
+    #[error("the order timed out")]
+    Timeout,
+}
+
+/// An error with its causes: the HTTP client's own text does not say what failed.
+fn causes(error: &(dyn std::error::Error + 'static)) -> String {
+    let chain = std::iter::successors(Some(error), |error| error.source());
+    chain
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(": ")
+}

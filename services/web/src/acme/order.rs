@@ -1,0 +1,189 @@
+//! One order at the CA (RFC 8555 section 7.4).
+
+use std::time::Duration;
+
+use instant_acme::{
+    Account, AccountCredentials, AuthorizationStatus, Error, Identifier, NewAccount, NewOrder,
+    Order, Problem, RetryPolicy,
+};
+use postino_client::StoreClient;
+
+use super::{AcmeConfig, AcmeError, Challenge, challenge, records};
+
+/// The first and the longest delay between two polls of an authorization.
+const POLL: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(5)];
+const RETRIES: RetryPolicy = RetryPolicy::new().timeout(Duration::from_secs(120));
+
+/// How an order ended.
+pub(super) enum Outcome {
+    /// The chain and the private key, in PEM.
+    Issued(String),
+    /// The names that failed, each with the CA's reason. At least one.
+    Refused(Vec<(String, String)>),
+}
+
+/// A session with the CA.
+pub(super) struct Ca<'a> {
+    config: &'a AcmeConfig,
+    store: &'a StoreClient,
+    account: Account,
+    challenge: Challenge,
+}
+
+impl<'a> Ca<'a> {
+    /// Uses the cluster's account, or creates it.
+    pub(super) async fn connect(
+        config: &'a AcmeConfig,
+        store: &'a StoreClient,
+        challenge: Challenge,
+    ) -> Result<Self, AcmeError> {
+        let key = config.key("account");
+        let (credentials, _) = records::read::<AccountCredentials>(store, &key).await?;
+        let builder = match &config.ca_file {
+            Some(file) => Account::builder_with_root(file)?,
+            None => Account::builder()?,
+        };
+        let account = match credentials {
+            Some(credentials) => builder.from_credentials(credentials).await?,
+            None => {
+                let contact = config.contact.as_ref().map(|to| format!("mailto:{to}"));
+                let contact = contact.as_deref();
+                let new = NewAccount {
+                    contact: contact.as_slice(),
+                    terms_of_service_agreed: true,
+                    only_return_existing: false,
+                };
+                let directory = config.directory.clone();
+                let (account, credentials) = builder.create(&new, directory, None).await?;
+                store
+                    .put_record(records::write(&key, &credentials)?)
+                    .await?;
+                account
+            }
+        };
+        Ok(Self {
+            config,
+            store,
+            account,
+            challenge,
+        })
+    }
+
+    /// Orders a certificate for all of these names.
+    pub(super) async fn order(&self, names: &[String]) -> Result<Outcome, AcmeError> {
+        let problem = match self.try_order(names).await {
+            Err(AcmeError::Ca(Error::Api(problem))) => problem,
+            outcome => return outcome,
+        };
+        if problem.r#type.as_deref() == Some("urn:ietf:params:acme:error:accountDoesNotExist") {
+            // The next attempt creates an account.
+            self.store
+                .put_record(records::delete(&self.config.key("account")))
+                .await?;
+        }
+        match blamed(&problem, names) {
+            refused if refused.is_empty() => Err(Error::Api(problem).into()),
+            refused => Ok(Outcome::Refused(refused)),
+        }
+    }
+
+    async fn try_order(&self, names: &[String]) -> Result<Outcome, AcmeError> {
+        let identifiers: Vec<_> = names.iter().cloned().map(Identifier::Dns).collect();
+        let mut order = self.account.new_order(&NewOrder::new(&identifiers)).await?;
+        self.answer(&mut order).await?;
+        let mut refused = failures(&mut order).await?;
+        refused.retain(|(name, _)| names.contains(name));
+        if !refused.is_empty() {
+            return Ok(Outcome::Refused(refused));
+        }
+        order.poll_ready(&RETRIES).await?;
+        let key = order.finalize().await?;
+        let chain = order.poll_certificate(&RETRIES).await?;
+        Ok(Outcome::Issued(format!("{}\n{key}", chain.trim_end())))
+    }
+
+    /// Publishes the answer to each pending challenge, and asks the CA to validate it.
+    async fn answer(&self, order: &mut Order) -> Result<(), AcmeError> {
+        let mut authorizations = order.authorizations();
+        while let Some(authorization) = authorizations.next().await {
+            let mut authorization = authorization?;
+            if authorization.status != AuthorizationStatus::Pending {
+                continue;
+            }
+            let name = authorization.identifier().to_string();
+            let offered = authorization.challenge(self.challenge.into());
+            let mut offered =
+                offered.ok_or(Error::Unsupported("this listener's challenge type"))?;
+            challenge::publish(self.store, &name, &offered.key_authorization()).await?;
+            offered.set_ready().await?;
+        }
+        Ok(())
+    }
+}
+
+/// Waits for the result of every validation, and returns those that failed.
+async fn failures(order: &mut Order) -> Result<Vec<(String, String)>, AcmeError> {
+    let (mut failed, mut delay) = (Vec::new(), POLL[0]);
+    let mut authorizations = order.authorizations();
+    while let Some(authorization) = authorizations.next().await {
+        let mut authorization = authorization?;
+        while authorization.refresh().await?.status == AuthorizationStatus::Pending {
+            tokio::time::sleep(delay).await;
+            delay = POLL[1].min(delay * 2);
+        }
+        if authorization.status != AuthorizationStatus::Valid {
+            let mut challenges = authorization.challenges.iter();
+            let problem = challenges.find_map(|challenge| challenge.error.as_ref());
+            let reason = problem.and_then(|problem| problem.detail.clone());
+            let reason = reason.unwrap_or_else(|| format!("{:?}", authorization.status));
+            failed.push((authorization.identifier().to_string(), reason));
+        }
+    }
+    Ok(failed)
+}
+
+/// The names that a problem is about. CAs use subproblems (RFC 8555 section 6.7.1) for several names,
+/// but quote a single one only in the detail.
+fn blamed(problem: &Problem, names: &[String]) -> Vec<(String, String)> {
+    let detail = problem.detail.as_deref().unwrap_or_default();
+    let reason = |name: &String| {
+        let identifier = Some(Identifier::Dns(name.clone()));
+        let mut subproblems = problem.subproblems.iter();
+        let subproblem = subproblems.find(|subproblem| subproblem.identifier == identifier);
+        let mut words = detail.split(|c: char| !(c.is_alphanumeric() || "-._".contains(c)));
+        let is_quoted = words.any(|word| word.trim_end_matches('.') == name);
+        let reason = subproblem.map(ToString::to_string);
+        Some((
+            name.clone(),
+            reason.or_else(|| is_quoted.then(|| detail.to_owned()))?,
+        ))
+    };
+    names.iter().filter_map(reason).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_problem_blames_whole_names_only() {
+        let names = ["a.test", "mta-sts.a.test", "b.test"].map(str::to_owned);
+        let blamed = |problem| {
+            let problem: Problem = serde_json::from_value(problem).expect("a problem");
+            let refused = blamed(&problem, &names).into_iter();
+            refused.map(|(name, _)| name).collect::<Vec<_>>()
+        };
+        assert_eq!(
+            blamed(json!({ "detail": "not for \"mta-sts.a.test\": no" })),
+            ["mta-sts.a.test"]
+        );
+        let identifier = json!({ "type": "dns", "value": "b.test" });
+        assert_eq!(
+            blamed(json!({ "subproblems": [{ "identifier": identifier }] })),
+            ["b.test"]
+        );
+        assert!(blamed(json!({ "detail": "too many orders" })).is_empty());
+    }
+}

@@ -1,0 +1,200 @@
+//! When to order a certificate, and for which names. No I/O.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::records::Certificate;
+
+/// Names in one certificate: the limit of Let's Encrypt.
+const NAMES: usize = 100;
+/// The longest backoff.
+const LONGEST_MS: u64 = 12 * 3_600_000;
+/// Consecutive failures after which a name is dropped from the certificate.
+const FAILURES: u32 = 3;
+/// Names whose backoff is stored, so that the record stays below its size limit.
+const FAILING: usize = 700;
+
+/// Consecutive failures, and when the next attempt is due.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Backoff {
+    pub(super) failures: u32,
+    pub(super) until_ms: u64,
+}
+
+impl Backoff {
+    pub(super) fn fail(&mut self, now_ms: u64, first_ms: u64) {
+        let delay = first_ms.saturating_mul(1 << self.failures.min(32));
+        self.until_ms = now_ms.saturating_add(delay.min(LONGEST_MS.max(first_ms)));
+        self.failures = self.failures.saturating_add(1);
+    }
+}
+
+/// The backoff that all processes share.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Schedule {
+    /// Random for each attempt, so that two processes never write the same value.
+    pub(super) attempt: u64,
+    /// Of orders as a whole.
+    pub(super) orders: Backoff,
+    /// Of names that the CA refused or could not validate.
+    pub(super) names: BTreeMap<String, Backoff>,
+}
+
+/// What is wanted and what there is.
+pub(super) struct Plan<'a> {
+    /// The hostname first, then the other configured names, then those of the domains.
+    pub(super) wanted: &'a [String],
+    /// How many of them are configured.
+    pub(super) configured: usize,
+    /// The certificate in use, if it is from the configured CA.
+    pub(super) current: Option<&'a Certificate>,
+}
+
+impl Plan<'_> {
+    fn covered(&self) -> &[String] {
+        self.current.map_or(&[], |current| &current.names)
+    }
+
+    /// Wanted names that the certificate lacks.
+    pub(super) fn missing(&self) -> usize {
+        self.wanted
+            .iter()
+            .filter(|name| !self.covered().contains(name))
+            .count()
+    }
+
+    /// Whether there is no certificate, or this many sixths of its lifetime have passed.
+    fn is_past(&self, sixths: u64, now_ms: u64) -> bool {
+        self.current.is_none_or(|current| {
+            let lifetime = current.expires_ms.saturating_sub(current.issued_ms);
+            now_ms >= current.issued_ms + lifetime / 6 * sixths
+        })
+    }
+
+    /// The names to order now; `None` if no order is due.
+    pub(super) fn names(&self, schedule: &Schedule, now_ms: u64) -> Option<Vec<String>> {
+        let is_due = self.is_past(4, now_ms);
+        // Unwanted names stay until renewal. Otherwise processes with different settings would keep
+        // replacing each other's certificate.
+        let kept = self
+            .covered()
+            .iter()
+            .filter(|name| !is_due || self.wanted.contains(name));
+        let (configured, hosted) = self.wanted.split_at(self.configured);
+        let has_room = schedule.names.len() < FAILING;
+        let hosted = hosted
+            .iter()
+            .filter(|name| has_room || schedule.names.contains_key(*name));
+        let mut names = Vec::new();
+        for name in configured.iter().chain(kept).chain(hosted) {
+            let backoff = schedule.names.get(name);
+            let is_waiting = backoff.is_some_and(|backoff| now_ms < backoff.until_ms);
+            if !is_waiting && names.len() < NAMES && !names.contains(name) {
+                names.push(name.clone());
+            }
+        }
+        self.is_worth(&names, schedule, now_ms).then_some(names)
+    }
+
+    /// Whether a certificate for these names should replace the current one.
+    pub(super) fn is_worth(&self, names: &[String], schedule: &Schedule, now_ms: u64) -> bool {
+        let adds = names.iter().any(|name| !self.covered().contains(name));
+        let renews = !names.is_empty() && self.is_past(4, now_ms);
+        // A brief outage must not cost a name the certificate that it has. The hostname keeps it until
+        // shortly before it expires.
+        let is_protected = |name: &String| {
+            let failures = schedule
+                .names
+                .get(name)
+                .map_or(0, |backoff| backoff.failures);
+            failures > 0
+                && self.wanted.contains(name)
+                && (failures < FAILURES || self.wanted.first() == Some(name))
+        };
+        let mut dropped = self.covered().iter().filter(|name| !names.contains(name));
+        (adds || renews) && (self.is_past(5, now_ms) || !dropped.any(is_protected))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn list(names: &str) -> Vec<String> {
+        names.split_whitespace().map(str::to_owned).collect()
+    }
+
+    /// The order at `now`, with a certificate that lasts from 0 to 600 and names that wait until 900.
+    fn order(wanted: &str, covered: &str, failing: &[(&str, u32)], now: u64) -> String {
+        let current = Certificate {
+            pem: String::new(),
+            directory: String::new(),
+            names: list(covered),
+            issued_ms: 0,
+            expires_ms: 600,
+        };
+        let mut schedule = Schedule::default();
+        for &(name, failures) in failing {
+            schedule.names.insert(
+                name.to_owned(),
+                Backoff {
+                    failures,
+                    until_ms: 900,
+                },
+            );
+        }
+        let plan = Plan {
+            wanted: &list(wanted),
+            configured: 1,
+            current: (!covered.is_empty()).then_some(&current),
+        };
+        plan.names(&schedule, now).unwrap_or_default().join(" ")
+    }
+
+    #[test]
+    fn an_order_adds_a_name_or_renews() {
+        assert_eq!(order("host a", "", &[], 0), "host a");
+        assert_eq!(order("host a", "host a", &[], 399), "");
+        assert_eq!(order("host a", "host a", &[], 400), "host a");
+        assert_eq!(order("host", "host old", &[], 0), "");
+        assert_eq!(order("host new", "host old", &[], 0), "host old new");
+        assert_eq!(order("host new", "host old", &[], 400), "host new");
+    }
+
+    #[test]
+    fn a_failing_name_does_not_block_the_others() {
+        assert_eq!(order("host a b", "", &[("a", 1)], 0), "host b");
+        assert_eq!(order("host a", "", &[("host", 1)], 0), "a");
+        assert_eq!(order("host a", "host", &[("a", 1)], 0), "");
+        assert_eq!(order("host a", "host a", &[("a", 3)], 400), "host");
+        assert_eq!(order("host a", "host", &[("a", 9)], 900), "host a");
+    }
+
+    #[test]
+    fn an_outage_does_not_remove_names_from_a_valid_certificate() {
+        assert_eq!(order("host a b", "host a", &[("a", 2)], 0), "");
+        assert_eq!(order("host a", "host a", &[("host", 9)], 499), "");
+        assert_eq!(order("host a", "host a", &[("host", 9)], 500), "a");
+        assert_eq!(order("host", "host", &[("host", 9)], 500), "");
+    }
+
+    #[test]
+    fn a_full_certificate_keeps_its_names() {
+        let many: String = (0..150).map(|number| format!(" n{number}")).collect();
+        let first = order(&format!("host{many}"), "", &[], 0);
+        assert_eq!(list(&first).len(), NAMES);
+        assert_eq!(order(&format!("host new{many}"), &first, &[], 0), "");
+    }
+
+    #[test]
+    fn backoff_doubles_up_to_twelve_hours() {
+        let mut backoff = Backoff::default();
+        let mut next = || {
+            backoff.fail(0, 300_000);
+            backoff.until_ms / 60_000
+        };
+        assert_eq!([next(), next(), next()], [5, 10, 20]);
+        assert_eq!((0..100).map(|_| next()).max(), Some(720));
+    }
+}

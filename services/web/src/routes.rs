@@ -1,0 +1,146 @@
+//! The paths. Each answers for hosted domains only, and none depends on whether an account exists.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{DefaultBodyLimit, Path, State};
+use axum::http::{HeaderMap, StatusCode, Uri, header, uri::Authority};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use bytes::Bytes;
+use postino_client::{CallError, DirectoryCache};
+use postino_types::Domain;
+
+use crate::site::Site;
+use crate::{acme, autoconfig, autodiscover};
+
+/// The largest request body, in bytes.
+const BODY: usize = 16 << 10;
+const XML: &str = "text/xml; charset=utf-8";
+
+/// What the handlers share.
+pub(crate) struct Files {
+    pub(crate) site: Site,
+    pub(crate) directory: DirectoryCache,
+}
+
+/// An error status, with a text for the client.
+struct Failure(StatusCode, &'static str);
+
+const NOT_FOUND: Failure = Failure(StatusCode::NOT_FOUND, "Not found.\n");
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        (self.0, self.1).into_response()
+    }
+}
+
+impl From<CallError> for Failure {
+    fn from(error: CallError) -> Self {
+        tracing::warn!(%error, "a web request failed");
+        Self(StatusCode::SERVICE_UNAVAILABLE, "Try again later.\n")
+    }
+}
+
+type Answer = Result<Response, Failure>;
+
+pub(crate) fn router(files: Files) -> Router {
+    Router::new()
+        .route("/.well-known/mta-sts.txt", get(policy))
+        .route("/mail/config-v1.1.xml", get(thunderbird))
+        .route(
+            "/.well-known/autoconfig/mail/config-v1.1.xml",
+            get(thunderbird),
+        )
+        // Clients differ in case.
+        .route("/autodiscover/autodiscover.xml", post(outlook))
+        .route("/Autodiscover/Autodiscover.xml", post(outlook))
+        .route("/AutoDiscover/AutoDiscover.xml", post(outlook))
+        .route("/.well-known/acme-challenge/{token}", get(challenge))
+        .fallback(async || NOT_FOUND)
+        .layer(DefaultBodyLimit::max(BODY))
+        .with_state(Arc::new(files))
+}
+
+/// The label under which requests for a path are counted.
+pub(crate) fn kind(path: &str) -> &'static str {
+    match path {
+        "/.well-known/mta-sts.txt" => "mta_sts",
+        _ if path.ends_with("/mail/config-v1.1.xml") => "autoconfig",
+        _ if path.eq_ignore_ascii_case("/autodiscover/autodiscover.xml") => "autodiscover",
+        _ if path.starts_with("/.well-known/acme-challenge/") => "acme",
+        _ => "other",
+    }
+}
+
+impl Files {
+    async fn hosted(&self, name: &str) -> Result<Domain, Failure> {
+        let domain: Domain = name.parse().map_err(|_| NOT_FOUND)?;
+        let found = self.directory.catch_all(&domain).await?;
+        found.domain_is_local.then_some(domain).ok_or(NOT_FOUND)
+    }
+}
+
+/// The name in the Host header, in lower case and without the port.
+fn host(headers: &HeaderMap) -> Result<String, Failure> {
+    let host = headers.get(header::HOST);
+    let host = host.and_then(|host| Authority::try_from(host.as_bytes()).ok());
+    let host = host.ok_or(Failure(
+        StatusCode::BAD_REQUEST,
+        "The Host header is not valid.\n",
+    ))?;
+    Ok(host.host().to_ascii_lowercase())
+}
+
+fn file(content_type: &'static str, text: String) -> Response {
+    ([(header::CONTENT_TYPE, content_type)], text).into_response()
+}
+
+async fn policy(State(files): State<Arc<Files>>, headers: HeaderMap) -> Answer {
+    let host = host(&headers)?;
+    let domain = host.strip_prefix("mta-sts.").ok_or(NOT_FOUND)?;
+    files.hosted(domain).await?;
+    Ok(file("text/plain", files.site.policy.text.clone()))
+}
+
+async fn thunderbird(State(files): State<Arc<Files>>, uri: Uri, headers: HeaderMap) -> Answer {
+    let query = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+    let address = query.into_owned().find(|(key, _)| key == "emailaddress");
+    let domain = match address
+        .as_ref()
+        .and_then(|(_, address)| address.rsplit_once('@'))
+    {
+        Some((_, domain)) => files.hosted(domain).await?,
+        None => {
+            let host = host(&headers)?;
+            files
+                .hosted(host.strip_prefix("autoconfig.").unwrap_or(&host))
+                .await?
+        }
+    };
+    Ok(file(XML, autoconfig::file(&files.site, &domain)))
+}
+
+async fn outlook(State(files): State<Arc<Files>>, request: Bytes) -> Answer {
+    match autodiscover::address(&request) {
+        Ok(address) => {
+            files.hosted(address.domain().as_str()).await?;
+            Ok(file(XML, autodiscover::settings(&files.site, &address)))
+        }
+        Err(refusal) => {
+            let error = file(XML, autodiscover::error(refusal));
+            Ok((StatusCode::BAD_REQUEST, error).into_response())
+        }
+    }
+}
+
+/// HTTP-01 (RFC 8555 section 8.3).
+async fn challenge(
+    State(files): State<Arc<Files>>,
+    Path(token): Path<String>,
+    headers: HeaderMap,
+) -> Answer {
+    let name: Domain = host(&headers)?.parse().map_err(|_| NOT_FOUND)?;
+    let answer = acme::challenge::http(files.directory.store(), &name, &token).await?;
+    Ok(file("application/octet-stream", answer.ok_or(NOT_FOUND)?))
+}

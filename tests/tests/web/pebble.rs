@@ -1,0 +1,120 @@
+//! Pebble, a test CA, with real validation: it resolves names at the test's name server and connects
+//! to loopback.
+
+use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::Result;
+use postino_tests::dns::Dns;
+use postino_tests::pki::Ca;
+use postino_tests::process::Process;
+use postino_tests::program::run;
+use postino_tests::wait::{seconds, until};
+use serde_json::json;
+
+use crate::curl;
+
+/// A domain for which the CA refuses to issue.
+pub(crate) const BLOCKED: &str = "blocked.test";
+
+pub(crate) struct Pebble {
+    process: Process,
+    address: SocketAddr,
+    /// Where the CA validates.
+    pub(crate) web: SocketAddr,
+    /// The root of the certificates that it issues.
+    root: PathBuf,
+    https: Ca,
+}
+
+impl Pebble {
+    /// Starts a CA whose certificates last `validity` seconds.
+    pub(crate) async fn start(dns: &Dns, validity: u64) -> Result<Self> {
+        let https = Ca::new().await?;
+        let issued = https.issue(&["localhost"]).await?;
+        let free = || TcpListener::bind("127.0.0.1:0")?.local_addr();
+        let (address, management, web) = (free()?, free()?, free()?);
+        let config = json!({ "pebble": {
+            "listenAddress": address,
+            "managementListenAddress": management,
+            "certificate": issued.chain,
+            "privateKey": issued.key,
+            "httpPort": web.port(),
+            "tlsPort": web.port(),
+            "certificateValidityPeriod": validity,
+            "domainBlocklist": [BLOCKED],
+        }});
+        let file = |name| https.file().with_file_name(name);
+        std::fs::write(file("pebble.json"), config.to_string())?;
+        let mut command = Command::new("pebble");
+        command.arg("-config").arg(file("pebble.json"));
+        command.args(["-dnsserver", &dns.address().to_string()]);
+        command.envs([("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")]);
+        let process = Process::start(&mut command, &file("pebble.log"))?;
+        let url = format!("https://localhost:{}/roots/0", management.port());
+        let trusted = https.file().display().to_string();
+        let root = async || curl(&url, &["--cacert", &trusted]).await.ok();
+        let root = until("pebble answers", seconds(30), root).await?.1;
+        std::fs::write(file("root.pem"), root)?;
+        Ok(Self {
+            process,
+            address,
+            web,
+            root: file("root.pem"),
+            https,
+        })
+    }
+
+    /// The flags that make a process use this CA.
+    pub(crate) fn flags(&self) -> Vec<String> {
+        let settings = [
+            "hostname=mail.example.org".to_owned(),
+            "acme.enabled=true".to_owned(),
+            format!(
+                "acme.directory=https://localhost:{}/dir",
+                self.address.port()
+            ),
+            format!("acme.ca_file={}", self.https.file().display()),
+            "acme.contact=postmaster@example.org".to_owned(),
+            "acme.retry=300ms".to_owned(),
+            "tls.reload=200ms".to_owned(),
+        ];
+        settings
+            .into_iter()
+            .flat_map(|setting| ["--set".to_owned(), setting])
+            .collect()
+    }
+
+    /// How many certificates it has issued.
+    pub(crate) fn issued(&self) -> usize {
+        self.process
+            .output()
+            .matches("Issued certificate serial")
+            .count()
+    }
+
+    /// The certificate at a TLS port, if it is this CA's and valid for the name.
+    pub(crate) async fn verify(&self, port: SocketAddr, name: &str) -> Option<String> {
+        let (port, root) = (port.to_string(), self.root.display().to_string());
+        let arguments = [
+            "s_client",
+            "-connect",
+            &port,
+            "-CAfile",
+            &root,
+            "-verify_hostname",
+            name,
+            "-verify_return_error",
+        ];
+        let printed = run("openssl", &arguments).await.ok()?.success().ok()?;
+        Some(printed.split("-----").nth(2)?.to_owned())
+    }
+
+    /// Waits for such a certificate.
+    pub(crate) async fn certificate(&self, port: SocketAddr, name: &str) -> Result<String> {
+        let what = format!("{port} has a certificate for {name}");
+        let found = until(&what, seconds(60), async || self.verify(port, name).await).await;
+        found.map_err(|error| error.context(postino_tests::process::tail(&self.process.output())))
+    }
+}
