@@ -5,7 +5,7 @@
 # The name of the mail server: in greetings and trace headers, and what your MX records point to.
 hostname: ""
 
-# The certificate of SMTP, IMAP and POP3, for `hostname` and the names of the `services`. Exactly one of the four.
+# The certificate of SMTP, IMAP and POP3, for `hostname` and the names of the `services`. Exactly one of the five.
 tls:
   # A Secret of type kubernetes.io/tls.
   existingSecret: ""
@@ -23,6 +23,9 @@ tls:
   # PEM texts; the chart makes the Secret.
   certificate: ""
   key: ""
+  # Postino gets it from Let's Encrypt, or the CA in config.acme, and you accept that CA's terms. Port 443 of every
+  # name must lead to services.web: see README.md.
+  acme: false
   # Every pod makes one of its own: to try things out. Clients will warn.
   selfSigned: false
 
@@ -54,7 +57,7 @@ grpc:
 
 # ---- The system ------------------------------------------------------------------------------
 
-# Domains that you will take mail for: only for the DNS records that NOTES prints.
+# Domains that you will take mail for: for the DNS records that NOTES prints, and the names of services.web.
 domains: []
 # Where mail to <postmaster> and postmaster@DOMAIN goes that has no account: an address, or empty: to
 # the oldest account there is.
@@ -405,9 +408,32 @@ services:
     loadBalancerClass: ""
     loadBalancerIP: ""
     loadBalancerSourceRanges: []
+  # HTTPS: the MTA-STS policy (config.web.mta_sts) and the settings for mail clients, at mta-sts.DOMAIN,
+  # autoconfig.DOMAIN and autodiscover.DOMAIN. These are CNAMEs of its hostname.
+  web:
+    enabled: false
+    hostname: ""
+    type: LoadBalancer
+    externalTrafficPolicy: Local
+    ports: {web: 443}
+    nodePorts: {}
+    annotations: {}
+    labels: {}
+    loadBalancerClass: ""
+    loadBalancerIP: ""
+    loadBalancerSourceRanges: []
+    # An Ingress for the names of `domains`, in place of a load balancer. The Service then carries plain HTTP on port 80.
+    ingress:
+      enabled: false
+      className: ""
+      annotations: {}
+      # The networks from which the ingress controller connects, usually the pod network. Their X-Forwarded-For is trusted.
+      proxies: []
+      # Empty: the Secret of `tls`.
+      tlsSecret: ""
 
 # TCPRoutes of the Gateway API, one for each port of the enabled services. The Gateway's listeners
-# are named as the ports are: smtp, submission, submissions, imap, imaps, pop3, pop3s, account. The
+# are named as the ports are: smtp, submission, submissions, imap, imaps, pop3, pop3s, account, web. The
 # Services themselves can be of type ClusterIP then.
 gateway:
   enabled: false
@@ -425,7 +451,7 @@ networkPolicy:
   dns: []
   # Where the queue delivers to. Smart hosts and the hosts of config.routing.routes are added by their addresses;
   # of those that have names, only the ports are. Routing reaches the same networks at port 443, for MTA-STS,
-  # and rspamd at 443 and 11335.
+  # access at the port of the ACME CA, and rspamd at 443 and 11335.
   smtp:
     ports: [25]
     cidrs: [0.0.0.0/0, "::/0"]

@@ -522,3 +522,21 @@ tests:
     alert_rule_test:
       - {eval_time: 60m, alertname: PostinoSpamTrainingFails}
       - {eval_time: 60m, alertname: PostinoVerificationFails}
+
+  - name: ACME fails for hours, and then succeeds
+    interval: 1m
+    input_series:
+      - {series: 'postino_access_acme_missing_names{namespace="post",pod="mail-postino-access-a"}', values: "0x9 3x139 0x30"}
+      - {series: 'postino_access_acme_orders_total{namespace="post",pod="mail-postino-access-a",outcome="failed"}', values: "0x9 1x4 2x4 3x160"}
+      - {series: 'postino_access_acme_orders_total{namespace="post",pod="mail-postino-access-b",outcome="issued"}', values: "0x149 1x30"}
+    alert_rule_test:
+      - {eval_time: 129m, alertname: PostinoAcmeNamesMissing}
+      - {eval_time: 129m, alertname: PostinoAcmeOrdersFail}
+      - eval_time: 145m
+        alertname: PostinoAcmeNamesMissing
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - eval_time: 145m
+        alertname: PostinoAcmeOrdersFail
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 155m, alertname: PostinoAcmeNamesMissing}
+      - {eval_time: 155m, alertname: PostinoAcmeOrdersFail}

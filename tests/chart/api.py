@@ -19,7 +19,7 @@ RESOURCES = {
     # Every cluster has it.
     "apiregistration.k8s.io/v1": [("apiservices", "APIService")],
     "cert-manager.io/v1": [("certificates", "Certificate"), ("issuers", "Issuer")],
-    "networking.k8s.io/v1": [("networkpolicies", "NetworkPolicy")],
+    "networking.k8s.io/v1": [("ingresses", "Ingress"), ("networkpolicies", "NetworkPolicy")],
     "policy/v1": [("poddisruptionbudgets", "PodDisruptionBudget")],
 }
 

@@ -60,3 +60,12 @@
 - {values: {rspamd: {config: {actions.conf: {reject: 20}}}}, says: "at '/rspamd/config/actions.conf'"}
 - {values: {rspamd: {valkey: {maxMemory: 512Mi}}}, says: "at '/rspamd/valkey/maxMemory'"}
 - {values: {outboundCa: {existingConfigMap: cas}, config: {outbound: {ca_file: /ca.pem}}}, says: sets config.outbound.ca_file}
+# The web listener and ACME.
+- {values: {tls: {acme: true}}, says: "set now: acme, selfSigned"}
+- {values: {tls: {selfSigned: false, acme: true}}, says: tls.acme needs services.web.enabled}
+- {values: {tls: {selfSigned: false, acme: true}, services: {web: {enabled: true, ingress: {enabled: true}}}}, says: without services.web.ingress}
+- {values: {services: {web: {ingress: {enabled: true}}}}, says: needs services.web.enabled}
+- {values: {services: {web: {enabled: true, ingress: {enabled: true}}}}, says: need the names of your domains}
+- {values: {domains: [example.org], services: {web: {enabled: true, ingress: {enabled: true}}}}, says: services.web.type=ClusterIP}
+- {values: {domains: [example.org], services: {web: {enabled: true, type: ClusterIP, ingress: {enabled: true}}}}, says: ingress.proxies is not set}
+- {values: {config: {acme: {enabled: true}}}, says: additional properties 'enabled' not allowed}

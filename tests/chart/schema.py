@@ -13,6 +13,8 @@ OWNED = {
     "grpc.tls.authorities", "grpc.tls.trust_domain", "net.drain", "net.proxy_protocol_from",
     "store.shards", "store_client.endpoints", "routing_client.endpoints", "routing.postmaster",
     "telemetry.log", "telemetry.format", "telemetry.sampling", "telemetry.otlp_endpoint",
+    "acme.enabled", "web.tls", "web.proxies", "web.hostname", "web.imap_hostname", "web.pop3_hostname",
+    "web.submission_hostname",
 }
 
 
@@ -145,6 +147,8 @@ RULES = {
     "services.*.annotations": TEXTS,
     "services.*.labels": TEXTS,
     "services.*.loadBalancerSourceRanges": CIDRS,
+    "services.web.ingress.annotations": TEXTS,
+    "services.web.ingress.proxies": CIDRS,
     "networkPolicy.clientsFrom": OBJECTS,
     "networkPolicy.dns": OBJECTS,
     "networkPolicy.smtp.ports": {"type": "array", "items": PORT},
@@ -195,7 +199,8 @@ def value(default, path, config):
         return {"type": "object", "additionalProperties": False, "properties": POD}
     if path.startswith("services.") and path.endswith((".ports", ".nodePorts")):
         names = {"smtp": ["smtp"], "submission": ["submission", "submissions"],
-                 "imap": ["imap", "imaps"], "pop3": ["pop3", "pop3s"], "account": ["account"]}[path.split(".")[1]]
+                 "imap": ["imap", "imaps"], "pop3": ["pop3", "pop3s"], "account": ["account"],
+                 "web": ["web"]}[path.split(".")[1]]
         # null takes a port off the Service.
         port = {"anyOf": [PORT, {"type": "null"}]}
         return PORTS | {"properties": dict.fromkeys(names, port)}

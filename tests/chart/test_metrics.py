@@ -23,12 +23,13 @@ PROMETHEUS = os.path.join(os.path.dirname(PROMTOOL), "prometheus")
 ALICE, BOB, PASSWORD = "alice@example.org", "bob@example.org", "postino-dev"
 # Nobody listens there.
 DEAD = "127.0.0.1:1"
-LISTENERS = ("smtp", "submission", "submissions", "imap", "imaps", "pop3", "pop3s", "http", "admin")
-# Every check runs, and its peer is down.
+LISTENERS = ("smtp", "submission", "submissions", "imap", "imaps", "pop3", "pop3s", "web", "http", "admin")
+# Every check runs, as does ACME, and their peers are down.
 CHECKS = ("ingress.authentication.exempt=[]", "ingress.spam.allow_networks=[]", 'ingress.spam.dns_lists=["block.example"]',
           f"ingress.rspamd.url=http://{DEAD}", "ingress.rspamd.on_failure=accept", f"access.training.url=http://{DEAD}",
           "ingress.rates.exempt=[]", "ingress.rates.user_recipients_per_hour=5",
-          'outbound.tls_policy={"secure.example" = "encrypt"}')
+          'outbound.tls_policy={"secure.example" = "encrypt"}',
+          "hostname=mail.example.org", "acme.enabled=true", f"acme.directory=https://{DEAD}/directory")
 # What happens to be so, or not: labels whose values tell how something ended, or which certificates there are.
 FATES = "outcome|reason|code|result|site|certificate"
 

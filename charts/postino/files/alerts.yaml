@@ -318,7 +318,7 @@ groups:
           runbook_url: '{{ $runbooks }}/PostinoLogInsFail.md'
       - alert: PostinoConnectionsRejected
         expr: |
-          sum by (namespace, pod, listener) (rate({__name__=~"postino_(ingress|access_imap|access_pop3|access_page)_connections_rejected_total", reason=~"listener_full|not_accepted", {{ $pods }}}[5m])) > 0
+          sum by (namespace, pod, listener) (rate({__name__=~"postino_(ingress|access_imap|access_pop3|access_page|access_web)_connections_rejected_total", reason=~"listener_full|not_accepted", {{ $pods }}}[5m])) > 0
         for: 10m
         labels: {severity: warning, release: {{ $release }}}
         annotations:
@@ -367,3 +367,22 @@ groups:
           summary: 'the certificate for {{ "{{ $labels.certificate }}" }} ends soon'
           description: 'Whoever renews it should have done so by now. After its end, clients or our own processes refuse to talk.'
           runbook_url: '{{ $runbooks }}/PostinoCertificateExpires.md'
+      - alert: PostinoAcmeNamesMissing
+        expr: max by (namespace) (postino_access_acme_missing_names{ {{- $pods -}} }) > 0
+        for: 2h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'the ACME certificate lacks names'
+          description: 'Clients reject the certificate at these names. The access logs give the reason for each.'
+          runbook_url: '{{ $runbooks }}/PostinoAcmeNamesMissing.md'
+      - alert: PostinoAcmeOrdersFail
+        # Orders back off to one in 12 hours.
+        expr: |
+          sum by (namespace) (increase(postino_access_acme_orders_total{outcome="failed", {{ $pods }}}[2d])) > 2
+            unless sum by (namespace) (increase(postino_access_acme_orders_total{outcome="issued", {{ $pods }}}[2d])) > 0
+        for: 2h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'ACME orders keep failing'
+          description: 'The certificate is not renewed. The access logs give the reason.'
+          runbook_url: '{{ $runbooks }}/PostinoAcmeOrdersFail.md'

@@ -28,11 +28,11 @@ Which certificates a pod has: (list $ "ingress"), as JSON, the folder below /etc
 {{- $.Values.grpc.tls.existingSecrets | default (printf "%s-grpc" (include "postino.fullname" $)) }}-{{ index . 1 -}}
 {{- end -}}
 
-{{/* The Secret with the certificate for clients; empty if each pod makes its own. */}}
+{{/* The Secret with the certificate for clients; empty if each pod makes its own, or gets it by ACME. */}}
 {{- define "postino.tlsSecret" -}}
 {{- if .Values.tls.existingSecret -}}
 {{- .Values.tls.existingSecret -}}
-{{- else if not .Values.tls.selfSigned -}}
+{{- else if not (or .Values.tls.selfSigned .Values.tls.acme) -}}
 {{- include "postino.fullname" . }}-tls
 {{- end -}}
 {{- end -}}

@@ -103,7 +103,15 @@ these are others than before, its pods must start anew.
 {{- $own = set $own "tls" (ternary
       (dict "names" (include "postino.hosts" $ | fromJsonArray | rest))
       (dict "certificate" "/etc/postino/tls/tls.crt" "key" "/etc/postino/tls/tls.key")
-      $.Values.tls.selfSigned) -}}
+      (or $.Values.tls.selfSigned $.Values.tls.acme)) -}}
+{{- if $.Values.tls.acme -}}
+{{- $sections = append $sections "acme" -}}
+{{- $own = set $own "acme" (dict "enabled" true) -}}
+{{- end -}}
+{{- end -}}
+{{- if and (eq $role "access") $.Values.services.web.enabled -}}
+{{- $sections = append $sections "web" -}}
+{{- $own = set $own "web" (include "postino.web.settings" $ | fromJson) -}}
 {{- end -}}
 {{- end -}}
 {{- /* Who hashes passwords: also the store, when users change theirs. */ -}}

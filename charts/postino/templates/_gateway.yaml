@@ -1,7 +1,7 @@
 {{- if .Values.gateway.enabled }}
 {{- $full := include "postino.fullname" . }}
 {{- range $name, $service := .Values.services }}
-{{- if $service.enabled }}
+{{- if and $service.enabled (not (and (eq $name "web") (include "postino.web.proxied" $))) }}
 {{- $tier := include "postino.serviceTier" $name }}
 {{- range $port, $number := $service.ports }}
 ---

@@ -10,10 +10,11 @@
 {{- if .existingSecret }}{{- $tls = append $tls "existingSecret" }}{{- end -}}
 {{- if .certManager.enabled }}{{- $tls = append $tls "certManager" }}{{- end -}}
 {{- if or .certificate .key }}{{- $tls = append $tls "certificate and key" }}{{- end -}}
+{{- if .acme }}{{- $tls = append $tls "acme" }}{{- end -}}
 {{- if .selfSigned }}{{- $tls = append $tls "selfSigned" }}{{- end -}}
 {{- end -}}
 {{- if ne (len $tls) 1 -}}
-{{- fail (printf "\n\ntls: exactly one of existingSecret, certManager.enabled, certificate and key, selfSigned must be set; set now: %s" (join ", " $tls | default "none")) -}}
+{{- fail (printf "\n\ntls: exactly one of existingSecret, certManager.enabled, certificate and key, acme, selfSigned must be set; set now: %s" (join ", " $tls | default "none")) -}}
 {{- end -}}
 {{- if and (or .Values.tls.certificate .Values.tls.key) (not (and .Values.tls.certificate .Values.tls.key)) -}}
 {{- fail "\n\ntls.certificate and tls.key must be set together" -}}
@@ -40,6 +41,7 @@
 {{- if and .Values.cluster.restore (not (or .Values.backup.enabled .Values.backup.persistence.existingClaim)) -}}
 {{- fail (printf "\n\ncluster.restore: on which volume is the backup %s?\n  helm … --set backup.persistence.existingClaim=NAME" .Values.cluster.restore) -}}
 {{- end -}}
+{{- include "postino.guards.web" . -}}
 {{- include "postino.guards.kinds" . -}}
 {{- include "postino.guards.names" . -}}
 {{- include "postino.guards.upgrade" (dict

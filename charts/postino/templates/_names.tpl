@@ -73,6 +73,8 @@ labels:
 {{- $name := index . 1 -}}
 {{- $service := index $.Values.services $name -}}
 {{- $apart := and (ne $name "smtp") (eq $service.type "LoadBalancer") (not $.Values.gateway.enabled) -}}
+{{- /* An ingress controller has its own address too. */ -}}
+{{- if and (eq $name "web") (include "postino.web.proxied" $) }}{{- $apart = true }}{{- end -}}
 {{- $service.hostname | default (ternary (printf "%s.%s" $name $.Values.hostname) $.Values.hostname $apart) -}}
 {{- end -}}
 
@@ -82,6 +84,8 @@ labels:
 {{- range $name, $service := .Values.services -}}
 {{- if $service.enabled }}{{- $hosts = append $hosts (include "postino.host" (list $ $name)) }}{{- end -}}
 {{- end -}}
+{{- /* ACME adds the names of the hosted domains by itself. */ -}}
+{{- if not .Values.tls.acme }}{{- $hosts = concat $hosts (include "postino.web.hosts" . | fromJsonArray) }}{{- end -}}
 {{- $hosts | uniq | toJson -}}
 {{- end -}}
 

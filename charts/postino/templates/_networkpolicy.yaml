@@ -74,7 +74,15 @@ spec:
 {{- with $callers }}{{- $in = append $in (dict "from" . "ports" $grpc) }}{{- end }}
 {{- /* Clients, and the pod of helm test, which is one. */ -}}
 {{- $clients := list }}
-{{- range $number := values (include "postino.clientPorts" (list $ $role) | fromJson) | sortAlpha }}
+{{- $public := include "postino.clientPorts" (list $ $role) | fromJson }}
+{{- if and $public.web (include "postino.web.proxied" $) }}
+{{- /* The ingress controller. Some network plugins match no pod by its address. */ -}}
+{{- $proxies := list (dict "namespaceSelector" (dict)) }}
+{{- range $.Values.services.web.ingress.proxies }}{{- $proxies = append $proxies (dict "ipBlock" (dict "cidr" .)) }}{{- end }}
+{{- $in = append $in (dict "from" $proxies "ports" (list (dict "protocol" "TCP" "port" (int $public.web)))) }}
+{{- $public = omit $public "web" }}
+{{- end }}
+{{- range $number := values $public | sortAlpha }}
 {{- $clients = append $clients (dict "protocol" "TCP" "port" (int $number)) }}
 {{- end }}
 {{- if $clients }}
@@ -127,6 +135,13 @@ spec:
 {{- $rule := dict "ports" (list (dict "protocol" "TCP" "port" (int $at.port))) }}
 {{- with $at.cidr }}{{- $rule = set $rule "to" (list (dict "ipBlock" (dict "cidr" .))) }}{{- end }}
 {{- $out = append $out $rule }}
+{{- end }}
+{{- /* The ACME CA. */ -}}
+{{- if and (eq $role "access") $.Values.tls.acme }}
+{{- $host := (urlParse (dig "acme" "directory" "" $.Values.config)).host }}
+{{- $at := include "postino.address" (ternary $host (printf "%s:443" $host) (regexMatch ":[0-9]+$" $host)) | fromJson }}
+{{- $to := ternary $internet (list (dict "ipBlock" (dict "cidr" $at.cidr))) (empty $at.cidr) }}
+{{- $out = append $out (dict "to" $to "ports" (list (dict "protocol" "TCP" "port" (int $at.port)))) }}
 {{- end }}
 {{- /* The Internet. Routing fetches MTA-STS policies; the queue reaches other servers, routes and smart hosts. */ -}}
 {{- $outbound := include "postino.outbound" $ | fromJson }}

@@ -86,6 +86,7 @@ by which the others know it again when it comes back without its disk.
 {{- define "postino.clientPorts" -}}
 {{- $access := dict "imap" 2143 "imaps" 2993 "pop3" 2110 "pop3s" 2995 -}}
 {{- if (index . 0).Values.services.account.enabled }}{{- $access = set $access "account" 2443 }}{{- end -}}
+{{- if (index . 0).Values.services.web.enabled }}{{- $access = set $access "web" 2480 }}{{- end -}}
 {{- get (dict
       "ingress" (dict "smtp" 2525 "submission" 2587 "submissions" 2465)
       "access" $access) (index . 1) | default dict | toJson -}}

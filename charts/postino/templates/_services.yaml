@@ -36,7 +36,7 @@ spec:
   ports:
     {{- range $port, $number := $service.ports }}
     - name: {{ $port }}
-      port: {{ int $number }}
+      port: {{ if and (eq $name "web") (include "postino.web.proxied" $) }}80{{ else }}{{ int $number }}{{ end }}
       targetPort: {{ $port }}
       {{- if and (ne $service.type "ClusterIP") (index $service.nodePorts $port) }}
       nodePort: {{ index $service.nodePorts $port | int }}

@@ -45,6 +45,13 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
     - from:
+      - namespaceSelector: {}
+      - ipBlock:
+          cidr: 10.244.0.0/16
+      ports:
+      - port: 2480
+        protocol: TCP
+    - from:
       - ipBlock:
           cidr: 198.51.100.0/24
       - podSelector:
@@ -259,6 +266,8 @@ spec:
       - port: 2143
         protocol: TCP
       - port: 2443
+        protocol: TCP
+      - port: 2480
         protocol: TCP
       - port: 2993
         protocol: TCP
@@ -1529,6 +1538,7 @@ data:
     imaps = "[::]:2993"
     pop3 = "[::]:2110"
     pop3s = "[::]:2995"
+    web = "[::]:2480"
     
     [net]
     drain = "30s"
@@ -1574,6 +1584,13 @@ data:
     [tls]
     certificate = "/etc/postino/tls/tls.crt"
     key = "/etc/postino/tls/tls.key"
+    
+    [web]
+    hostname = "web.mail.example.org"
+    imap_hostname = "mail.example.org"
+    pop3_hostname = "mail.example.org"
+    proxies = ["10.244.0.0/16"]
+    submission_hostname = "mail.example.org"
 ---
 # Source: postino/templates/objects.yaml
 # _configmap.yaml
@@ -1901,7 +1918,7 @@ data:
             {"refId": "C", "legendFormat": "POP3 {{result}}", "expr": "sum by (result) (rate(postino_access_pop3_logins_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]},
         {"id": 24, "type": "timeseries", "title": "Open sessions", "gridPos": {"x": 16, "y": 39, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "By listener", "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
           "targets": [
-            {"refId": "A", "legendFormat": "{{listener}}", "expr": "sum by (listener) ({__name__=~\"postino_(ingress|access_imap|access_pop3|access_page)_sessions\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
+            {"refId": "A", "legendFormat": "{{listener}}", "expr": "sum by (listener) ({__name__=~\"postino_(ingress|access_imap|access_pop3|access_page|access_web)_sessions\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
         {"id": 25, "type": "row", "title": "Between the services: rate, errors, duration", "gridPos": {"x": 0, "y": 47, "w": 24, "h": 1}},
         {"id": 26, "type": "timeseries", "title": "Calls", "gridPos": {"x": 0, "y": 48, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0}, "overrides": []},
           "targets": [
@@ -1921,10 +1938,10 @@ data:
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "process_resident_memory_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} and on (instance) postino_build_info{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
         {"id": 32, "type": "timeseries", "title": "Connections turned away", "gridPos": {"x": 16, "y": 57, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0, "noValue": "None"}, "overrides": []},
           "targets": [
-            {"refId": "A", "legendFormat": "{{listener}}: {{reason}}", "expr": "sum by (listener, reason) (rate({__name__=~\"postino_(ingress|access_imap|access_pop3|access_page)_connections_rejected_total\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])) > 0"}]},
+            {"refId": "A", "legendFormat": "{{listener}}: {{reason}}", "expr": "sum by (listener, reason) (rate({__name__=~\"postino_(ingress|access_imap|access_pop3|access_page|access_web)_connections_rejected_total\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])) > 0"}]},
         {"id": 33, "type": "timeseries", "title": "Sessions, of those that may be open", "gridPos": {"x": 0, "y": 65, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "Of the process that is the fullest, by listener", "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "max": 1}, "overrides": []},
           "targets": [
-            {"refId": "A", "legendFormat": "{{listener}}", "expr": "max by (listener) ({__name__=~\"postino_(ingress|access_imap|access_pop3|access_page)_sessions\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} / {__name__=~\"postino_(ingress|access_imap|access_pop3|access_page)_sessions_limit\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
+            {"refId": "A", "legendFormat": "{{listener}}", "expr": "max by (listener) ({__name__=~\"postino_(ingress|access_imap|access_pop3|access_page|access_web)_sessions\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} / {__name__=~\"postino_(ingress|access_imap|access_pop3|access_page|access_web)_sessions_limit\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
         {"id": 34, "type": "timeseries", "title": "Passwords hashed, of those that may be at once", "gridPos": {"x": 8, "y": 65, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "max": 1}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_password_hashes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} / postino_password_hashes_limit{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
@@ -2529,6 +2546,33 @@ spec:
       targetPort: submissions
 ---
 # Source: postino/templates/objects.yaml
+# _services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-web
+  namespace: post
+  labels:
+    app.kubernetes.io/component: access
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: postino-0.1.0
+spec:
+  type: ClusterIP
+  ipFamilyPolicy: PreferDualStack
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: access
+  ports:
+    - name: web
+      port: 80
+      targetPort: web
+---
+# Source: postino/templates/objects.yaml
 # _jaeger.yaml
 apiVersion: v1
 kind: Service
@@ -3112,7 +3156,7 @@ spec:
         app.kubernetes.io/version: 0.1.0
         team: mail
       annotations:
-        checksum/config: 60189fb6b2383f48946abc1334c5fa62f44ff5395955cbba7be193bdc1859c50
+        checksum/config: f6820c517a18375fe340eaba905a13b402d5e4c6c1245079793b781aa643b848
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3177,6 +3221,7 @@ spec:
             - {name: imaps, containerPort: 2993}
             - {name: pop3, containerPort: 2110}
             - {name: pop3s, containerPort: 2995}
+            - {name: web, containerPort: 2480}
           # The process listens at once and answers when all its roles have started. (These probes take no names
           # of ports.)
           startupProbe:
@@ -4032,6 +4077,60 @@ spec:
                 claimName: mail-postino-backup
 ---
 # Source: postino/templates/objects.yaml
+# _web.yaml
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: mail-postino-web
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: access
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.1.0
+  annotations:
+    example.org/owner: mail
+spec:
+  ingressClassName: "edge"
+  tls:
+    - hosts:
+        - mta-sts.example.org
+        - autoconfig.example.org
+        - autodiscover.example.org
+        - mta-sts.example.net
+        - autoconfig.example.net
+        - autodiscover.example.net
+      secretName: "mail-postino-tls"
+  rules:
+    - host: mta-sts.example.org
+      http:
+        paths:
+          - {path: /, pathType: Prefix, backend: {service: {name: mail-postino-web, port: {name: web}}}}
+    - host: autoconfig.example.org
+      http:
+        paths:
+          - {path: /, pathType: Prefix, backend: {service: {name: mail-postino-web, port: {name: web}}}}
+    - host: autodiscover.example.org
+      http:
+        paths:
+          - {path: /, pathType: Prefix, backend: {service: {name: mail-postino-web, port: {name: web}}}}
+    - host: mta-sts.example.net
+      http:
+        paths:
+          - {path: /, pathType: Prefix, backend: {service: {name: mail-postino-web, port: {name: web}}}}
+    - host: autoconfig.example.net
+      http:
+        paths:
+          - {path: /, pathType: Prefix, backend: {service: {name: mail-postino-web, port: {name: web}}}}
+    - host: autodiscover.example.net
+      http:
+        paths:
+          - {path: /, pathType: Prefix, backend: {service: {name: mail-postino-web, port: {name: web}}}}
+---
+# Source: postino/templates/objects.yaml
 # _tls.yaml
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -4055,6 +4154,13 @@ spec:
   dnsNames:
     - mail.example.org
     - account.example.org
+    - web.mail.example.org
+    - mta-sts.example.org
+    - autoconfig.example.org
+    - autodiscover.example.org
+    - mta-sts.example.net
+    - autoconfig.example.net
+    - autodiscover.example.net
     - imap.example.org
     - smtp.example.org
   duration: 2160h
@@ -4617,7 +4723,7 @@ spec:
             runbook_url: 'deploy/runbooks/PostinoLogInsFail.md'
         - alert: PostinoConnectionsRejected
           expr: |
-            sum by (namespace, pod, listener) (rate({__name__=~"postino_(ingress|access_imap|access_pop3|access_page)_connections_rejected_total", reason=~"listener_full|not_accepted", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[5m])) > 0
+            sum by (namespace, pod, listener) (rate({__name__=~"postino_(ingress|access_imap|access_pop3|access_page|access_web)_connections_rejected_total", reason=~"listener_full|not_accepted", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[5m])) > 0
           for: 10m
           labels: {severity: warning, release: "mail"}
           annotations:
@@ -4666,6 +4772,25 @@ spec:
             summary: 'the certificate for {{ $labels.certificate }} ends soon'
             description: 'Whoever renews it should have done so by now. After its end, clients or our own processes refuse to talk.'
             runbook_url: 'deploy/runbooks/PostinoCertificateExpires.md'
+        - alert: PostinoAcmeNamesMissing
+          expr: max by (namespace) (postino_access_acme_missing_names{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          for: 2h
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'the ACME certificate lacks names'
+            description: 'Clients reject the certificate at these names. The access logs give the reason for each.'
+            runbook_url: 'deploy/runbooks/PostinoAcmeNamesMissing.md'
+        - alert: PostinoAcmeOrdersFail
+          # Orders back off to one in 12 hours.
+          expr: |
+            sum by (namespace) (increase(postino_access_acme_orders_total{outcome="failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[2d])) > 2
+              unless sum by (namespace) (increase(postino_access_acme_orders_total{outcome="issued", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[2d])) > 0
+          for: 2h
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'ACME orders keep failing'
+            description: 'The certificate is not renewed. The access logs give the reason.'
+            runbook_url: 'deploy/runbooks/PostinoAcmeOrdersFail.md'
 ---
 # Source: postino/templates/objects.yaml
 # _tiers.yaml

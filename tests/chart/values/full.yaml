@@ -98,6 +98,10 @@ services:
     loadBalancerSourceRanges: [0.0.0.0/0]
   imap: {externalTrafficPolicy: Cluster, labels: {protocol: imap}}
   account: {enabled: true, hostname: account.example.org}
+  web:
+    enabled: true
+    type: ClusterIP
+    ingress: {enabled: true, className: edge, annotations: {example.org/owner: mail}, proxies: [10.244.0.0/16]}
 gateway: {enabled: true, name: edge, namespace: gateways}
 networkPolicy:
   clientsFrom: [{ipBlock: {cidr: 198.51.100.0/24}}]

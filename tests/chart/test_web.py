@@ -1,0 +1,101 @@
+"""The web listener in the chart: its Service or Ingress, its certificate, and ACME."""
+import tempfile
+import tomllib
+import unittest
+
+import binary
+import chart
+
+NAMES = {f"{name}.example.org" for name in ("mta-sts", "autoconfig", "autodiscover")}
+DIRECT = {"domains": ["example.org"], "services": {"web": {"enabled": True}}}
+PROXIED = chart.merged(DIRECT, {"services": {"web": {
+    "type": "ClusterIP", "ingress": {"enabled": True, "className": "edge", "proxies": ["10.244.0.0/16"]}}}})
+MANAGED = {"tls": {"selfSigned": False, "certManager": {"enabled": True, "issuerRef": {"name": "public"}}}}
+ACME = chart.merged(DIRECT, {"tls": {"selfSigned": False, "acme": True}})
+
+
+def settings(objects, role="access"):
+    return tomllib.loads(chart.settings(objects, role))
+
+
+def rules(objects, role, direction, port):
+    policy = chart.named(objects, "NetworkPolicy", f"-{role}")["spec"]
+    return [rule for rule in policy[direction] if {"protocol": "TCP", "port": port} in rule["ports"]]
+
+
+class Web(unittest.TestCase):
+    def test_it_is_off_by_default(self):
+        objects = chart.rendered(MANAGED | {"domains": ["example.org"]})
+        self.assertNotIn("web", settings(objects)["listen"])
+        self.assertEqual(rules(objects, "access", "ingress", 2480) + rules(objects, "access", "egress", 443), [])
+        self.assertFalse(NAMES & set(chart.named(objects, "Certificate", "mail-postino")["spec"]["dnsNames"]))
+
+    def test_a_load_balancer_leads_to_https_with_every_name(self):
+        objects = chart.rendered(DIRECT | MANAGED)
+        ports = chart.named(objects, "Service", "-web")["spec"]["ports"]
+        self.assertEqual(ports, [{"name": "web", "port": 443, "targetPort": "web"}])
+        web = settings(objects)["web"]
+        self.assertEqual(web, {"hostname": "web.mail.example.org"} | {
+            f"{name}_hostname": f"{name}.mail.example.org" for name in ("imap", "pop3", "submission")})
+        certified = chart.named(objects, "Certificate", "mail-postino")["spec"]["dnsNames"]
+        self.assertLessEqual(NAMES | set(web.values()), set(certified))
+        self.assertLessEqual(NAMES, set(settings(chart.rendered(DIRECT))["tls"]["names"]))
+        self.assertEqual([rule.get("from") for rule in rules(objects, "access", "ingress", 2480)], [None])
+
+    def test_an_ingress_leads_to_plain_http(self):
+        objects = chart.rendered(PROXIED | MANAGED | {"gateway": {"enabled": True, "name": "edge"}})
+        ingress = chart.named(objects, "Ingress", "-web")["spec"]
+        certificate = chart.named(objects, "Certificate", "mail-postino")["spec"]
+        tls, = ingress["tls"]
+        self.assertEqual((set(tls["hosts"]), tls["secretName"]), (NAMES, certificate["secretName"]))
+        self.assertLessEqual(NAMES, set(certificate["dnsNames"]))
+        self.assertEqual({rule["host"] for rule in ingress["rules"]}, NAMES)
+        # Some controllers take a backend at port 443 for HTTPS.
+        self.assertEqual(chart.named(objects, "Service", "-web")["spec"]["ports"][0]["port"], 80)
+        self.assertNotIn("mail-postino-web", [one["metadata"]["name"] for one in objects if one["kind"] == "TCPRoute"])
+        web = settings(objects)["web"]
+        self.assertEqual((web["proxies"], web["hostname"]), (["10.244.0.0/16"], "web.mail.example.org"))
+        self.assertEqual([rule["from"] for rule in rules(objects, "access", "ingress", 2480)],
+                         [[{"namespaceSelector": {}}, {"ipBlock": {"cidr": "10.244.0.0/16"}}]])
+
+    def test_acme_replaces_the_secret(self):
+        objects = chart.rendered(ACME)
+        for role, pod in chart.tiers(objects):
+            self.assertNotIn("tls", [volume["name"] for volume in pod["volumes"]], role)
+        for role in ("ingress", "access"):
+            self.assertEqual(settings(objects, role)["acme"], {"enabled": True})
+            self.assertEqual(list(settings(objects, role)["tls"]), ["names"])
+
+    def test_only_access_reaches_the_ca(self):
+        for directory, port, networks in (
+            (None, 443, ["0.0.0.0/0", "::/0"]),
+            ("https://ca.example:8443/directory", 8443, ["0.0.0.0/0", "::/0"]),
+            ("https://10.0.0.4/directory", 443, ["10.0.0.4/32"]),
+            ("https://[fd00::4]:9000/directory", 9000, ["fd00::4/128"]),
+        ):
+            with self.subTest(directory=directory):
+                objects = chart.rendered(ACME | {"config": {"acme": {"directory": directory} if directory else {}}})
+                rule, = rules(objects, "access", "egress", port)
+                self.assertEqual([peer["ipBlock"]["cidr"] for peer in rule["to"]], networks)
+                self.assertEqual(rules(objects, "ingress", "egress", port), [])
+
+    def test_a_setting_restarts_the_pods_that_read_it(self):
+        def pods(config):
+            found = chart.rendered(ACME | {"config": config})
+            return {one["metadata"]["name"].rsplit("-", 1)[-1]: one["spec"]["template"]
+                    for one in found if one["kind"] in ("StatefulSet", "Deployment")}
+
+        before = pods({})
+        for config, roles in (({"web": {"mta_sts": {"mode": "enforce"}}}, {"access"}),
+                              ({"acme": {"contact": "postmaster@example.org"}}, {"ingress", "access"})):
+            self.assertEqual({role for role, pod in pods(config).items() if pod != before[role]}, roles)
+
+    @unittest.skipUnless(binary.PATH, binary.MISSING)
+    def test_the_binary_accepts_the_settings(self):
+        for values in (DIRECT, PROXIED, ACME):
+            objects = chart.rendered(values)
+            for role in ("ingress", "access"):
+                with self.subTest(values=values, role=role), tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
+                    file.write(chart.settings(objects, role))
+                    file.flush()
+                    binary.run("config", "check", "--config", file.name)
