@@ -30,7 +30,7 @@ impl From<Hosts> for Route {
         Self {
             site: plan.site,
             hops: plan.hosts.into_iter().map(hop).collect(),
-            smart_host: String::new(),
+            ..Self::default()
         }
     }
 }

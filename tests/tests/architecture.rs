@@ -8,7 +8,7 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 8] = [
+const PURE: [&str; 9] = [
     "postino-types",
     "postino-smtp",
     "postino-imap",
@@ -17,6 +17,7 @@ const PURE: [&str; 8] = [
     "postino-milter",
     "postino-dkim",
     "postino-archive",
+    "postino-report",
 ];
 const SERVICES: [&str; 6] = [
     "postino-store",
@@ -182,7 +183,8 @@ fn dependencies_point_one_way() -> Result<()> {
         "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" | "postino-milter"
         | "postino-dkim" => 1,
         "postino-config" | "postino-telemetry" | "postino-tls" | "postino-proto"
-        | "postino-net" | "postino-client" | "postino-archive" | "postino-rspamd" => 2,
+        | "postino-net" | "postino-client" | "postino-archive" | "postino-rspamd"
+        | "postino-report" => 2,
         "postino-admin" => 4,
         "postino" | "postino-tests" => 5,
         _ => 3,

@@ -29,7 +29,7 @@ pub enum AuditAction {
 }
 
 /// A time in the past.
-fn since(text: &str) -> Result<Timestamp, String> {
+pub(crate) fn since(text: &str) -> Result<Timestamp, String> {
     if let Ok(ago) = text.parse::<Duration>() {
         let time = Timestamp::now().checked_sub(ago.get());
         return time.map_err(|error| error.to_string());

@@ -25,6 +25,7 @@ pub mod ports;
 mod progress;
 pub mod queue;
 mod removal;
+pub mod reports;
 pub mod setup;
 pub mod target;
 pub mod trace;

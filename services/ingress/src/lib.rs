@@ -20,6 +20,7 @@ use std::sync::Arc;
 use postino_client::credential::Authenticator;
 use postino_client::{RoutingClient, StoreClient};
 use postino_config::PlaintextPolicy;
+use postino_config::reports::ReportsConfig;
 use postino_net::{Listeners, NetConfig, Shutdown, TlsAcceptor};
 use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
@@ -33,7 +34,11 @@ pub use spam::config::{MilterAddress, MilterConfig, OnFailure, RspamdConfig, Spa
 pub use spam::dns_list::DnsList;
 pub use spam::sender::SenderPattern;
 
+use checks::DmarcCounts;
 use server::{Port, Server};
+
+/// Time to save the counts for DMARC reports when the process stops.
+const LAST_SAVE: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// The ports of the service; those that are not there are not served.
 #[derive(Debug, Default)]
@@ -91,8 +96,23 @@ pub async fn run(
     surroundings: Surroundings,
     shutdown: Shutdown,
 ) {
+    let reports = ReportsConfig::default();
+    run_with_reports(config, reports, listeners, clients, surroundings, shutdown).await;
+}
+
+/// Like [`run`], and counts DMARC results if `reports` turns their sending on.
+pub async fn run_with_reports(
+    config: IngressConfig,
+    reports: ReportsConfig,
+    listeners: IngressListeners,
+    clients: Clients,
+    surroundings: Surroundings,
+    shutdown: Shutdown,
+) {
     let tls = surroundings.tls.is_some();
-    let server = Server::new(config, clients, surroundings, shutdown);
+    let counts = || DmarcCounts::new(&reports, clients.store.clone(), &surroundings.registry);
+    let counts = reports.send_dmarc.then(counts).map(Arc::new);
+    let server = Server::new(config, clients, surroundings, counts.clone(), shutdown);
     let mut tasks = JoinSet::new();
     for (listener, port) in [
         (listeners.smtp, Port::Exchange),
@@ -106,5 +126,16 @@ pub async fn run(
             ));
         }
     }
-    tasks.join_all().await;
+    let Some(counts) = counts else {
+        tasks.join_all().await;
+        return;
+    };
+    tokio::select! {
+        _ = tasks.join_all() => {}
+        () = role(Role::Ingress, counts.keep_saving()) => {}
+    }
+    let saved = tokio::time::timeout(LAST_SAVE, role(Role::Ingress, counts.save()));
+    if saved.await.is_err() {
+        tracing::warn!("the latest DMARC counts were not saved");
+    }
 }

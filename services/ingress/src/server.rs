@@ -9,7 +9,7 @@ use postino_net::{
 use postino_smtp::server::{AuthOffer, PlaintextAuth, Role, Settings, TlsOffer};
 use tokio::net::TcpListener;
 
-use crate::checks::Checks;
+use crate::checks::{Checks, DmarcCounts};
 use crate::cluster_age::ClusterAge;
 use crate::metrics::Metrics;
 use crate::rates::Rates;
@@ -57,12 +57,13 @@ impl Server {
         config: IngressConfig,
         clients: Clients,
         surroundings: Surroundings,
+        counts: Option<Arc<DmarcCounts>>,
         shutdown: Shutdown,
     ) -> Arc<Self> {
         let metrics = Metrics::new(&surroundings.registry);
         Arc::new(Self {
             cluster_age: ClusterAge::new(clients.store.clone()),
-            checks: Checks::new(&config, &clients, &surroundings),
+            checks: Checks::new(&config, &clients, &surroundings, counts),
             rates: Rates::new(&config.rates),
             memory: LetterMemory::new(config.letter_memory, &config.rates.exempt),
             config,

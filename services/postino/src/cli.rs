@@ -15,6 +15,7 @@ use postino_admin::certificates::CertificatesArgs;
 use postino_admin::cluster::ClusterAction;
 use postino_admin::domain::DomainCommand;
 use postino_admin::queue::QueueAction;
+use postino_admin::reports::ReportsArgs;
 use postino_admin::setup::SetupArgs;
 use postino_admin::target::Target;
 use postino_admin::trace::TraceArgs;
@@ -84,6 +85,8 @@ pub(crate) enum Command {
     },
     /// Tell the story of a letter: where it came from, each attempt, and where it is now.
     Trace(TraceArgs),
+    /// Show the DMARC and TLS reports that other mail systems have sent about the hosted domains.
+    Reports(ReportsArgs),
     /// Write an account's mail to files that other programs read.
     Export(ExportArgs),
     /// File mail from a Maildir, an mbox file, or a tree of either, into an account's mailboxes.

@@ -15,6 +15,7 @@ use postino_admin::output;
 use postino_admin::target::DEFAULT_DATA;
 use postino_client::{RoutingClientConfig, StoreClientConfig};
 use postino_config::outbound::OutboundConfig;
+use postino_config::reports::ReportsConfig;
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
 use postino_ingress::IngressConfig;
 use postino_net::NetConfig;
@@ -48,6 +49,7 @@ pub(crate) struct Config {
     pub(crate) routing_client: RoutingClientConfig,
     pub(crate) queue: QueueConfig,
     pub(crate) outbound: OutboundConfig,
+    pub(crate) reports: ReportsConfig,
     pub(crate) ingress: IngressConfig,
     pub(crate) access: AccessConfig,
     pub(crate) web: WebConfig,
@@ -111,6 +113,7 @@ impl Config {
         self.routing_client.check()?;
         self.queue.check()?;
         self.outbound.check()?;
+        self.reports.check()?;
         self.ingress.check()?;
         self.access.check()?;
         self.auth.check()?;

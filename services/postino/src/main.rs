@@ -73,6 +73,9 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Trace(TraceArgs { queue_id, target }) => {
             (target.json, admin::trace::run(&queue_id, target).await)
         }
+        Command::Reports(arguments) => {
+            (arguments.target.json, admin::reports::run(arguments).await)
+        }
         Command::Export(ExportArgs {
             address,
             directory,

@@ -34,6 +34,7 @@ pub mod ports;
 mod record;
 mod remote;
 pub mod rendezvous;
+mod reports;
 mod run;
 pub mod schedule;
 mod service;
@@ -48,5 +49,6 @@ mod work;
 
 pub use config::{QueueConfig, RemoteConfig, Starttls};
 pub use dkim::rotate_dkim_keys;
+pub use reports::Reporter;
 pub use run::{Clients, DeliveryQueue, QueueError};
 pub use service::QueueService;

@@ -1,6 +1,6 @@
 //! The running queue: its parts put together, started, and stopped in order.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -23,6 +23,7 @@ use crate::notify::Notifier;
 use crate::peers::{Identity, Peers, announce, leave};
 use crate::ports::{Routing, Store};
 use crate::remote::{OldRouting, Remote, SessionSettings, check_passwords};
+use crate::reports::Reporter;
 use crate::service::QueueService;
 use crate::settle::SettleSettings;
 use crate::shard::{ShardSettings, work_shard};
@@ -131,6 +132,7 @@ impl DeliveryQueue {
             retry,
             schedule: config.schedule(),
             metrics: metrics.clone(),
+            tls_counts: OnceLock::new(),
         });
         Metrics::watch(registry, Arc::clone(&remote.sites), config.active_letters);
         let desk = Arc::new(Desk {
@@ -166,6 +168,13 @@ impl DeliveryQueue {
             view,
             metrics,
         })
+    }
+
+    /// Lets `reporter` count this queue's sessions, if it sends TLS reports.
+    pub fn report_to(&self, reporter: &Reporter) {
+        if let Some(counts) = &reporter.tls {
+            self.remote.tls_counts.get_or_init(|| Arc::clone(counts));
+        }
     }
 
     /// The gRPC service that other queue processes call.

@@ -11,16 +11,19 @@ mod greylist;
 mod milter;
 mod outcome;
 mod own_results;
+mod reports;
 mod reputation;
 mod rspamd;
 mod run;
 
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use postino_types::{AccountId, QueueId, ReversePath};
 
+pub(crate) use authentication::DmarcCounts;
 pub(crate) use edit::{Edit, NewField, edited};
 pub(crate) use outcome::{Outcome, Verdict, combine};
 pub(crate) use run::SessionChecks;
@@ -39,6 +42,7 @@ impl Checks {
         config: &IngressConfig,
         clients: &Clients,
         surroundings: &Surroundings,
+        counts: Option<Arc<DmarcCounts>>,
     ) -> Self {
         let mut checks: Vec<Box<dyn Check>> = vec![
             Box::new(OwnResults(surroundings.hostname.clone())),
@@ -46,9 +50,12 @@ impl Checks {
                 &config.authentication,
                 clients,
                 surroundings,
+                counts,
             )),
         ];
         checks.extend(filters::filters(config, clients, surroundings));
+        let reports = reports::Reports::new(clients.store.clone(), &surroundings.registry);
+        checks.push(Box::new(reports));
         Self(checks)
     }
 

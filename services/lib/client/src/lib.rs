@@ -31,6 +31,7 @@ pub use error::CallError;
 pub use items::Items;
 pub use queue::QueueClient;
 pub use routing::{RoutingClient, RoutingClientConfig};
+pub use store::reports::REPORT_COUNTS_LIFETIME;
 pub use store::{BodyStream, StoreClient, StoreClientConfig};
 pub use upload::{AcceptError, AcceptUpload, AppendUpload, UploadError};
 pub use within::InProcessListener;

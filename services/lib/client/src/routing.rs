@@ -8,6 +8,7 @@ use postino_config::{Duration, SettingError};
 use postino_proto::routing::v1::authentication_client::AuthenticationClient;
 use postino_proto::routing::v1::forwarding_client::ForwardingClient;
 use postino_proto::routing::v1::outbound_client::OutboundClient;
+use postino_proto::routing::v1::reporting_client::ReportingClient;
 use postino_proto::routing::v1::reputation_client::ReputationClient;
 use postino_proto::routing::v1::routing_client::RoutingClient as Stub;
 use postino_proto::routing::v1::selectors_client::SelectorsClient;
@@ -16,6 +17,7 @@ use postino_proto::routing::v1::{
     ResolveRequest, ResolveResponse, RewriteRequest, RewriteResponse, VerifyRequest,
     VerifyResponse,
 };
+use postino_proto::routing::v1::{FindDestinationsRequest, FindDestinationsResponse};
 use postino_proto::routing::v1::{FindRouteRequest, FindRouteResponse};
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
 use postino_telemetry::Role;
@@ -123,6 +125,21 @@ impl RoutingClient {
             async move {
                 let mut stub = SelectorsClient::new(channel);
                 Ok(stub.look_up_selector(request).await?.into_inner().records)
+            }
+        })
+        .await
+    }
+
+    /// Where a domain's aggregate reports go.
+    pub async fn find_destinations(
+        &self,
+        request: FindDestinationsRequest,
+    ) -> Result<FindDestinationsResponse, CallError> {
+        self.call(|channel| {
+            let request = request.clone();
+            async move {
+                let mut stub = ReportingClient::new(channel);
+                Ok(stub.find_destinations(request).await?.into_inner())
             }
         })
         .await

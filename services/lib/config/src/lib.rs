@@ -9,6 +9,7 @@ mod duration;
 mod grpc;
 mod layers;
 pub mod outbound;
+pub mod reports;
 mod rule;
 mod secret;
 mod shared;

@@ -37,6 +37,10 @@ pub const NAMES: &[&str] = &[
     "imap.notify",
     // One spam check: the client's reputation, greylisting, rspamd or a milter.
     "mail.spam_check",
+    // Parsing and storing the aggregate reports of a message to a postmaster.
+    "mail.read_report",
+    // An aggregate report that is composed and queued; a new trace.
+    "create mail.report",
 ];
 
 /// Keys of attributes.

@@ -85,11 +85,9 @@ const TABLE: &[Row] = &[
     ("postino.store.v1.Domains", &["ListHosted"], &[ACCESS]),
     ("postino.admin.v1.Web", &["GetSite"], &[ADMIN, STORE]),
     // The spool: ingress brings letters, the queue works them off.
-    (
-        "postino.store.v1.Spool",
-        &["Accept", "ResolveAccept"],
-        &[INGRESS],
-    ),
+    ("postino.store.v1.Spool", &["ResolveAccept"], &[INGRESS]),
+    // The queue submits aggregate reports.
+    ("postino.store.v1.Spool", &["Accept"], &[INGRESS, QUEUE]),
     (
         "postino.store.v1.Spool",
         &[
@@ -171,6 +169,18 @@ const TABLE: &[Row] = &[
         "postino.routing.v1.Reputation",
         &["LookUpClient"],
         &[INGRESS],
+    ),
+    // Aggregate reports.
+    ("postino.store.v1.ReportIntake", &["AddReport"], &[INGRESS]),
+    (
+        "postino.routing.v1.Reporting",
+        &["FindDestinations"],
+        &[QUEUE],
+    ),
+    (
+        "postino.admin.v1.Reports",
+        &["ListReports"],
+        &[ADMIN, STORE],
     ),
     // Routing and the queue.
     (
@@ -370,7 +380,8 @@ mod tests {
     fn each_role_does_its_own_work_only() {
         only("/postino.raft.v1.Raft/Stream", &[STORE]);
         only("/postino.store.v1.Shards/Propose", &[STORE]);
-        only("/postino.store.v1.Spool/Accept", &[INGRESS]);
+        only("/postino.store.v1.Spool/Accept", &[INGRESS, QUEUE]);
+        only("/postino.store.v1.ReportIntake/AddReport", &[INGRESS]);
         only("/postino.store.v1.Spool/Settle", &[QUEUE]);
         only("/postino.store.v1.MailStore/Deliver", &[QUEUE]);
         only("/postino.store.v1.MailStore/ReadMessage", &[ACCESS, STORE]);
@@ -395,7 +406,7 @@ mod tests {
     #[test]
     fn one_of_several_roles_is_enough_and_none_is_not() {
         let both = Parties::of(&[INGRESS, QUEUE]);
-        assert!(may_call(both, "/postino.store.v1.Spool/Accept"));
+        assert!(may_call(both, "/postino.store.v1.Spool/ResolveAccept"));
         assert!(may_call(both, "/postino.store.v1.Spool/Settle"));
         assert!(!may_call(both, "/postino.store.v1.MailStore/ReadMessage"));
         let path = "/postino.store.v1.Directory/GetTopology";

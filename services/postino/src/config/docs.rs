@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 /// Where the structs are that make up [`super::Config`].
-const SOURCES: [&str; 22] = [
+const SOURCES: [&str; 23] = [
     include_str!("../config.rs"),
     include_str!("../listen.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
@@ -23,6 +23,7 @@ const SOURCES: [&str; 22] = [
     include_str!("../../../lib/config/src/throttle.rs"),
     include_str!("../../../lib/config/src/grpc.rs"),
     include_str!("../../../lib/config/src/outbound.rs"),
+    include_str!("../../../lib/config/src/reports.rs"),
     include_str!("../../../lib/net/src/config.rs"),
     include_str!("../../../lib/telemetry/src/init.rs"),
     include_str!("../../../lib/client/src/store/settings.rs"),

@@ -24,8 +24,17 @@ pub(crate) fn start(process: &mut Process) -> Result<()> {
         process.config.ingress.clone(),
         process.tiers.shutdown(Place::Front),
     );
+    let reports = process.config.reports.clone();
     process.tiers.spawn(Place::Front, "ingress", async move {
-        postino_ingress::run(config, listeners, clients, surroundings, shutdown).await;
+        postino_ingress::run_with_reports(
+            config,
+            reports,
+            listeners,
+            clients,
+            surroundings,
+            shutdown,
+        )
+        .await;
         anyhow::Ok(())
     });
     Ok(())

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Result;
-use postino_queue::{Clients, DeliveryQueue};
+use postino_queue::{Clients, DeliveryQueue, Reporter};
 
 use super::grpc::Grpc;
 use super::process::Process;
@@ -29,6 +29,20 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
             .service()
             .secured_server(process.channels.max_message()),
     );
+    let reporter = Reporter::new(
+        &process.config.reports,
+        process.store.clone(),
+        process.routing.clone(),
+        &process.registry,
+    );
+    if let Some(reporter) = reporter {
+        queue.report_to(&reporter);
+        let shutdown = process.tiers.shutdown(Place::Queue);
+        process.tiers.spawn(Place::Queue, "reports", async move {
+            reporter.run(shutdown).await;
+            anyhow::Ok(())
+        });
+    }
     let shutdown = process.tiers.shutdown(Place::Queue);
     process.tiers.spawn(Place::Queue, "queue", async move {
         queue.run(shutdown).await;

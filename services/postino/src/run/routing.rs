@@ -19,6 +19,9 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
     let selectors =
         postino_routing::SelectorService::new(&process.config.routing, routing.metrics())?;
     grpc.add(selectors.server());
+    let reporting =
+        postino_routing::ReportingService::new(&process.config.routing, routing.metrics())?;
+    grpc.add(reporting.server());
     let forwarding = Forwarding::new(&process.config.routing, process.directory.clone());
     let routing = routing.with_forwarding(forwarding.clone());
     grpc.add(forwarding.server());

@@ -58,7 +58,9 @@ impl Remote {
         for recipients in parcel.recipients.chunks(self.config.recipients) {
             match self.sites.enter(&route.site, asked).await {
                 Ok(slot) => {
-                    let sent = self.send(parcel, recipients, &targets, &slot, tenure).await;
+                    let sent = self
+                        .send(parcel, recipients, route, &targets, &slot, tenure)
+                        .await;
                     end.results.extend(sent.results);
                     end.postponed = sent.postponed;
                 }
@@ -79,6 +81,7 @@ impl Remote {
         &self,
         parcel: &Parcel,
         recipients: &[(u32, EmailAddress)],
+        route: &Route,
         targets: &[Target],
         slot: &Slot<Session>,
         tenure: &Tenure,
@@ -119,7 +122,7 @@ impl Remote {
             let part = parcel.part(&course);
             let span = deliver_span(&part, target);
             let tried = async {
-                match self.open(target).await {
+                match self.open(parcel, route, target).await {
                     Ok(session) => self.transact(session, &part, tenure).await,
                     Err(failure) => Transacted::NotBegun(failure),
                 }
@@ -168,7 +171,12 @@ impl Remote {
 
     /// A session that is ready for a letter; TLS that fails is done without where the plan allows
     /// it, on a new connection (RFC 7435 section 3).
-    async fn open(&self, target: &Target) -> Result<Session, Failure> {
+    async fn open(
+        &self,
+        parcel: &Parcel,
+        route: &Route,
+        target: &Target,
+    ) -> Result<Session, Failure> {
         let tls = match (&target.security, self.session.starttls) {
             (Security::May, Starttls::Opportunistic) => TlsUse::IfOffered,
             (Security::May, Starttls::Never) | (Security::None, _) => TlsUse::Never,
@@ -176,6 +184,9 @@ impl Remote {
         };
         let opened = Session::open(target, tls, &self.session).await;
         self.metrics.connected(&opened);
+        if let Some(counts) = self.tls_counts.get().filter(|_| tls != TlsUse::Never) {
+            counts.count(parcel, route, target, &opened);
+        }
         if let Some(policy) = target.security.label() {
             let outcome = opened
                 .as_ref()

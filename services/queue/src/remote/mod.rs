@@ -7,9 +7,10 @@ mod peer;
 mod security;
 mod session;
 mod signing;
+mod tls_counts;
 mod transaction;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use postino_client::QueueClient;
@@ -23,6 +24,7 @@ use tracing::Span;
 
 pub(crate) use security::check_passwords;
 pub(crate) use session::{Session, SessionSettings};
+pub(crate) use tls_counts::TlsCounts;
 
 use self::course::Course;
 use crate::asked::Asked;
@@ -67,6 +69,8 @@ pub(crate) struct Remote {
     pub(crate) schedule: Schedule,
     /// Counters.
     pub(crate) metrics: Metrics,
+    /// Set if TLS reports are sent.
+    pub(crate) tls_counts: OnceLock<Arc<TlsCounts>>,
 }
 
 /// What to do with a message if routing is of a release without transport security.

@@ -2,12 +2,14 @@
 
 use mail_auth::common::cache::NoCache;
 use mail_auth::dmarc::verify::DmarcParameters;
-use mail_auth::dmarc::{Dmarc, Policy};
+use mail_auth::dmarc::{Alignment, Dmarc, Policy};
 use mail_auth::{
     AuthenticatedMessage, DkimOutput, DmarcOutput, DmarcResult, MessageAuthenticator, SpfOutput,
     Txt,
 };
-use postino_proto::routing::v1::{AuthResult, DmarcPolicy, DmarcVerification};
+use postino_proto::routing::v1::{
+    AuthResult, DmarcPolicy, DmarcReporting, DmarcVerification, VerifyRequest,
+};
 use postino_types::Domain;
 use tokio::time::{Instant, timeout_at};
 
@@ -41,6 +43,7 @@ pub(super) async fn discover(
         result: result.into(),
         domain: author.to_string(),
         policy: policy.into(),
+        reporting: None,
     }
 }
 
@@ -49,13 +52,48 @@ pub(super) async fn evaluate(
     dns: &MessageAuthenticator,
     mut discovered: DmarcVerification,
     evidence: Evidence<'_>,
+    request: &VerifyRequest,
     deadline: Instant,
 ) -> DmarcVerification {
     if discovered.result() == AuthResult::Fail {
         let output = timeout_at(deadline, verify(dns, &discovered.domain, evidence)).await;
-        discovered.set_result(output.map_or(AuthResult::Temperror, |output| result(&output)));
+        discovered.set_result(output.as_ref().map_or(AuthResult::Temperror, result));
+        if let (Ok(output), true) = (&output, request.for_reports) {
+            let found = timeout_at(deadline, reporting(dns, output, discovered.policy())).await;
+            discovered.reporting = found.ok().flatten();
+        }
     }
     discovered
+}
+
+/// What an aggregate report says of this message; `None` if the domain requests none.
+async fn reporting(
+    dns: &MessageAuthenticator,
+    output: &DmarcOutput,
+    applied: DmarcPolicy,
+) -> Option<DmarcReporting> {
+    let record = output.dmarc_record().filter(|it| !it.rua.is_empty())?;
+    let (domain, text) = record_text(dns, output).await?;
+    let policy = |policy| match policy {
+        Policy::Reject => (DmarcPolicy::Reject, "reject"),
+        Policy::Quarantine => (DmarcPolicy::Quarantine, "quarantine"),
+        Policy::None | Policy::Unspecified => (DmarcPolicy::None, "none"),
+    };
+    let alignment = |alignment| match alignment {
+        Alignment::Relaxed => "r".to_owned(),
+        Alignment::Strict => "s".to_owned(),
+    };
+    Some(DmarcReporting {
+        domain,
+        p: policy(record.p).1.to_owned(),
+        sp: policy(record.sp).1.to_owned(),
+        adkim: alignment(record.adkim),
+        aspf: alignment(record.aspf),
+        pct: percentage(&text).unwrap_or(100).min(100).into(),
+        dkim_aligned: *output.dkim_result() == DmarcResult::Pass,
+        spf_aligned: *output.spf_result() == DmarcResult::Pass,
+        sampled_out: policy(output.policy()).0 != applied,
+    })
 }
 
 async fn verify(
@@ -97,16 +135,15 @@ async fn policy(dns: &MessageAuthenticator, output: &DmarcOutput) -> DmarcPolicy
     };
     match record_text(dns, output)
         .await
-        .as_deref()
-        .and_then(percentage)
+        .and_then(|(_, text)| percentage(&text))
     {
         Some(percent) if fastrand::u8(..100) >= percent => lower,
         _ => sampled,
     }
 }
 
-/// The text of the record that applies. The tree walk has put these names into the cache.
-async fn record_text(dns: &MessageAuthenticator, output: &DmarcOutput) -> Option<String> {
+/// The domain and text of the record that applies. The tree walk has put these names into the cache.
+async fn record_text(dns: &MessageAuthenticator, output: &DmarcOutput) -> Option<(String, String)> {
     let labels: Vec<&str> = output.domain().split('.').collect();
     // RFC 9989 section 4.10: the domain itself, then its parents of at most seven labels.
     let parents = labels.len().saturating_sub(7).max(1)..labels.len();
@@ -116,7 +153,8 @@ async fn record_text(dns: &MessageAuthenticator, output: &DmarcOutput) -> Option
             .txt_lookup::<Dmarc>(&name, None::<&NoCache<Box<str>, Txt>>)
             .await;
         if found.is_ok_and(|record| Some(&*record) == output.dmarc_record()) {
-            return String::from_utf8(dns.txt_raw_lookup(&name).await.ok()?).ok();
+            let text = String::from_utf8(dns.txt_raw_lookup(&name).await.ok()?).ok()?;
+            return Some((labels[start..].join("."), text));
         }
     }
     None

@@ -80,7 +80,7 @@ impl AuthenticationService {
                 _ => &dkim,
             },
         };
-        let evaluate = |policy| dmarc::evaluate(&self.dns, policy, evidence, last);
+        let evaluate = |policy| dmarc::evaluate(&self.dns, policy, evidence, request, last);
         let dmarc = join_all(policies.into_iter().map(evaluate)).await;
         VerifyResponse {
             spf: spf_result(spf.result()).into(),

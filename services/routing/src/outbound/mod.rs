@@ -123,7 +123,10 @@ impl Policies {
                 self.metrics.decided("failed");
             }
         }
-        route
+        route.map(|route| Route {
+            by_mx: has_mx,
+            ..route
+        })
     }
 
     async fn requirement(

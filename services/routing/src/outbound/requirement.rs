@@ -57,7 +57,11 @@ impl Requirement {
         Ok(Route {
             site,
             hops,
-            smart_host: String::new(),
+            sts_policy: match &self.sts {
+                Sts::Policy(policy) => policy.to_string(),
+                Sts::Absent | Sts::Unknown => String::new(),
+            },
+            ..Route::default()
         })
     }
 

@@ -95,7 +95,11 @@ impl Context {
     }
 
     /// The canonical name of a domain that exists.
-    async fn existing_domain(&self, group: &Group, text: &str) -> Result<String, Status> {
+    pub(super) async fn existing_domain(
+        &self,
+        group: &Group,
+        text: &str,
+    ) -> Result<String, Status> {
         let domain = super::convert::parsed::<Domain>(text)?.to_string();
         let found = self.shards.read(group, move |snapshot, space| {
             let row = snapshot.get(Family::Directory, directory::domain(space, &domain));

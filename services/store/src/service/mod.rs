@@ -32,6 +32,7 @@ mod pages;
 mod propose;
 mod records;
 mod removal;
+mod reports;
 mod saga;
 mod same_cluster;
 mod sending;
@@ -55,6 +56,7 @@ use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
 use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
+use postino_proto::admin::v1::reports_server::ReportsServer;
 use postino_proto::admin::v1::web_server::WebServer;
 use postino_proto::cluster::v1::cluster_server::ClusterServer;
 use postino_proto::cluster::v1::placement_server::PlacementServer;
@@ -66,6 +68,7 @@ use postino_proto::store::v1::logins_server::LoginsServer;
 use postino_proto::store::v1::mail_store_server::MailStoreServer;
 use postino_proto::store::v1::marks_server::MarksServer;
 use postino_proto::store::v1::records_server::RecordsServer;
+use postino_proto::store::v1::report_intake_server::ReportIntakeServer;
 use postino_proto::store::v1::sending_server::SendingServer;
 use postino_proto::store::v1::shards_server::ShardsServer;
 use postino_proto::store::v1::spool_server::SpoolServer;
@@ -204,6 +207,7 @@ impl Context {
             LoginsServer,
             ShardsServer,
             MarksServer,
+            ReportsServer,
             MailboxesServer
         );
         add!(
@@ -225,6 +229,8 @@ impl Context {
         add!(greylisting: GreylistServer);
         let records = records::SharedRecords(self.shards.clone());
         add!(records: RecordsServer);
+        let intake = reports::Intake::new(context.clone());
+        add!(intake: ReportIntakeServer);
         add!(cluster: ClusterServer);
         // Its streams begin with the cluster's id.
         routes.add_service(cluster.raft_service().into_server())

@@ -33,6 +33,8 @@ const fn roles(kind: RecordKind, access: Access) -> &'static [Role] {
     match (kind, access) {
         (RecordKind::Unspecified, _) | (RecordKind::Cluster, Access::Write) => &[],
         (RecordKind::Cluster, Access::Read) => &[Role::Ingress, Role::Routing, Role::Queue],
+        (RecordKind::ReportCounts, Access::Read) => &[Role::Queue],
+        (RecordKind::ReportCounts, Access::Write) => &[Role::Ingress, Role::Queue],
         (RecordKind::Dkim, _) => &[Role::Queue],
         (RecordKind::Srs | RecordKind::MtaSts, _) => &[Role::Routing],
         (RecordKind::Acme | RecordKind::Web, _) => &[Role::Access],

@@ -112,6 +112,7 @@ mod tests {
             result: result.into(),
             domain: "a.test".into(),
             policy: policy.into(),
+            reporting: None,
         });
         VerifyResponse {
             dmarc: dmarc.collect(),

@@ -82,7 +82,7 @@ pub(super) fn summary(results: &VerifyResponse) -> [(&'static str, &'static str)
     ]
 }
 
-fn name(result: AuthResult) -> &'static str {
+pub(super) fn name(result: AuthResult) -> &'static str {
     match result {
         AuthResult::None => "none",
         AuthResult::Pass => "pass",

@@ -1,6 +1,7 @@
 //! SPF, DKIM, DMARC and ARC. Ingress hashes the body, routing verifies, and [`decision`] decides.
 
 mod body_hashes;
+mod counts;
 mod decision;
 mod enforcement;
 mod field;
@@ -18,6 +19,7 @@ use postino_proto::routing::v1::{
 use postino_types::{Domain, ReversePath};
 use tracing::{Instrument, Span, field::Empty};
 
+pub(crate) use counts::DmarcCounts;
 pub(super) use field::FIELD;
 pub(super) use parse::authserv_id;
 
@@ -42,6 +44,7 @@ struct Shared {
     routing: RoutingClient,
     enforcement: Enforcement,
     metrics: Metrics,
+    counts: Option<Arc<DmarcCounts>>,
 }
 
 /// The check in one session.
@@ -55,6 +58,7 @@ impl Authentication {
         config: &AuthenticationConfig,
         clients: &Clients,
         surroundings: &Surroundings,
+        counts: Option<Arc<DmarcCounts>>,
     ) -> Self {
         let sealers = config.trusted_arc_sealers.iter();
         Self(Arc::new(Shared {
@@ -64,6 +68,7 @@ impl Authentication {
             routing: clients.routing.clone(),
             enforcement: Enforcement::new(config.dmarc, clients.store.clone()),
             metrics: Metrics::new(&surroundings.registry),
+            counts,
         }))
     }
 }
@@ -133,6 +138,9 @@ impl Shared {
             }
         };
         let action = self.enforcement.apply(wanted).await;
+        if let Some(counts) = &self.counts {
+            counts.count(message, &results, &action);
+        }
         let span = Span::current();
         for (method, result) in field::summary(&results) {
             span.record(format!("mail.{method}").as_str(), result);
@@ -172,6 +180,7 @@ impl Shared {
             header: message.header.clone(),
             body_hashes,
             timeout_ms: u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX),
+            for_reports: self.counts.is_some(),
         };
         let answer = tokio::time::timeout(timeout + CALL_MARGIN, self.routing.verify(request));
         let late = |_| Err(CallError::Unavailable("timeout".to_owned()));

@@ -8,6 +8,7 @@ mod homes;
 mod logins;
 mod mailbox;
 mod records;
+pub(crate) mod reports;
 mod sending;
 mod settings;
 mod spool;
