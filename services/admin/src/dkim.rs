@@ -215,9 +215,11 @@ pub async fn provide(admin: &AdminClient, domain: &str) -> Vec<PublicDkimKey> {
         Ok::<_, AdminError>(admin.generate_dkim_key(request).await?)
     };
     provided.await.unwrap_or_else(|error| {
-        let why = match is_unsupported(&error) {
-            true => "a store node runs an older release".to_owned(),
-            false => output::harmless(&error.to_string()),
+        let why = match &error {
+            AdminError::Call(call) if call.is_unknown_method() => {
+                "a store node runs an older release".to_owned()
+            }
+            _ => output::harmless(&error.to_string()),
         };
         output::aside(&format_args!(
             "postino: no DKIM key was made for {domain}: {why}\n      \
@@ -225,14 +227,6 @@ pub async fn provide(admin: &AdminClient, domain: &str) -> Vec<PublicDkimKey> {
         ));
         Vec::new()
     })
-}
-
-/// Whether the store predates the service. With `grpc.tls`, it denies calls that it does not know.
-fn is_unsupported(error: &AdminError) -> bool {
-    matches!(
-        error.code(),
-        Some(Code::Unimplemented | Code::PermissionDenied)
-    )
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, AdminError> {

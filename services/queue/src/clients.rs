@@ -153,11 +153,7 @@ impl Routing for RoutingClient {
             sender_domain: sender.map(Domain::to_string).unwrap_or_default(),
         };
         let response = match self.find_route(request).await {
-            // With `grpc.tls`, a server denies the methods that it does not know.
-            Err(Failure::Refused {
-                code: Code::Unimplemented | Code::PermissionDenied,
-                ..
-            }) => return Ok(None),
+            Err(failure) if failure.is_unknown_method() => return Ok(None),
             response => response?,
         };
         match response.result.ok_or_else(broken_answer)? {

@@ -13,9 +13,9 @@ use postino_proto::routing::v1::reputation_client::ReputationClient;
 use postino_proto::routing::v1::routing_client::RoutingClient as Stub;
 use postino_proto::routing::v1::selectors_client::SelectorsClient;
 use postino_proto::routing::v1::{
-    CheckSenderRequest, CheckSenderResponse, LookUpSelectorRequest, PlanRequest, PlanResponse,
-    ResolveRequest, ResolveResponse, RewriteRequest, RewriteResponse, VerifyRequest,
-    VerifyResponse,
+    CheckSenderRequest, CheckSenderResponse, LookUpSelectorRequest, LookUpSelectorResponse,
+    PlanRequest, PlanResponse, ResolveRequest, ResolveResponse, RewriteRequest, RewriteResponse,
+    VerifyRequest, VerifyResponse,
 };
 use postino_proto::routing::v1::{FindDestinationsRequest, FindDestinationsResponse};
 use postino_proto::routing::v1::{FindRouteRequest, FindRouteResponse};
@@ -77,7 +77,7 @@ pub struct RoutingClient {
 }
 
 macro_rules! reads {
-    ($($(#[$doc:meta])* $name:ident($request:ty) -> $response:ty;)*) => {
+    ($($(#[$doc:meta])* $stub:ident::$name:ident($request:ty) -> $response:ty;)*) => {
         $(
             $(#[$doc])*
             pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
@@ -85,7 +85,7 @@ macro_rules! reads {
                 self.call(|channel| {
                     let request = request.clone();
                     async move {
-                        let mut stub = Stub::new(channel).max_decoding_message_size(max);
+                        let mut stub = $stub::new(channel).max_decoding_message_size(max);
                         stub.$name(request).await.map(Response::into_inner)
                     }
                 })
@@ -108,70 +108,23 @@ impl RoutingClient {
 
     reads! {
         /// What to do with one RCPT.
-        resolve(ResolveRequest) -> ResolveResponse;
+        Stub::resolve(ResolveRequest) -> ResolveResponse;
         /// Whether an account may send from an address.
-        check_sender(CheckSenderRequest) -> CheckSenderResponse;
+        Stub::check_sender(CheckSenderRequest) -> CheckSenderResponse;
         /// Hosts for a domain.
-        plan(PlanRequest) -> PlanResponse;
-    }
-
-    /// The TXT records of a DKIM selector; none if the lookup fails.
-    pub async fn look_up_selector(
-        &self,
-        request: LookUpSelectorRequest,
-    ) -> Result<Vec<String>, CallError> {
-        self.call(|channel| {
-            let request = request.clone();
-            async move {
-                let mut stub = SelectorsClient::new(channel);
-                Ok(stub.look_up_selector(request).await?.into_inner().records)
-            }
-        })
-        .await
-    }
-
-    /// Where a domain's aggregate reports go.
-    pub async fn find_destinations(
-        &self,
-        request: FindDestinationsRequest,
-    ) -> Result<FindDestinationsResponse, CallError> {
-        self.call(|channel| {
-            let request = request.clone();
-            async move {
-                let mut stub = ReportingClient::new(channel);
-                Ok(stub.find_destinations(request).await?.into_inner())
-            }
-        })
-        .await
-    }
-
-    /// SPF, DKIM, DMARC and ARC results for a message.
-    pub async fn verify(&self, request: VerifyRequest) -> Result<VerifyResponse, CallError> {
-        let max = self.channels.max_message();
-        self.call(|channel| {
-            let request = request.clone();
-            async move {
-                let mut stub = AuthenticationClient::new(channel).max_decoding_message_size(max);
-                stub.verify(request).await.map(Response::into_inner)
-            }
-        })
-        .await
-    }
-
-    /// The hosts for a message, with their TLS requirements.
-    pub async fn find_route(
-        &self,
-        request: FindRouteRequest,
-    ) -> Result<FindRouteResponse, CallError> {
-        let max = self.channels.max_message();
-        self.call(|channel| {
-            let request = request.clone();
-            async move {
-                let mut stub = OutboundClient::new(channel).max_decoding_message_size(max);
-                stub.find_route(request).await.map(Response::into_inner)
-            }
-        })
-        .await
+        Stub::plan(PlanRequest) -> PlanResponse;
+        /// The TXT records of a DKIM selector; none if the lookup fails.
+        SelectorsClient::look_up_selector(LookUpSelectorRequest) -> LookUpSelectorResponse;
+        /// SPF, DKIM, DMARC and ARC results for a message.
+        AuthenticationClient::verify(VerifyRequest) -> VerifyResponse;
+        /// The hosts for a message, with their TLS requirements.
+        OutboundClient::find_route(FindRouteRequest) -> FindRouteResponse;
+        /// DNS lists, reverse DNS and the HELO name of an SMTP client.
+        ReputationClient::look_up_client(LookUpClientRequest) -> LookUpClientResponse;
+        /// The reverse-path for forwarded copies of a message.
+        ForwardingClient::rewrite(RewriteRequest) -> RewriteResponse;
+        /// Where a domain's aggregate reports go.
+        ReportingClient::find_destinations(FindDestinationsRequest) -> FindDestinationsResponse;
     }
 
     async fn call<R, A, F>(&self, attempt: A) -> Result<R, CallError>
@@ -201,33 +154,6 @@ impl RoutingClient {
             }
             tokio::time::sleep(wait).await;
         }
-    }
-
-    /// DNS lists, reverse DNS and the HELO name of an SMTP client.
-    pub async fn look_up_client(
-        &self,
-        request: LookUpClientRequest,
-    ) -> Result<LookUpClientResponse, CallError> {
-        self.call(|channel| {
-            let request = request.clone();
-            async move {
-                let mut stub = ReputationClient::new(channel);
-                stub.look_up_client(request).await.map(Response::into_inner)
-            }
-        })
-        .await
-    }
-
-    /// The reverse-path for forwarded copies of a message.
-    pub async fn rewrite(&self, request: RewriteRequest) -> Result<RewriteResponse, CallError> {
-        self.call(|channel| {
-            let request = request.clone();
-            async move {
-                let rewritten = ForwardingClient::new(channel).rewrite(request).await;
-                rewritten.map(Response::into_inner)
-            }
-        })
-        .await
     }
 
     fn channel(&self) -> Result<Channel, CallError> {

@@ -87,7 +87,7 @@ impl Rotation {
                 selector: key.selector.clone(),
             };
             let found = self.routing.look_up_selector(request).await?;
-            if postino_dkim::publishes(&found, &key.record) {
+            if postino_dkim::publishes(&found.records, &key.record) {
                 all.activate(&key.selector, now_ms());
                 if self.replace(&record, all.encode_to_vec().into()).await? {
                     tracing::info!(domain, selector = key.selector, "DKIM key activated");

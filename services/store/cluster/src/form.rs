@@ -51,12 +51,21 @@ pub async fn form(
 /// Waits for a while until the shards have the feature level that all nodes support, so that the next
 /// admin command can use every feature.
 pub(crate) async fn await_levels(channels: &Channels, endpoint: &str) {
+    settle(Duration::from_millis(50), async || {
+        has_risen(channels, endpoint).await
+    })
+    .await;
+}
+
+/// Polls until the condition holds, for at most [`SETTLE`].
+async fn settle(pause: Duration, holds: impl AsyncFn() -> Result<bool, Status>) {
     let deadline = Instant::now() + SETTLE;
     while Instant::now() < deadline {
-        match has_risen(channels, endpoint).await {
+        match holds().await {
             Ok(true) => return,
+            // An older node, or a part of one in a test.
             Err(status) if status.code() == Code::Unimplemented => return,
-            Ok(false) | Err(_) => sleep(Duration::from_millis(50)).await,
+            Ok(false) | Err(_) => sleep(pause).await,
         }
     }
 }
@@ -80,15 +89,10 @@ async fn has_risen(channels: &Channels, endpoint: &str) -> Result<bool, Status> 
 /// Waits until every node leads as many shards as the others, for a while: a cluster serves before
 /// that, but whoever measures it wants to find it settled.
 async fn spread_leads(channels: &Channels, endpoint: &str, nodes: usize) {
-    let deadline = Instant::now() + SETTLE;
-    while Instant::now() < deadline {
-        match is_even(channels, endpoint, nodes).await {
-            Ok(true) => return,
-            // An older node, or a part of one in a test.
-            Err(status) if status.code() == Code::Unimplemented => return,
-            Ok(false) | Err(_) => sleep(Duration::from_millis(200)).await,
-        }
-    }
+    settle(Duration::from_millis(200), async || {
+        is_even(channels, endpoint, nodes).await
+    })
+    .await;
 }
 
 async fn is_even(channels: &Channels, endpoint: &str, nodes: usize) -> Result<bool, Status> {
