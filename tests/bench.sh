@@ -2,6 +2,7 @@
 # Postino beside Postfix + Dovecot in one run: accepted and delivered letters per second,
 # processor time and syncs a letter, memory at rest.
 # usage: bench.sh [MESSAGES=4000] [ACCOUNTS=100]      (as root, for the peers)
+#        bench.sh mail [--messages N] [ROW…]           replicas, relaying, DKIM and DMARC: see bench/mail.py
 set -euo pipefail
 cd "$(dirname "$0")/.."
 messages=${1:-4000} accounts=${2:-100}
@@ -11,6 +12,10 @@ eval "$settings"
 # BIN: a directory with both programs, already built.
 bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
+if [ "${1:-}" = mail ]; then
+    # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
+    exec unshare --net --mount /usr/bin/python3 -B tests/bench/mail.py "$bin" "${@:2}"
+fi
 dir=$(mktemp -d)
 chmod 755 "$dir"
 

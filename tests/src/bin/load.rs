@@ -75,6 +75,12 @@ struct SmtpArgs {
     /// The reverse-path.
     #[arg(long, default_value = "bench@sender.test")]
     from: String,
+    /// Log in as the reverse-path.
+    #[arg(long)]
+    login: bool,
+    /// Send this file each time, instead of generated messages. Its lines end in CRLF.
+    #[arg(long, conflicts_with_all = ["size", "journal"])]
+    message: Option<PathBuf>,
     #[command(flatten)]
     accounts: AccountArgs,
     /// Write each acknowledged Message-ID to this file.
@@ -158,16 +164,20 @@ async fn run_smtp(arguments: SmtpArgs) -> Result<()> {
         .as_deref()
         .map(Journal::open)
         .transpose()?;
+    let message = arguments.message.as_ref().map(std::fs::read).transpose()?;
+    let size = message.as_ref().map_or(arguments.size, Vec::len);
     let plan = smtp::Plan {
         server: arguments.server,
         connections: arguments.connections,
         messages: arguments.messages,
         limit: Duration::from_secs(arguments.seconds),
         rate: arguments.rate,
-        size: arguments.size,
+        size,
         has_large: false,
         sender: arguments.from.clone(),
         accounts,
+        message: message.map(Into::into),
+        logs_in: arguments.login,
     };
     let syncs_before = syncs(&arguments).await?;
     let time_before = processor_time(&arguments.pid)?;
@@ -176,7 +186,7 @@ async fn run_smtp(arguments: SmtpArgs) -> Result<()> {
         "accepted={} connections={} size={} accepted/s={:.0} p50={}us p99={}us",
         outcome.accepted,
         arguments.connections,
-        arguments.size,
+        size,
         outcome.per_second(),
         outcome.latency.value_at_quantile(0.5),
         outcome.latency.value_at_quantile(0.99),

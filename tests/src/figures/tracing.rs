@@ -169,6 +169,8 @@ async fn measure(plan: &Plan, share: Option<f64>, endpoint: &str, sink: &Sink) -
         has_large: false,
         sender: "load@sender.test".into(),
         accounts: accounts.clone(),
+        message: None,
+        logs_in: false,
     };
     // Caches fill, and memory tables grow to their size.
     smtp::send(letters(plan.messages / 10), None).await?;

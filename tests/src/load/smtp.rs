@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use hdrhistogram::Histogram;
 
 use super::journal::{Fate, Journal};
@@ -42,6 +42,10 @@ pub struct Plan {
     pub sender: String,
     /// The recipients, one a letter, in turn.
     pub accounts: Accounts,
+    /// Sent each time, instead of generated messages.
+    pub message: Option<Arc<[u8]>>,
+    /// Whether each connection logs in as the sender, with the accounts' password.
+    pub logs_in: bool,
 }
 
 impl Plan {
@@ -62,6 +66,8 @@ impl Plan {
                 count,
                 password: PASSWORD.into(),
             },
+            message: None,
+            logs_in: false,
         }
     }
 
@@ -188,14 +194,17 @@ async fn connection(shared: Arc<Shared>) -> Result<Tally> {
     while let Some(n) = shared.next().await {
         let mut session = match smtp.take() {
             Some(session) => session,
-            None => match connect(&shared).await {
+            None => match connect(&shared).await? {
                 Some(session) => session,
                 None => return Ok(tally),
             },
         };
         let plan = &shared.plan;
         let recipient = plan.accounts.address(n);
-        let (id, message) = named_letter(&plan.sender, &recipient, plan.size_of(n));
+        let (id, message) = match &plan.message {
+            Some(message) => (n.to_string(), message.to_vec()),
+            None => named_letter(&plan.sender, &recipient, plan.size_of(n)),
+        };
         let start = Instant::now();
         match session
             .transaction(&plan.sender, &[&recipient], &message)
@@ -233,12 +242,18 @@ async fn connection(shared: Arc<Shared>) -> Result<Tally> {
 }
 
 /// Connects, again and again until the time is up.
-async fn connect(shared: &Shared) -> Option<Smtp> {
+async fn connect(shared: &Shared) -> Result<Option<Smtp>> {
+    let plan = &shared.plan;
     while !shared.time_is_up() {
-        if let Ok(session) = Smtp::greet(shared.plan.server).await {
-            return Some(session);
+        if let Ok(mut session) = Smtp::greet(plan.server).await {
+            if plan.logs_in {
+                let login = session.authenticate(&plan.sender, &plan.accounts.password);
+                let reply = login.await?;
+                ensure!(reply.code == 235, "login failed: {}", reply.text());
+            }
+            return Ok(Some(session));
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    None
+    Ok(None)
 }

@@ -1,0 +1,71 @@
+"""The benchmark's network, directory and child processes. Needs its own network and mount namespaces."""
+
+import contextlib
+import os
+import signal
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+# Connections to this address come from it, so servers treat them as mail from the Internet.
+PUBLIC = "192.0.2.1"
+
+
+def run(*command: str | Path, text: str | None = None) -> str:
+    done = subprocess.run(command, input=text, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise SystemExit(f"{' '.join(map(str, command))}: {done.stderr or done.stdout}")
+    return done.stdout
+
+
+def until(what: str, holds: Callable[[], bool], seconds: float = 120) -> None:
+    deadline = time.monotonic() + seconds
+    while not holds():
+        if time.monotonic() > deadline:
+            raise SystemExit(f"timeout: {what}")
+        time.sleep(0.01)
+
+
+def listens(port: int, host: str = "127.0.0.1") -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((host, port)) == 0
+
+
+class Lab(contextlib.ExitStack):
+    """Ends the processes that it started, and removes its directory."""
+
+    def __init__(self, programs: Path) -> None:
+        super().__init__()
+        self.programs = programs
+        self.directory = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="postino-bench-")))
+        self.directory.chmod(0o755)
+
+    def write(self, name: str, text: str) -> Path:
+        path = self.directory / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        return path
+
+    def start(self, name: str, *command: str | Path) -> int:
+        """Starts a process whose output goes to NAME.log. Returns its pid."""
+        with open(self.directory / f"{name}.log", "wb") as log:
+            process = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
+        self.callback(end, process)
+        return process.pid
+
+    def make_network(self) -> None:
+        if [name for _, name in socket.if_nameindex() if name.startswith(("eth", "en", "wl"))]:
+            raise SystemExit("run this through tests/bench.sh, which gives it namespaces of its own")
+        run("ip", "link", "set", "lo", "up")
+        run("ip", "address", "add", f"{PUBLIC}/32", "dev", "lo")
+        run("mount", "--bind", self.write("resolv.conf", "nameserver 127.0.0.1\n"), "/etc/resolv.conf")
+
+
+def end(process: subprocess.Popen[bytes]) -> None:
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()

@@ -1,0 +1,173 @@
+"""The servers of the benchmark: Postino, its peers, and what both sides talk to."""
+
+import base64
+import json
+import os
+import re
+import shutil
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+import dkim
+from lab import PUBLIC, TOP, Lab, listens, run, until
+
+ACCOUNTS = 100
+SINK, SIGNER, VERIFIER, DMARC, RSPAMD = 2526, 8891, 8892, 8893, 11333
+# Every check is the same on both sides; only Postino's rate limits are lifted, since Postfix has none.
+SETTINGS = [
+    f'routing.routes=["far.test=127.0.0.1:{SINK}"]',
+    "routing.dns=127.0.0.1:53",
+    'ingress.rates.exempt=["0.0.0.0/0"]',
+    "ingress.rates.user_letters=10000000",
+    "ingress.rates.recipient_limits=off",
+]
+
+
+@dataclass
+class Server:
+    """Addresses are HOST:PORT."""
+
+    plain: str  # no checks, no signing
+    submission: str  # signs
+    public: str  # verifies SPF, DKIM and DMARC
+    imap: str
+    pids: list[int]
+    logs_in: bool
+
+
+class Sender:
+    """The domain sender.test: its key, and a name server with its records."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.key = lab.directory / "dkim.pem"
+        run("openssl", "genrsa", "-traditional", "-out", self.key, "2048")
+        public = "".join(run("openssl", "rsa", "-in", self.key, "-pubout").splitlines()[1:-1])
+        records = [
+            f"sender.test. A {PUBLIC}",
+            f'sender.test. TXT "v=spf1 ip4:{PUBLIC} -all"',
+            '_dmarc.sender.test. TXT "v=DMARC1; p=reject"',
+            f's._domainkey.sender.test. TXT "v=DKIM1; k=rsa; p={public[:200]}" "{public[200:]}"',
+        ]
+        settings = 'server:\ninterface: 127.0.0.1\nusername: ""\nchroot: ""\npidfile: ""\nuse-syslog: no\n'
+        settings += 'module-config: "iterator"\nlocal-zone: "." static\nlocal-zone: "test." static\n'
+        for zone in (".", "test."):
+            records.append(f"{zone} SOA ns.test. x.test. 1 3600 3600 3600 3600")
+        settings += "".join(f"local-data: '{record}'\n" for record in records)
+        lab.start("unbound", "/usr/sbin/unbound", "-d", "-c", lab.write("unbound.conf", settings))
+        until("unbound listens", lambda: listens(53))
+
+    def signed(self, lab: Lab, size: int) -> Path:
+        """A message of about this size that passes DMARC."""
+        message = b"From: bench@sender.test\r\nTo: u0@peer.test\r\nSubject: Benchmark\r\n"
+        message += b"Date: Thu, 1 Jan 2026 00:00:00 +0000\r\nMessage-ID: <1@sender.test>\r\n\r\n"
+        message += base64.encodebytes(os.urandom((size - 1000) * 57 // 78)).replace(b"\n", b"\r\n")
+        path = lab.directory / f"signed-{size}.eml"
+        path.write_bytes(dkim.sign(message, b"s", b"sender.test", self.key.read_bytes()) + message)
+        return path
+
+
+class Sink:
+    """Postfix's smtp-sink. It counts messages, and with `keep` writes them to a file."""
+
+    def __init__(self, lab: Lab, keep: bool = False) -> None:
+        self.log = lab.directory / "sink.log"
+        self.kept = lab.directory / "kept"
+        lab.directory.chmod(0o777)
+        dump = ["-D", str(self.kept)] if keep else []
+        lab.start("sink", "/usr/sbin/smtp-sink", "-u", "postfix", "-c", *dump, f"127.0.0.1:{SINK}", "500")
+        until("smtp-sink listens", lambda: listens(SINK))
+
+    def count(self) -> int:
+        with open(self.log, "rb") as log:
+            log.seek(max(0, self.log.stat().st_size - 200))
+            return int([b"0", *re.findall(rb"mesg=(\d+)\r", log.read())][-1])
+
+
+def opendkim(lab: Lab, sender: Sender, mode: str, port: int) -> int:
+    settings = f"Mode {mode}\nSocket inet:{port}@127.0.0.1\nNameservers 127.0.0.1\nRequireSafeKeys no\n"
+    settings += f"Domain peer.test\nSelector s\nKeyFile {sender.key}\nCanonicalization relaxed/relaxed\n"
+    # Its resolver library would answer for "test." by itself.
+    resolver = lab.write("resolver.conf", 'server:\nlocal-zone: "test." nodefault\ndo-not-query-localhost: no\n')
+    settings += f"AuthservID peer.test\nOversignHeaders From\nResolverConfiguration {resolver}\n"
+    pid = lab.start(f"opendkim-{mode}", "/usr/sbin/opendkim", "-f", "-x", lab.write(f"opendkim-{mode}.conf", settings))
+    until("opendkim listens", lambda: listens(port))
+    return pid
+
+
+def postfix(lab: Lab, sender: Sender) -> Server:
+    """Postfix and Dovecot, with opendkim and opendmarc on listeners of their own."""
+    pids = [opendkim(lab, sender, "s", SIGNER), opendkim(lab, sender, "v", VERIFIER)]
+    settings = f"Socket inet:{DMARC}@127.0.0.1\nAuthservID peer.test\nSPFSelfValidate true\nRejectFailures true\n"
+    pids.append(lab.start("opendmarc", "/usr/sbin/opendmarc", "-f", "-c", lab.write("opendmarc.conf", settings)))
+    until("opendmarc listens", lambda: listens(DMARC))
+
+    script, directory = TOP / "tests/peers.sh", lab.directory / "peer"
+    # Not captured: the daemons keep their output open.
+    subprocess.run([script, "start", directory, "2525", "2143", "2424"], check=True)
+    lab.callback(run, script, "stop", directory)
+    configuration = ["-c", str(directory / "postfix")]
+    for address, milters in (("127.0.0.1:587", [SIGNER]), (f"{PUBLIC}:25", [VERIFIER, DMARC])):
+        listed = ",".join(f"inet:127.0.0.1:{port}" for port in milters)
+        service = f"{address}/inet={address} inet n - n - 200 smtpd -o smtpd_milters={listed}"
+        run("/usr/sbin/postconf", *configuration, "-M", service)
+    relay = [f"relayhost=[127.0.0.1]:{SINK}", "smtp_dns_support_level=disabled", "in_flow_delay=0"]
+    restrictions = "smtpd_relay_restrictions=permit_mynetworks,reject_unauth_destination"
+    run("/usr/sbin/postconf", *configuration, "-e", *relay, restrictions)
+    run("/usr/sbin/postfix", *configuration, "reload")
+    until("Postfix has reloaded", lambda: listens(25, PUBLIC))
+    pids += map(int, run(script, "pids", directory).split())
+    return Server("127.0.0.1:2525", "127.0.0.1:587", f"{PUBLIC}:25", "127.0.0.1:2143", pids, logs_in=False)
+
+
+def rspamd(lab: Lab) -> None:
+    """With the configuration of the end-to-end tests."""
+    sources, directory = TOP / "tests/tests/spam", lab.write("rspamd/tld.dat", "test\n").parent
+    shutil.copy(sources / "rules.lua", directory)
+    shutil.copytree("/usr/share/rspamd/languages", directory / "languages")
+    values = {"DBDIR": directory, "RUNDIR": directory, "NAMESERVER": "127.0.0.1:53"}
+    values |= {"SCANNER": f"127.0.0.1:{RSPAMD}", "CONTROLLER": "127.0.0.1:11334"}
+    variables = [f"--var={name}={value}" for name, value in values.items()]
+    lab.start("rspamd", "rspamd", "--no-fork", "--insecure", "--config", sources / "rspamd.conf", *variables)
+    until("rspamd listens", lambda: listens(RSPAMD))
+
+
+def flags(settings: list[str]) -> list[str]:
+    return [word for setting in SETTINGS + settings for word in ("--set", setting)]
+
+
+def add_accounts(lab: Lab, *target: str | Path) -> None:
+    accounts = lab.write("accounts.csv", "".join(f"u{n}@peer.test,pw\n" for n in range(ACCOUNTS)))
+    run(lab.programs / "postino", "domain", "add", "peer.test", *target)
+    run(lab.programs / "postino", "account", "import", accounts, *target)
+
+
+def one_node(lab: Lab, *settings: str, signs: bool = True) -> Server:
+    data = lab.directory / "postino"
+    listeners = ["--smtp", "0.0.0.0:0"]
+    for name in ("submission", "submissions", "imap", "imaps", "pop3", "pop3s", "http", "admin"):
+        listeners += [f"--{name}", "127.0.0.1:0"]
+    pid = lab.start("postino", lab.programs / "postino", "dev", "--data", data, *listeners, *flags(list(settings)))
+    until("Postino is ready", (data / "ports.json").exists)
+    ports = json.loads((data / "ports.json").read_text())
+    add_accounts(lab, "--data", data)
+    if not signs:
+        keys = ["domain", "dkim", "list", "peer.test", "--json", "--data", data]
+        selector = json.loads(run(lab.programs / "postino", *keys))[0]["selector"]
+        run(lab.programs / "postino", "domain", "dkim", "retire", "peer.test", selector, "--force", "--data", data)
+    port = ports["smtp"].rsplit(":", 1)[1]
+    return Server(f"127.0.0.1:{port}", ports["submission"], f"{PUBLIC}:{port}", ports["imap"], [pid], logs_in=True)
+
+
+def three_replicas(lab: Lab) -> Server:
+    """Three stores and one process of each other role, with mTLS between them."""
+    script, directory = TOP / "deploy/cluster.sh", lab.directory / "cluster"
+    lab.callback(run, script, "down", directory)
+    run("env", f"POSTINO_BIN={lab.programs / 'postino'}", script, "up", directory, "--tls", "--", *flags([]))
+    nodes = json.loads((directory / "cluster.json").read_text())["nodes"]
+    at = {node["name"]: node["addresses"] for node in nodes}
+    files = {"--certificate": "admin.pem", "--key": "admin.key", "--authorities": "authority.pem"}
+    tls = [f"{flag}={directory / 'certificates' / name}" for flag, name in files.items()]
+    add_accounts(lab, "--endpoint", f"http://{at['store-1']['admin']}", *tls)
+    ingress, pids = at["ingress-1"], [node["pid"] for node in nodes]
+    return Server(ingress["smtp"], ingress["submission"], ingress["smtp"], at["access-1"]["imap"], pids, logs_in=True)
