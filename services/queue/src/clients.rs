@@ -1,8 +1,12 @@
 //! The queue's view of the store and of routing, answered with gRPC.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use postino_client::{CallError as Failure, RoutingClient, StoreClient};
+use postino_clock::now_ms;
 use postino_proto::FaultKind;
 use postino_proto::mail::v1::Recipient;
 use postino_proto::routing::v1::{
@@ -24,6 +28,10 @@ use crate::ports::{Body, CallError, Routing, Store};
 /// Routing asks of an account only whether there is one: what Postino sends itself, notifications,
 /// may go to any domain. No account has this number.
 const OURSELVES: u64 = u64::MAX;
+
+/// Until when `Dispatch` is not called, because a store node did not know it. Such a node logs every
+/// unknown call.
+static OLD_STORE_UNTIL_MS: AtomicU64 = AtomicU64::new(0);
 
 impl From<Failure> for CallError {
     fn from(failure: Failure) -> Self {
@@ -84,6 +92,21 @@ impl Store for StoreClient {
             Err(failure) if failure.is_not_found() => Ok(None),
             Err(failure) => Err(failure.into()),
         }
+    }
+
+    async fn due(&self, id: QueueId) -> Result<Option<(Letter, Option<Bytes>)>, CallError> {
+        if now_ms() >= OLD_STORE_UNTIL_MS.load(Ordering::Relaxed) {
+            let queue_id = id.to_string();
+            match self.get_due(GetLetterRequest { queue_id }).await {
+                Ok(due) => return Ok(due.letter.map(|letter| (letter, due.content))),
+                Err(failure) if failure.is_not_found() => return Ok(None),
+                Err(failure) if failure.is_unknown_method() => {
+                    OLD_STORE_UNTIL_MS.store(now_ms() + 60_000, Ordering::Relaxed);
+                }
+                Err(failure) => return Err(failure.into()),
+            }
+        }
+        Ok(self.letter(id).await?.map(|letter| (letter, None)))
     }
 
     async fn body(&self, id: QueueId, offset: u64, length: u64) -> Result<Body, CallError> {

@@ -54,6 +54,10 @@ pub trait Store: Send + Sync + 'static {
     ) -> Result<BoxStream<'static, Result<FollowEvent, CallError>>, CallError>;
     /// A letter; `None` if it is settled and gone.
     async fn letter(&self, id: QueueId) -> Result<Option<Letter>, CallError>;
+    /// As [`letter`](Self::letter), with the content if the store sends it along.
+    async fn due(&self, id: QueueId) -> Result<Option<(Letter, Option<Bytes>)>, CallError> {
+        Ok(self.letter(id).await?.map(|letter| (letter, None)))
+    }
     /// A letter's accepted message from an offset; length 0 is to the end.
     async fn body(&self, id: QueueId, offset: u64, length: u64) -> Result<Body, CallError>;
     /// Records outcomes.

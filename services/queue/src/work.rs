@@ -22,7 +22,7 @@ use crate::notify::{NotNow, Notifier, Reported};
 use crate::outcome::{Attempted, Decision, decide};
 use crate::ports::Store;
 use crate::record::{all_legal, history, log_outcomes, outcome_of, worst};
-use crate::remote::Remote;
+use crate::remote::{Prefetched, Remote};
 use crate::schedule::{Notice, Schedule, millis};
 use crate::settle::{NotSettled, Settler};
 use crate::spans::attempt_span;
@@ -68,8 +68,8 @@ impl Desk {
         lease: &Lease,
         settler: &Settler,
     ) -> Next {
-        let letter = match self.store.letter(id).await {
-            Ok(Some(letter)) => letter,
+        let (letter, content) = match self.store.due(id).await {
+            Ok(Some(due)) => due,
             Ok(None) => return Next::Done,
             Err(error) => {
                 tracing::debug!(queue_id = %id, %error, "a due letter cannot be read yet");
@@ -80,6 +80,7 @@ impl Desk {
         let job = Job {
             id,
             letter: &letter,
+            prefetched: content.map(Prefetched::new),
             asked,
             lease,
             settler,
@@ -147,8 +148,9 @@ impl Desk {
             }
             Group::Remote { domain, recipients } => {
                 let tenure = &job.lease.tenure;
+                let letter = (job.letter, job.prefetched.clone());
                 self.remote
-                    .deliver(job.id, job.letter, domain, recipients, tenure, job.asked)
+                    .deliver(job.id, letter, domain, recipients, tenure, job.asked)
                     .await
             }
             Group::Broken { recipients } => {
@@ -301,6 +303,7 @@ impl Desk {
 struct Job<'a> {
     id: QueueId,
     letter: &'a Letter,
+    prefetched: Option<Prefetched>,
     asked: Option<Asked>,
     lease: &'a Lease,
     settler: &'a Settler,

@@ -148,6 +148,7 @@ const TABLE: &[Row] = &[
         ],
         &[ACCESS, STORE],
     ),
+    ("postino.store.v1.Dispatch", &["GetDue"], &[QUEUE]),
     // Limits on sending, and forwarding.
     ("postino.store.v1.Sending", &["CountRecipients"], &[INGRESS]),
     (

@@ -113,7 +113,7 @@ impl Remote {
         parcel: &Parcel,
         mut take: impl FnMut(&Bytes) -> Result<(), NotConvertible>,
     ) -> Result<(), NoConversion> {
-        let chunks = self.store.body(parcel.id, 0, 0).await;
+        let chunks = self.body(parcel).await;
         let mut chunks = chunks.map_err(NoConversion::Now)?;
         while let Some(chunk) = chunks.next().await {
             take(&chunk.map_err(NoConversion::Now)?).map_err(NoConversion::Never)?;

@@ -4,6 +4,7 @@ mod attempt;
 mod conversion;
 mod course;
 mod peer;
+mod prefetched;
 mod security;
 mod session;
 mod signing;
@@ -22,6 +23,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Span;
 
+pub(crate) use prefetched::Prefetched;
 pub(crate) use security::check_passwords;
 pub(crate) use session::{Session, SessionSettings};
 pub(crate) use tls_counts::TlsCounts;
@@ -95,6 +97,7 @@ pub(crate) struct Parcel {
     pub(crate) sender: Sender,
     /// For traces; empty if the letter has none.
     pub(crate) message_id: String,
+    pub(crate) prefetched: Option<Prefetched>,
 }
 
 impl Parcel {
@@ -120,6 +123,7 @@ impl Parcel {
             eight_bit: envelope.eight_bit,
             sender: Sender::of(envelope),
             message_id: envelope.message_id.clone(),
+            prefetched: None,
         })
     }
 
@@ -146,7 +150,7 @@ impl Remote {
     pub(crate) async fn deliver(
         &self,
         id: QueueId,
-        letter: &Letter,
+        (letter, prefetched): (&Letter, Option<Prefetched>),
         domain: &Domain,
         recipients: &[u32],
         tenure: &Tenure,
@@ -154,7 +158,10 @@ impl Remote {
     ) -> GroupEnd {
         let told = asked.filter(|asked| asked.is_about(letter, recipients));
         let parcel = match Parcel::new(id, letter, recipients) {
-            Ok(parcel) => parcel,
+            Ok(parcel) => Parcel {
+                prefetched,
+                ..parcel
+            },
             Err(reply) => {
                 let result = |&recipient: &u32| Attempted::ours(recipient, &reply);
                 return GroupEnd::results(recipients.iter().map(result).collect());

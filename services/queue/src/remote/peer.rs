@@ -247,6 +247,7 @@ mod tests {
             eight_bit: false,
             sender: crate::dkim::Sender::Unauthenticated,
             message_id: String::new(),
+            prefetched: None,
         };
         let minute = Duration::from_secs(60);
         let (brief, paused) = (

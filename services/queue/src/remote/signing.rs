@@ -81,7 +81,7 @@ impl Remote {
     }
 
     async fn reading(&self, parcel: &Parcel, content: &Content) -> Result<Reading, NotSigned> {
-        let chunks = self.store.body(parcel.id, 0, 0).await;
+        let chunks = self.body(parcel).await;
         Ok(Reading {
             chunks: chunks.map_err(NotSigned::Message)?,
             writer: Some(content.writer()),

@@ -100,7 +100,7 @@ impl Remote {
     ) -> Result<(), Transacted> {
         let unread = |error: CallError| unread(parcel, &error);
         let mut writer = content.writer();
-        let mut chunks = self.store.body(parcel.id, 0, 0).await.map_err(unread)?;
+        let mut chunks = self.body(parcel).await.map_err(unread)?;
         if !content.signatures.is_empty() && !session.body(content.signatures.as_bytes()).await {
             return Ok(());
         }

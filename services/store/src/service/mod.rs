@@ -16,6 +16,7 @@ mod checksums;
 mod convert;
 mod directory;
 mod disabling;
+mod dispatch;
 mod dkim;
 mod greylist;
 mod intake;
@@ -62,6 +63,7 @@ use postino_proto::cluster::v1::cluster_server::ClusterServer;
 use postino_proto::cluster::v1::placement_server::PlacementServer;
 use postino_proto::store::v1::checksums_server::ChecksumsServer;
 use postino_proto::store::v1::directory_server::DirectoryServer;
+use postino_proto::store::v1::dispatch_server::DispatchServer;
 use postino_proto::store::v1::domains_server::DomainsServer;
 use postino_proto::store::v1::greylist_server::GreylistServer;
 use postino_proto::store::v1::logins_server::LoginsServer;
@@ -204,6 +206,7 @@ impl Context {
             DirectoryServer,
             DomainsServer,
             WebServer,
+            DispatchServer,
             LoginsServer,
             ShardsServer,
             MarksServer,

@@ -465,7 +465,7 @@ fn letter_command(
     })
 }
 
-fn no_letter() -> Status {
+pub(super) fn no_letter() -> Status {
     Status::not_found("there is no such letter in the queue")
 }
 

@@ -113,7 +113,7 @@ impl StoreClient {
         // Ids must not repeat across processes: no seeded generator.
         getrandom::fill(&mut random).map_err(|error| CallError::Unavailable(error.to_string()))?;
         let random = u64::from_ne_bytes(random);
-        let shard = view.choose(preferred, fastrand::u64(..));
+        let shard = view.choose(preferred, burst_choice(postino_clock::now_ms()));
         shard
             .and_then(|shard| QueueId::mint(shard, postino_clock::now_ms(), random))
             .ok_or_else(|| CallError::Unavailable("the cluster has no mail shard".to_owned()))
@@ -376,4 +376,11 @@ fn shard_of(queue_id: &str) -> Result<ShardId, CallError> {
         Ok(queue_id) => Ok(queue_id.shard()),
         Err(error) => Err(CallError::invalid(error.to_string())),
     }
+}
+
+/// A random number that stays the same for 50 ms in this process. Messages of a burst then go to one
+/// shard, where their outcomes share commits.
+fn burst_choice(now_ms: u64) -> u64 {
+    static SEED: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| fastrand::u64(..));
+    fastrand::Rng::with_seed(*SEED ^ (now_ms / 50)).u64(..)
 }

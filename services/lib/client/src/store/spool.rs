@@ -2,10 +2,11 @@
 
 use bytes::Bytes;
 use futures::StreamExt;
+use postino_proto::store::v1::dispatch_client::DispatchClient;
 use postino_proto::store::v1::spool_client::SpoolClient;
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, BodyChunk, FollowEvent, FollowRequest,
-    GetLetterRequest, Letter, ListDueRequest, ListDueResponse, ListLettersRequest,
+    GetDueResponse, GetLetterRequest, Letter, ListDueRequest, ListDueResponse, ListLettersRequest,
     ListLettersResponse, ReadLetterBodyRequest, ReleaseLeaseRequest, ReleaseLeaseResponse,
     RenewLeaseRequest, RenewLeaseResponse, ResolveAcceptRequest, ResolveAcceptResponse,
     RetryNowRequest, RetryNowResponse, SettleRequest, SettleResponse,
@@ -39,6 +40,11 @@ unary! { SpoolClient, quick:
     list_letters(ListLettersRequest) -> ListLettersResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
     /// Makes deferred recipients due now.
     retry_now(RetryNowRequest) -> RetryNowResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
+}
+
+unary! { DispatchClient, quick:
+    /// A message that is due, with its content if that is small and about to be relayed.
+    get_due(GetLetterRequest) -> GetDueResponse, Always, Place::Shard(|r| shard_of(&r.queue_id));
 }
 
 streaming! { SpoolClient:

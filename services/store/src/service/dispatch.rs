@@ -1,0 +1,53 @@
+//! `Dispatch`: a due message with its content, so that relaying a small one takes a single read.
+
+use postino_proto::store::v1::dispatch_server::Dispatch;
+use postino_proto::store::v1::{GetDueResponse, GetLetterRequest, Letter, RecipientStatus};
+use postino_store_cluster::shards::broken;
+use postino_store_db::Family;
+use postino_store_state::model::Rows;
+use postino_store_state::model::spool::{self, LetterRow};
+use tonic::{Request, Response, Status};
+
+use super::body::{self, Octets};
+use super::{Context, convert};
+
+/// The largest content that comes with its envelope, in bytes.
+const SMALL: u64 = 32 << 10;
+
+#[tonic::async_trait]
+impl Dispatch for Context {
+    async fn get_due(
+        &self,
+        request: Request<GetLetterRequest>,
+    ) -> Result<Response<GetDueResponse>, Status> {
+        let id = convert::queue_id(&request.into_inner().queue_id)?;
+        let group = self.shards.mail(id.shard().get())?;
+        let due = self.shards.read(&group, move |snapshot, space| {
+            let letter = convert::letter(snapshot, space, &id).map_err(broken)?;
+            let letter = letter.ok_or_else(super::spool::no_letter)?;
+            // Content that cannot be read is left out: `ReadBody` reports the reason.
+            let read = || {
+                let row = snapshot.row::<LetterRow>(Family::Spool, spool::letter(space, &id));
+                let parts = row.ok()??.body.into_iter().map(Octets::Stored).collect();
+                body::copy(snapshot, space, id.shard(), parts).ok()?
+            };
+            let content = is_about_to_be_relayed(&letter).then(read).flatten();
+            let letter = Some(letter);
+            Ok(GetDueResponse { letter, content })
+        });
+        due.await.map(Response::new)
+    }
+}
+
+/// Retries are left out, since most of them fail before they need the content.
+fn is_about_to_be_relayed(letter: &Letter) -> bool {
+    let Some(envelope) = letter.envelope.as_ref().filter(|_| letter.size <= SMALL) else {
+        return false;
+    };
+    letter.recipients.iter().any(|state| {
+        let recipient = envelope.recipient(state.recipient);
+        state.status() == RecipientStatus::Pending
+            && state.attempts == 0
+            && recipient.is_some_and(|recipient| recipient.local.is_none())
+    })
+}
