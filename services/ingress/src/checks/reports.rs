@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ipnet::IpNet;
 use postino_client::{CallError, StoreClient};
+use postino_net::Rate;
 use postino_proto::store::v1::{AddReportRequest, Report, ReportKind, ReportOutcome};
 use postino_report::{MESSAGE_LIMIT, ReadError, is_report_subject, read_message};
 use postino_telemetry::metric::{Counter, Family, Labels};
@@ -18,6 +19,9 @@ use tracing::{Instrument, Span, field::Empty};
 
 use super::{Check, Client, Mail, Message, Outcome, Pending, Stages, Verdict, pass};
 
+/// Reports per minute from one network. Each costs a commit in the control group.
+const RATE: u32 = 120;
+
 /// The check.
 pub(super) struct Reports(Arc<Shared>);
 
@@ -25,6 +29,7 @@ struct Shared {
     store: StoreClient,
     /// One message is parsed at a time, which bounds the memory for decompression.
     parsing: Arc<Semaphore>,
+    rate: Rate<String>,
     outcomes: Family<Labels<2>, Counter>,
 }
 
@@ -43,6 +48,7 @@ impl Reports {
         Self(Arc::new(Shared {
             store,
             parsing: Arc::new(Semaphore::new(1)),
+            rate: Rate::per_minute(RATE),
             outcomes: registry.register(
                 Role::Ingress,
                 "reports_received",
@@ -143,6 +149,13 @@ impl Shared {
             }
             None => Vec::new(),
         };
+        let network = network(message.mail.client.address.ip());
+        if !results.iter().all(|_| self.rate.takes(&network)) {
+            let text = "Too many reports from your network, try again later";
+            return Verdict::Defer(Reply::new(451, EnhancedStatus::temporary(7, 1), text)).into();
+        }
+        // All at once, so that the parsed rows are freed before the first call to the store.
+        let mut reports = Vec::new();
         for result in results {
             let report = match result {
                 // This includes a report with a forged From domain.
@@ -150,11 +163,13 @@ impl Shared {
                 Ok(report) => convert::report(report),
                 Err(error) => unreadable(&error.to_string()),
             };
-            let report = Report {
-                network: network(message.mail.client.address.ip()),
+            reports.push(Report {
+                network: network.clone(),
                 queue_id: queue_id.clone(),
                 ..report
-            };
+            });
+        }
+        for report in reports {
             if let Err(error) = self.store(report).await {
                 tracing::warn!(%error, "a report cannot be stored now");
                 let text = "The report cannot be stored, try again later";

@@ -179,6 +179,22 @@ mod tests {
     }
 
     #[test]
+    fn a_tls_report_has_a_bounded_number_of_rows() {
+        let json = |rows: usize| {
+            let rows = vec![r#"["","","","","",1]"#; rows].join(",");
+            format!(
+                r#"{{"organization-name":"a","report-id":"1","date-range":{{
+                "start-datetime":"2026-01-01T00:00:00Z","end-datetime":"2026-01-02T00:00:00Z"}},
+                "policies":[{{"policy":{{"policy-type":"sts","policy-domain":"a.test"}},
+                "summary":{{}},"failure-details":[{rows}]}}]}}"#
+            )
+        };
+        assert!(crate::tls::parse(&json(1000)).is_ok());
+        let error = crate::tls::parse(&json(50_000)).expect_err("too many");
+        assert!(error.to_string().contains("over 50000 objects"), "{error}");
+    }
+
+    #[test]
     fn equal_records_add_up_and_entities_of_a_dtd_are_not_expanded() {
         let record = "<record><row><count>18446744073709551615</count></row></record>";
         let dtd = r#"<!DOCTYPE feedback [<!ENTITY x "expanded">]>"#;

@@ -10,6 +10,8 @@ use crate::{Metadata, ReadError, Report, clean};
 
 /// Policy domains in one report.
 const MAX_DOMAINS: usize = 16;
+/// Objects and arrays in one report. Each may become a row that is far larger than its JSON.
+const MAX_VALUES: usize = 50_000;
 
 /// The sessions under one policy.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -102,6 +104,14 @@ fn seconds(text: &str) -> Result<u64, ReadError> {
 pub(crate) fn parse(json: &str) -> Result<Vec<Report>, ReadError> {
     if !json.contains("\"policies\"") {
         return Err(ReadError::NotAReport);
+    }
+    if json
+        .bytes()
+        .filter(|byte| matches!(byte, b'{' | b'['))
+        .count()
+        > MAX_VALUES
+    {
+        return Err(ReadError::invalid(format!("over {MAX_VALUES} objects")));
     }
     let document: Document = serde_json::from_str(json)
         .map_err(|error| ReadError::invalid(format!("invalid JSON: {error}")))?;

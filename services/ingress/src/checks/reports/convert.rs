@@ -19,6 +19,8 @@ pub(super) fn report(parsed: Parsed) -> Report {
     report.dmarc.truncate(MAX_ROWS);
     report.tls.sort_by_key(|row| Reverse(row.count));
     report.tls.truncate(MAX_ROWS);
+    report.dmarc.shrink_to_fit();
+    report.tls.shrink_to_fit();
     report
 }
 
