@@ -87,7 +87,8 @@ class Web(unittest.TestCase):
 
         before = pods({})
         for config, roles in (({"web": {"mta_sts": {"mode": "enforce"}}}, {"access"}),
-                              ({"acme": {"contact": "postmaster@example.org"}}, {"ingress", "access"})):
+                              ({"acme": {"contact": "postmaster@example.org"}}, {"ingress", "access"}),
+                              ({"reports": {"send_tls": True, "from": "reports@example.org"}}, {"ingress", "queue"})):
             self.assertEqual({role for role, pod in pods(config).items() if pod != before[role]}, roles)
 
     @unittest.skipUnless(binary.PATH, binary.MISSING)

@@ -127,6 +127,7 @@ these are others than before, its pods must start anew.
       "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) (include "postino.rspamd.settings" $ | fromJson) -}}
 {{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
 {{- if has $role (list "routing" "queue") }}{{- $sections = append $sections "outbound" }}{{- end -}}
+{{- if has $role (list "ingress" "queue") }}{{- $sections = append $sections "reports" }}{{- end -}}
 {{- $chosen := $all -}}
 {{- if eq $which "own" -}}
 {{- $chosen = dict -}}
