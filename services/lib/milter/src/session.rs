@@ -34,6 +34,9 @@ pub struct Session {
     state: State,
     /// The negotiated protocol options.
     options: u32,
+    /// The milter has asked for a change of the envelope.
+    changes_envelope: bool,
+    quarantines: bool,
     input: BytesMut,
     output: BytesMut,
 }
@@ -56,6 +59,8 @@ impl Session {
         Self {
             state: State::Negotiating,
             options: 0,
+            changes_envelope: false,
+            quarantines: false,
             input: BytesMut::new(),
             output,
         }
@@ -110,13 +115,22 @@ impl Session {
     /// The next event, or `None` if more input is needed.
     pub fn poll(&mut self) -> Result<Option<Event>, Error> {
         while let Some((code, data)) = split_packet(&mut self.input)? {
-            let decision = match (self.state, Response::parse(code, data)?) {
+            let response = match Response::parse(code, data) {
+                // Fails only with the decision, which may keep the message from its recipients.
+                Err(Error::EnvelopeChange) if self.state == State::Waiting(b'E') => {
+                    self.changes_envelope = true;
+                    continue;
+                }
+                response => response?,
+            };
+            let decision = match (self.state, response) {
                 (State::Negotiating, Response::Options { version, protocol }) => {
                     self.negotiate(version, protocol)?;
                     Decision::Continue
                 }
                 (State::Waiting(_), Response::Progress) => continue,
                 (State::Waiting(b'E'), Response::Change(change)) => {
+                    self.quarantines |= matches!(change, crate::Change::Quarantine);
                     return Ok(Some(Event::Change(change)));
                 }
                 (State::Waiting(step), Response::Skip) => {
@@ -131,6 +145,10 @@ impl Session {
                 (State::Waiting(_), Response::Decision(decision)) => decision,
                 _ => return Err(Error::Unexpected(code.into())),
             };
+            let passes = matches!(decision, Decision::Continue | Decision::Accept);
+            if self.changes_envelope && passes && !self.quarantines {
+                return Err(Error::EnvelopeChange);
+            }
             self.state = match (self.state, &decision) {
                 (State::Waiting(b'E'), _) => State::Done,
                 (_, Decision::Continue) | (State::Waiting(b'R'), Decision::Refuse(_)) => {

@@ -87,13 +87,19 @@ impl Step<'_> {
                     .map(|line| line.strip_suffix(b"\r").unwrap_or(line))
                     .collect();
                 string(name, out);
-                string(&lines.join(&b'\n'), out);
+                let mut value = lines.join(&b'\n');
+                value.truncate(MAX_HEADER_VALUE);
+                string(&value, out);
             }
             Self::Body(chunk) => out.put_slice(chunk),
             Self::Data | Self::EndOfHeader | Self::EndOfMessage => {}
         });
     }
 }
+
+/// The bytes of a header field's value that a milter gets. libmilter closes the connection at a packet
+/// above 64 KiB, which would let the message pass a filter that fails open.
+const MAX_HEADER_VALUE: usize = 60_000;
 
 /// Appends the packet that defines macros for the step with this code.
 pub(crate) fn encode_macros(code: u8, macros: &[Macro<'_>], out: &mut BytesMut) {

@@ -91,6 +91,30 @@ fn a_refusal_ends_the_session_except_for_a_recipient() {
 }
 
 #[test]
+fn a_long_header_field_fits_a_packet_of_libmilter() {
+    let (mut session, value) = (negotiated(0), vec![b'x'; 1 << 20]);
+    session.send(
+        Step::Header {
+            name: b"A",
+            value: &value,
+        },
+        &[],
+    );
+    assert_eq!(session.output().len(), 4 + 1 + 2 + 60_001);
+}
+
+#[test]
+fn a_change_of_the_envelope_fails_only_a_message_that_would_pass() {
+    let discarded = Ok(Some(Event::Decision(Decision::Discard)));
+    for (code, expected) in [(b'c', Err(Error::EnvelopeChange)), (b'd', discarded)] {
+        let mut session = negotiated(0);
+        session.send(Step::EndOfMessage, &[]);
+        assert_eq!(receive(&mut session, b'-', b"<a@b>\0"), Ok(None));
+        assert_eq!(receive(&mut session, code, b""), expected);
+    }
+}
+
+#[test]
 fn protocol_violations_are_errors() {
     let first = |code, data: &[u8]| receive(&mut Session::new(), code, data);
     assert_eq!(first(b'O', &offer(7, 0)), Err(Error::Version(7)));
