@@ -148,10 +148,13 @@ impl Session {
                 };
             }
             let next = match retry {
-                Retry::AnyShard => match store.mint_queue_id(None).await {
-                    Ok(next) => next,
-                    Err(_) => return Err(unavailable()),
-                },
+                Retry::AnyShard => {
+                    // Without a preference, a burst of messages would stay on the shard that failed.
+                    let shards = store.mail_shards().await.map_err(|_| unavailable())?;
+                    let other = postino_types::ShardId::new(id.shard().get() % shards.max(1) + 1);
+                    let next = store.mint_queue_id(Some(other)).await;
+                    next.map_err(|_| unavailable())?
+                }
                 Retry::SameShard | Retry::Never => {
                     tokio::time::sleep(PAUSE).await;
                     id
