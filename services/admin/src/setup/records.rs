@@ -5,6 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use clap::Args;
 use postino_config::Duration;
 use postino_proto::store::v1::DkimKeyState;
+use postino_routing::dns::Dns as _;
+use postino_routing::records::Answer;
 use postino_routing::zone::{Data, Record};
 use postino_types::Domain;
 use serde_json::{Value, json};
@@ -20,7 +22,7 @@ use crate::{AdminError, dkim, output};
 pub struct DnsArgs {
     /// The domain.
     domain: Domain,
-    /// The host that receives mail [default: mail.DOMAIN].
+    /// The host that receives mail [default: the one in the MTA-STS policy, or mail.DOMAIN].
     #[arg(long, value_name = "NAME")]
     hostname: Option<Domain>,
     /// The host for mail submission [default: the hostname].
@@ -56,11 +58,13 @@ pub struct CheckArgs {
 async fn site(arguments: DnsArgs, target: &Target) -> Result<Site, AdminError> {
     let domain = arguments.domain.to_string();
     let hostname = arguments.hostname.map(|name| name.to_string());
+    let web = target.admin()?.web_site().await?;
+    let hostname = hostname.or_else(|| web.as_ref().and_then(web::only_host));
     let hostname = hostname.unwrap_or_else(|| format!("mail.{domain}"));
     let host = |given: Option<Domain>| given.map_or(hostname.clone(), |name| name.to_string());
     let site = Site {
         dkim: dkim::list(&target.admin()?, &domain).await?,
-        web: target.admin()?.web_site().await?,
+        web,
         outgoing: host(arguments.outgoing_hostname),
         submission: host(arguments.submission_hostname),
         imap: host(arguments.imap_hostname),
@@ -160,6 +164,14 @@ pub(crate) async fn check(arguments: CheckArgs, target: &Target) -> Result<(), A
     }
     if is_unsigned(&site) {
         output::aside(&format_args!("postino: {}", unsigned(&site)));
+    }
+    let addresses = resolver.addresses(&site.hostname).await.answer;
+    if matches!(addresses, Answer::NoName | Answer::NoRecords) {
+        output::aside(&format_args!(
+            "WARNING: the MX host {} has no A or AAAA record, so no mail can arrive\n      \
+             -> publish its address, or name the right host with --hostname",
+            site.hostname
+        ));
     }
     web::remark(&site)
         .iter()

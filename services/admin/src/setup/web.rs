@@ -1,5 +1,6 @@
 //! The records that point to the web listener: MTA-STS, autoconfig and autodiscover.
 
+use postino_proto::admin::v1::WebSite;
 use postino_routing::dns::{Dns as _, Resolver};
 use postino_routing::records::Answer;
 use postino_routing::zone::{Data, Record};
@@ -61,6 +62,14 @@ pub(super) fn remark(site: &Site) -> Option<String> {
     })
 }
 
+/// The MX host, if the policy allows exactly one. By default that is the server's `hostname`.
+pub(super) fn only_host(web: &WebSite) -> Option<String> {
+    match &web.mx[..] {
+        [host] if host.contains('.') && !host.starts_with('*') => Some(host.clone()),
+        _ => None,
+    }
+}
+
 /// RFC 8461 section 4.1: a wildcard stands for one label.
 fn allows(pattern: &str, host: &str) -> bool {
     match pattern.strip_prefix("*.") {
@@ -96,8 +105,6 @@ pub(super) async fn presence(resolver: &Resolver, owner: &str, target: &str) -> 
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::admin::v1::WebSite;
-
     use super::*;
 
     #[test]
