@@ -86,6 +86,8 @@ impl Parsed {
             ["policy_published", "sp"] => self.policy.sp = word,
             ["policy_published", "pct"] => self.policy.pct = word,
             ["record"] => self.end_record()?,
+            // Some reporters send an empty record for a day without mail.
+            ["record", "row", "count"] if text.is_empty() => self.count = Some(0),
             ["record", "row", "count"] => self.count = Some(number("count", &text)?),
             ["record", rest @ ..] => self.take_of_record(rest, word),
             _ => {}

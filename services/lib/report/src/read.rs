@@ -195,6 +195,16 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_record_does_not_discard_the_others() {
+        let record = |count| format!("<record><row><count>{count}</count></row></record>");
+        let found = read(&xml(&(record("") + &record("100"))));
+        let [Ok(Report::Dmarc(_, _, rows))] = &found[..] else {
+            panic!("{found:?}");
+        };
+        assert_eq!(rows.iter().map(|row| row.1).sum::<u64>(), 100);
+    }
+
+    #[test]
     fn equal_records_add_up_and_entities_of_a_dtd_are_not_expanded() {
         let record = "<record><row><count>18446744073709551615</count></row></record>";
         let dtd = r#"<!DOCTYPE feedback [<!ENTITY x "expanded">]>"#;
