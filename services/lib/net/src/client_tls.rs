@@ -7,7 +7,7 @@ use std::time::Duration;
 use postino_proto::routing::v1::Tlsa;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::CryptoProvider;
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
@@ -15,6 +15,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::Connection;
 use crate::dane::DaneVerifier;
+use crate::server_key::{verify_tls12_signature, verify_tls13_signature};
 
 /// How far the other side's certificate is checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +43,7 @@ pub enum ClientTlsError {
     #[error("the TLS handshake took too long")]
     Timeout,
     /// The certificate is not valid for the name, or TLS could not be agreed on.
-    #[error("TLS handshake: {0}")]
+    #[error("TLS handshake: {}", crate::handshake_cause::explained(.0))]
     Handshake(#[from] std::io::Error),
     /// TLS cannot be set up at all.
     #[error("TLS: {0}")]

@@ -2,12 +2,14 @@
 
 use aws_lc_rs::digest::{SHA256, SHA512, digest};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
-use rustls::{CertificateError, DigitallySignedStruct, SignatureScheme};
-use rustls_pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
-use webpki::{EndEntityCert, KeyUsage, RawPublicKeyEntity, anchor_from_trusted_cert};
+use rustls::crypto::WebPkiSupportedAlgorithms;
+use rustls::{DigitallySignedStruct, SignatureScheme};
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use webpki::{EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 
 use postino_proto::routing::v1::Tlsa;
+
+use crate::server_key::{public_key, verify_tls12_signature, verify_tls13_signature};
 
 // RFC 7218 section 2.
 const DANE_TA: u32 = 2;
@@ -88,15 +90,6 @@ impl DaneVerifier {
     }
 }
 
-/// Reads the key alone, so that DANE-EE also works with X.509 version 1 certificates.
-fn public_key(
-    certificate: &CertificateDer<'_>,
-) -> Result<SubjectPublicKeyInfoDer<'static>, CertificateError> {
-    let anchor =
-        anchor_from_trusted_cert(certificate).map_err(|_| CertificateError::BadEncoding)?;
-    Ok(webpki::spki_for_anchor(&anchor))
-}
-
 impl ServerCertVerifier for DaneVerifier {
     fn verify_server_cert(
         &self,
@@ -120,20 +113,7 @@ impl ServerCertVerifier for DaneVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let key = public_key(certificate)?;
-        let key = RawPublicKeyEntity::try_from(&key).map_err(|_| CertificateError::BadEncoding)?;
-        let schemes = self.algorithms.mapping.iter();
-        let verified = schemes
-            .filter(|(scheme, _)| *scheme == signed.scheme)
-            .flat_map(|(_, algorithms)| algorithms.iter())
-            .any(|&algorithm| {
-                key.verify_signature(algorithm, message, signed.signature())
-                    .is_ok()
-            });
-        match verified {
-            true => Ok(HandshakeSignatureValid::assertion()),
-            false => Err(CertificateError::BadSignature.into()),
-        }
+        verify_tls12_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -142,8 +122,7 @@ impl ServerCertVerifier for DaneVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let key = public_key(certificate)?;
-        verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms)
+        verify_tls13_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

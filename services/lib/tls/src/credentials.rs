@@ -45,7 +45,7 @@ impl Credentials {
         let [certificate, key, authorities] = texts else {
             unreachable!("there are three files")
         };
-        let chain = files::certificates(&source.certificate, certificate)?;
+        let chain = files::chain(&source.certificate, certificate)?;
         let key = files::key(&source.key, key)?;
         let authorities = Arc::new(trusted(source, authorities)?);
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());

@@ -44,6 +44,26 @@ pub fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'stati
     }
 }
 
+/// Our own certificate chain in the text of a file. Its first certificate must be one that rustls can serve.
+pub fn chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, FileError> {
+    let chain = certificates(path, pem)?;
+    let fault = chain
+        .first()
+        .and_then(|own| webpki::EndEntityCert::try_from(own).err());
+    match fault {
+        None => Ok(chain),
+        Some(webpki::Error::UnsupportedCertVersion) => Err(content(
+            path,
+            "the certificate is X.509 version 1, and version 3 is required; \
+             issue it again with a subjectAltName extension",
+        )),
+        Some(error) => Err(content(
+            path,
+            format!("the certificate is invalid: {error}"),
+        )),
+    }
+}
+
 /// The private key in the text of a file.
 pub fn key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, FileError> {
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| content(path, error))

@@ -28,7 +28,7 @@ pub enum TlsError {
     #[error("the TLS handshake took too long")]
     Timeout,
     /// The handshake failed, or the connection broke.
-    #[error("TLS handshake: {0}")]
+    #[error("TLS handshake: {}", crate::handshake_cause::explained(.0))]
     Handshake(#[from] std::io::Error),
 }
 
@@ -129,7 +129,7 @@ fn server(certificate: &Path, key: &Path, texts: &[Vec<u8>]) -> Result<ServerCon
     let [chain, private] = texts else {
         unreachable!("there are two files")
     };
-    let chain = files::certificates(certificate, chain)?;
+    let chain = files::chain(certificate, chain)?;
     let private = files::key(key, private)?;
     // Also a key that is not the certificate's.
     let wrong = |error: rustls::Error| files::content(key, error);
