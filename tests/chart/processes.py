@@ -58,9 +58,11 @@ def identity(certificates, name="admin"):
 
 
 class Processes:
-    """`config` is the rendered ConfigMap's data; `stores` endpoints are known before they start."""
+    """`config` is the rendered ConfigMap's data; `stores` endpoints are known before they start; `settings`
+    are for every process."""
 
-    def __init__(self, config, stores):
+    def __init__(self, config, stores, settings=()):
+        self.settings = [part for setting in settings for part in ("--set", setting)]
         self.config = config
         self.scratch = tempfile.TemporaryDirectory()
         # As the Secrets are made that the chart takes.
@@ -87,7 +89,9 @@ class Processes:
             flags += ["--set", f'routing_client.endpoints=["http://127.0.0.1:{self.routing_port}"]']
         if role == "routing":
             # Nobody listens there: neither a mail server nor a name server.
+            flags += ["--route", "secure.example=127.0.0.1:1"]
             flags += ["--route", f"{ELSEWHERE}=127.0.0.1:1", "--dns", "127.0.0.1:1", "--set", "routing.dns_timeout=100ms"]
+        flags += self.settings
         environment = {}
         if role in GRPC:
             port = {"store": self.store_ports[number], "routing": self.routing_port, "queue": self.queue_port}[role]

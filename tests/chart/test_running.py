@@ -12,23 +12,25 @@ import unittest
 import binary
 import chart
 import processes
+import test_metrics
 import test_monitoring
 import test_scripts
 
 USER, PASSWORD = "you@example.org", "correct horse"
+CHECKS = (*test_metrics.CHECKS, "listen.web=127.0.0.1:0")
 
 
 @unittest.skipUnless(binary.PATH, binary.MISSING)
 class Running(unittest.TestCase):
     def setUp(self):
-        self.processes = self.installed(stores=5)
+        self.processes = self.installed(stores=5, settings=CHECKS)
 
-    def installed(self, stores):
+    def installed(self, stores, settings=()):
         """The processes of an installation; none runs yet."""
         # Its users have no TLS, and are on this machine.
         config = {"auth": {"plaintext": "loopback"}}
         objects = chart.rendered({"cluster": {"shards": 4}, "drainSeconds": 5, "config": config})
-        these = processes.Processes(chart.named(objects, "ConfigMap", "-config")["data"], stores)
+        these = processes.Processes(chart.named(objects, "ConfigMap", "-config")["data"], stores, settings)
         self.addCleanup(these.close)
         return these
 
@@ -75,6 +77,7 @@ class Running(unittest.TestCase):
         self.script("check", these, STORES=" ".join(these.stores))
 
         self.a_letter_arrives()
+        self.checks_run()
         self.metrics_exist()
         self.what_scales_exists()
         backups = self.backups_are_taken()
@@ -114,6 +117,24 @@ class Running(unittest.TestCase):
 
         processes.until("the letter is there", there)
         self.assertEqual(found_by_imap(self.processes), 1)
+
+    def checks_run(self):
+        """The metrics of a check appear when it has run."""
+        def at(name, listener):
+            return self.processes.address(name, listener).rsplit(":", 1)
+
+        with smtplib.SMTP(*at("ingress-0", "submission"), timeout=60) as smtp:
+            smtp.login(USER, PASSWORD)
+            message = f"From: {USER}\r\n\r\nHello.\r\n"
+            smtp.sendmail(USER, ["them@secure.example"], message)
+            with self.assertRaises(smtplib.SMTPDataError):
+                smtp.sendmail(USER, [f"{number}@{processes.ELSEWHERE}" for number in range(3)], message)
+        with smtplib.SMTP(*at("ingress-0", "smtp"), timeout=60) as smtp:
+            smtp.sendmail("them@unknown.example", [USER], "From: them@unknown.example\r\n\r\nHello.\r\n")
+        with imaplib.IMAP4(*at("access-0", "imap"), timeout=60) as imap:
+            imap.login(USER, PASSWORD)
+            imap.select()
+            self.assertEqual(imap.copy("1", "Junk")[0], "OK")
 
     def backups_are_taken(self):
         """A whole one, and one on top of it; gives the directory that they are in."""
