@@ -44,6 +44,7 @@ impl From<Delivery> for proto::EmailContent {
             subject_base: email.subject_base,
             sent_seconds: email.sent_seconds,
             has_attachment: email.has_attachment,
+            delivery_fields: bytes::Bytes::new(),
         }
     }
 }

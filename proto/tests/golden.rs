@@ -51,6 +51,7 @@ fn envelopes_are_golden() {
         origin: Some(origin),
         message_id: "<m>".into(),
         spam: false,
+        delivery_fields: Vec::new(),
         forward_path: String::new(),
     };
     check(
@@ -101,11 +102,12 @@ fn contents_are_golden() {
         subject_base: "s".into(),
         sent_seconds: Some(-1),
         has_attachment: true,
+        delivery_fields: "D".into(),
     };
     check(
         content,
         "0a030a014c0a061204080110021002180320042a01453201423a0153421f0a020102120408\
          0110021a04080310042201652a03742f73320163380740024a033c6d3e52033c693e5a033c\
-         723e62017368ffffffffffffffffff017001",
+         723e62017368ffffffffffffffffff017001e2030144",
     );
 }

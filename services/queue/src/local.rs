@@ -159,7 +159,7 @@ fn targets(letter: &Letter, recipients: &[u32]) -> Vec<DeliverTarget> {
         Some(DeliverTarget {
             recipient,
             account: local.account,
-            destination: envelope?.destination(),
+            destination: envelope?.destination(recipient),
         })
     };
     recipients.iter().filter_map(target).collect()

@@ -236,6 +236,10 @@ impl Notifier {
         Some(NewLetter {
             queue_id: id.to_string(),
             envelope: Some(Envelope {
+                delivery_fields: recipients
+                    .iter()
+                    .map(|to| to.delivery_fields(&[]))
+                    .collect(),
                 recipients,
                 accepted_ms: now_ms,
                 origin: Some(Origin {

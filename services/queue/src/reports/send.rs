@@ -192,6 +192,10 @@ impl Reporter {
         let (traceparent, tracestate) = propagate::to_record();
         let finish = AcceptFinish {
             envelope: Some(Envelope {
+                delivery_fields: recipients
+                    .iter()
+                    .map(|to| to.delivery_fields(&[]))
+                    .collect(),
                 recipients,
                 accepted_ms: now_ms(),
                 origin: Some(Origin::default()),

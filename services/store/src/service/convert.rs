@@ -85,7 +85,7 @@ pub(crate) fn email_content(bytes: &Bytes) -> Result<Option<EmailContent>, DbErr
     match bytes.is_empty() {
         true => Ok(None),
         false => EmailContent::decode(bytes.clone())
-            .map(Some)
+            .map(|content| Some(content.with_delivery_fields_placed()))
             .map_err(DbError::corrupt),
     }
 }

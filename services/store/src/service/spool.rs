@@ -443,7 +443,7 @@ fn letter_command(
             local.push(DeliverTarget {
                 recipient,
                 account: target.account,
-                destination: envelope.destination(),
+                destination: envelope.destination(recipient),
             });
         }
     }

@@ -65,7 +65,7 @@ pub(crate) const DOOM_PROGRESS: u32 = 6;
 const REMOVED_LETTERS: u32 = 7;
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
-/// The level at which a delivery can name another mailbox than INBOX.
+/// The level at which a delivery can name another mailbox than INBOX, and add header fields.
 pub(crate) const DESTINATIONS: u32 = 8;
 /// The level at which an account can be disabled.
 const DISABLED_ACCOUNTS: u32 = 8;

@@ -1,12 +1,14 @@
 //! Delivery into INBOX or Junk, exactly once per (queue-id, recipient).
 
 use bytes::Bytes;
+use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     DeliverCommand, DeliverResponse, DeliverResult, DeliverStatus, DeliverTarget, RefusalKind,
 };
 use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
+use prost::Message;
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
 use super::spool::queue_id;
@@ -26,13 +28,22 @@ pub(super) enum Fate {
     Moved(u32),
 }
 
-/// One letter on its way into the mailboxes of a shard: all of them share one email.
+/// Bytes of email rows that one command writes for recipients with header fields of their own. Further
+/// recipients share one row, without fields. Changing this value needs a feature level.
+const OWN_EMAILS: usize = 16 << 20;
+
+/// One letter on its way into the mailboxes of a shard. All of them share the body; those without
+/// header fields of their own share one email.
 pub(super) struct Filing<'a> {
     content: Bytes,
     size: u64,
     body: &'a [BodyPart],
     trace: Bytes,
     email: Option<u64>,
+    /// Messages that show `email`.
+    sharing: u64,
+    /// Email rows written, each with one reference to the body.
+    emails: usize,
     filed: Vec<u32>,
 }
 
@@ -45,6 +56,8 @@ impl<'a> Filing<'a> {
             body,
             trace,
             email: None,
+            sharing: 0,
+            emails: 0,
             filed: Vec::new(),
         }
     }
@@ -72,15 +85,11 @@ impl<'a> Filing<'a> {
             }
             Err(halt) => return Err(halt),
         };
-        let email = match self.email {
-            Some(email) => email,
-            None => commit.put_email(self.content.clone(), self.size, self.body.to_vec()),
-        };
-        self.email = Some(email);
+        let (email, size) = self.email_for(commit, target)?;
         let message = MessageRow {
             email,
             mod_seq: inbox.next_mod_seq(),
-            size: self.size,
+            size,
             date_ms: i64::try_from(commit.stamp_ms()).unwrap_or(i64::MAX),
             ..MessageRow::default()
         };
@@ -98,12 +107,55 @@ impl<'a> Filing<'a> {
         Ok(Fate::Settled(DeliverStatus::Filed))
     }
 
+    /// The email of one recipient's copy, and its size.
+    fn email_for(
+        &mut self,
+        commit: &mut Commit<'_>,
+        target: &DeliverTarget,
+    ) -> Result<(u64, u64), DbError> {
+        let fits = (self.emails + 1).saturating_mul(self.content.len()) <= OWN_EMAILS;
+        let allowed = fits && commit.shard.level() >= levels::DESTINATIONS;
+        let fields = target.destination.as_ref().map(|to| &to.fields);
+        if let Some(fields) = fields.filter(|fields| allowed && !fields.is_empty()) {
+            // Concatenated protobuf messages merge, so the content stays opaque here. Decoding it
+            // would drop fields that only some builds know.
+            let own = EmailContent {
+                delivery_fields: fields.clone(),
+                ..EmailContent::default()
+            };
+            let content = [&self.content[..], &own.encode_to_vec()].concat();
+            let size = self.size + fields.len() as u64;
+            return Ok((self.put_email(commit, content.into(), size)?, size));
+        }
+        let email = match self.email {
+            Some(email) => email,
+            None => self.put_email(commit, self.content.clone(), self.size)?,
+        };
+        self.email = Some(email);
+        self.sharing += 1;
+        Ok((email, self.size))
+    }
+
+    /// The first email takes the caller's reference to the body.
+    fn put_email(
+        &mut self,
+        commit: &mut Commit<'_>,
+        content: Bytes,
+        size: u64,
+    ) -> Result<u64, DbError> {
+        if self.emails > 0 {
+            commit.share_body(self.body, 1)?;
+        }
+        self.emails += 1;
+        Ok(commit.put_email(content, size, self.body.to_vec()))
+    }
+
     /// Counts who shares the email; returns the recipients that it was filed for.
     pub(super) fn finish(self, commit: &mut Commit<'_>) -> Vec<u32> {
         if let Some(email) = self.email
-            && self.filed.len() > 1
+            && self.sharing > 1
         {
-            commit.put_email_refs(email, self.filed.len() as u64);
+            commit.put_email_refs(email, self.sharing);
         }
         self.filed
     }

@@ -651,12 +651,13 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 targets: vec![proto::DeliverTarget {
                     destination: Some(proto::Destination {
                         special_use: proto::SpecialUse::Junk.into(),
+                        fields: "F".into(),
                     }),
                     ..target()
                 }],
                 ..proto::DeliverCommand::default()
             }),
-            "0182010a1208080110021a020803",
+            "0182010e120c080110021a060803e2030146",
         ),
     ]
 }

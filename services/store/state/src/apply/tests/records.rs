@@ -122,6 +122,7 @@ fn spam_goes_to_junk_from_level_8_and_to_inbox_without_one() {
         let mut command = accept_command(number, &[(0, 1)], 1);
         command.local[0].destination = Some(Destination {
             special_use: SpecialUse::Junk.into(),
+            ..Destination::default()
         });
         Kind::Accept(command)
     };
@@ -138,4 +139,67 @@ fn spam_goes_to_junk_from_level_8_and_to_inbox_without_one() {
     }));
     accepted(bench.apply_with_body(spam(3), 100));
     assert_eq!(bench.messages(1, INBOX).len(), 2);
+}
+
+/// A message for accounts 1 and 2, with fields for each.
+fn with_fields(number: u64) -> AcceptCommand {
+    let mut command = accept_command(number, &[(0, 1), (1, 2)], 2);
+    for target in &mut command.local {
+        target.destination = Some(Destination {
+            fields: format!("A: {}\r\n", target.account).into(),
+            ..Destination::default()
+        });
+    }
+    command
+}
+
+/// The size and the delivery fields of the first message of an account.
+fn first_copy(bench: &Bench, account: u64) -> (u64, Bytes) {
+    let row = bench.messages(account, INBOX).remove(0).1;
+    let stored = email::find(&bench.db, bench.space, row.email).unwrap();
+    let content = EmailContent::decode(stored.unwrap().content).unwrap();
+    (row.size, content.delivery_fields)
+}
+
+#[test]
+fn each_copy_has_its_own_fields_and_the_body_goes_with_the_last() {
+    let mut bench = Bench::new();
+    raise(&mut bench, 8);
+    assert!(accepted(bench.apply_with_body(Kind::Accept(with_fields(1)), 100)).filed);
+    assert_eq!(first_copy(&bench, 1), (126, "A: 1\r\n".into()));
+    assert_eq!(first_copy(&bench, 2), (126, "A: 2\r\n".into()));
+    bench.done(expunge_first(1));
+    assert_eq!((bench.emails(), bench.gone()), (1, 0));
+    bench.done(expunge_first(2));
+    assert_eq!((bench.emails(), bench.gone()), (0, 100));
+}
+
+#[test]
+fn fields_are_ignored_below_level_8() {
+    let mut bench = Bench::new();
+    raise(&mut bench, 7);
+    bench.apply_with_body(Kind::Accept(with_fields(1)), 100);
+    assert_eq!(first_copy(&bench, 2), (120, Bytes::new()));
+    assert_eq!(bench.emails(), 1);
+}
+
+#[test]
+fn a_huge_structure_is_not_copied_for_every_recipient() {
+    let mut bench = Bench::new();
+    raise(&mut bench, 8);
+    let huge = EmailContent {
+        envelope: vec![b'x'; 9 << 20].into(),
+        ..EmailContent::default()
+    };
+    let command = AcceptCommand {
+        email: huge.encode_to_vec().into(),
+        ..with_fields(1)
+    };
+    bench.apply_with_body(Kind::Accept(command), 100);
+    assert_eq!(first_copy(&bench, 1), (126, "A: 1\r\n".into()));
+    assert_eq!(first_copy(&bench, 2), (120, Bytes::new()));
+    bench.done(expunge_first(2));
+    assert_eq!(bench.gone(), 0);
+    bench.done(expunge_first(1));
+    assert_eq!(bench.gone(), 100);
 }
