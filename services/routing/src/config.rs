@@ -51,7 +51,7 @@ pub struct RoutingConfig {
     pub cached_domains: u64,
     /// How long one DNS server may take to answer one try.
     pub dns_timeout: Duration,
-    /// Tries of one question.
+    /// Attempts of one query at each name server, the first one included.
     pub dns_attempts: usize,
     /// How long one look-up may take in all, with the wait for others. A plan takes two, one after the
     /// other, and nobody waits for it longer than `routing_client.attempt_timeout`.

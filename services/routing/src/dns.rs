@@ -1,6 +1,10 @@
 //! Questions to the DNS. Only this module names hickory.
 
 mod proof;
+mod servers;
+mod system;
+#[cfg(test)]
+mod tests;
 pub(crate) mod validator;
 
 use std::future::Future;
@@ -8,6 +12,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt as _;
+use futures::future::join_all;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolveHosts, ResolverConfig};
 use hickory_resolver::lookup::Lookup;
@@ -17,6 +23,8 @@ use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use tokio::sync::Semaphore;
 
+use self::servers::{Servers, is_denial};
+use self::system::SearchList;
 use crate::config::{AddressFamilies, RoutingConfig};
 use crate::metrics::Metrics;
 use crate::records::{Answer, MxRecord, Timed, join_families};
@@ -31,6 +39,11 @@ pub trait Dns: Send + Sync + 'static {
     fn mx(&self, domain: &str) -> impl Future<Output = Timed<MxRecord>> + Send;
     /// The addresses of a host.
     fn addresses(&self, host: &str) -> impl Future<Output = Timed<IpAddr>> + Send;
+    /// The addresses of a host that the settings name. Unlike a name from the DNS, it may be relative
+    /// to a domain of the search list.
+    fn configured_addresses(&self, host: &str) -> impl Future<Output = Timed<IpAddr>> + Send {
+        self.addresses(host)
+    }
 }
 
 /// The resolver cannot be set up.
@@ -40,7 +53,8 @@ pub struct DnsSetupError(String);
 
 /// A resolver that asks the configured name servers.
 pub struct Resolver {
-    resolver: TokioResolver,
+    servers: Servers<TokioResolver>,
+    search: SearchList,
     families: AddressFamilies,
     timeout: Duration,
     failure_ttl: Duration,
@@ -51,44 +65,28 @@ pub struct Resolver {
 impl Resolver {
     /// Sets the resolver up: with the name server of the settings, or else those of the system.
     pub fn new(config: &RoutingConfig, metrics: Metrics) -> Result<Self, DnsSetupError> {
-        let failed = |error: NetError| DnsSetupError(error.to_string());
-        let asking = |server| {
-            let config = ResolverConfig::from_name_servers(vec![name_server(server)]);
-            TokioResolver::builder_with_config(config, TokioRuntimeProvider::default())
-        };
-        let mut builder = match config.dns {
-            Some(server) => asking(server),
-            None => TokioResolver::builder_tokio().unwrap_or_else(|error| {
-                tracing::warn!(%error, "the system names no DNS server: {LOCAL_SERVER} is asked");
-                asking(LOCAL_SERVER)
-            }),
-        };
-        let options = builder.options_mut();
-        options.timeout = config.dns_timeout.get();
-        options.attempts = config.dns_attempts;
-        options.edns0 = true;
-        options.positive_max_ttl = Some(config.max_ttl.get());
-        options.negative_max_ttl = Some(config.max_ttl.get());
-        if config.dns.is_some() {
-            // What is asked of a given server is answered by that server.
-            options.use_hosts_file = ResolveHosts::Never;
-        }
+        let servers = system::name_servers(config);
+        Self::asking(servers, SearchList::of_system(), config, metrics)
+    }
+
+    fn asking(
+        servers: Vec<NameServerConfig>,
+        search: SearchList,
+        config: &RoutingConfig,
+        metrics: Metrics,
+    ) -> Result<Self, DnsSetupError> {
+        let clients = servers
+            .into_iter()
+            .map(|server| client(vec![server], config));
         Ok(Self {
-            resolver: builder
-                .with_tls_config(unused_tls()?)
-                .build()
-                .map_err(failed)?,
+            servers: Servers::new(clients.collect::<Result<Vec<_>, _>>()?),
+            search,
             families: config.address_families,
             timeout: config.lookup_timeout.get(),
             failure_ttl: config.failure_ttl.get(),
             permits: Semaphore::new(config.max_lookups),
             metrics,
         })
-    }
-
-    /// The same name servers and timeouts, for mail-auth.
-    pub(crate) fn into_authenticator(self) -> mail_auth::MessageAuthenticator {
-        mail_auth::MessageAuthenticator(self.resolver)
     }
 
     /// Records of any type, for whoever sets a domain up.
@@ -143,7 +141,9 @@ impl Resolver {
         let lookup = async {
             // They are never closed.
             let _permit = self.permits.acquire().await;
-            self.resolver.lookup(name, kind).await
+            self.servers
+                .ask(|client| client.lookup(name.clone(), kind).boxed())
+                .await
         };
         let timed = match tokio::time::timeout(self.timeout, lookup).await {
             Ok(Ok(lookup)) => found(&lookup, read),
@@ -183,6 +183,69 @@ impl Dns for Resolver {
             }
         }
     }
+
+    /// The name as written comes first, so that a wildcard in a search domain cannot capture it.
+    async fn configured_addresses(&self, host: &str) -> Timed<IpAddr> {
+        let written = self.addresses(host).await;
+        match written.answer {
+            Answer::Found(_) => return written,
+            Answer::Failed(_) if host.matches('.').count() >= self.search.ndots => return written,
+            _ => {}
+        }
+        let domains = self.search.domains.iter();
+        let names: Vec<String> = domains.map(|domain| format!("{host}.{domain}")).collect();
+        let lookups: Vec<_> = names.iter().map(|name| self.addresses(name)).collect();
+        let mut answers = join_all(lookups).await.into_iter();
+        let found = answers.find(|timed| matches!(timed.answer, Answer::Found(_)));
+        found.unwrap_or(written)
+    }
+}
+
+/// Clients for mail-auth, which cannot use [`Servers`]: one for all name servers and then, if there
+/// are several, one for each.
+pub(crate) fn authenticators(
+    config: &RoutingConfig,
+) -> Result<
+    (
+        mail_auth::MessageAuthenticator,
+        Vec<mail_auth::MessageAuthenticator>,
+    ),
+    DnsSetupError,
+> {
+    let authenticator = |servers| client(servers, config).map(mail_auth::MessageAuthenticator);
+    let servers = system::name_servers(config);
+    let each = servers.iter().filter(|_| servers.len() > 1);
+    let each = each.map(|server| authenticator(vec![server.clone()]));
+    Ok((
+        authenticator(servers.clone())?,
+        each.collect::<Result<_, _>>()?,
+    ))
+}
+
+/// A caching client of these name servers.
+fn client(
+    servers: Vec<NameServerConfig>,
+    config: &RoutingConfig,
+) -> Result<TokioResolver, DnsSetupError> {
+    let servers = ResolverConfig::from_name_servers(servers);
+    let mut builder = TokioResolver::builder_with_config(servers, TokioRuntimeProvider::default());
+    let options = builder.options_mut();
+    options.timeout = config.dns_timeout.get();
+    options.attempts = retries(config);
+    options.edns0 = true;
+    options.positive_max_ttl = Some(config.max_ttl.get());
+    options.negative_max_ttl = Some(config.max_ttl.get());
+    if config.dns.is_some() {
+        // What is asked of a given server is answered by that server.
+        options.use_hosts_file = ResolveHosts::Never;
+    }
+    let built = builder.with_tls_config(unused_tls()?).build();
+    built.map_err(|error| DnsSetupError(error.to_string()))
+}
+
+/// hickory's `attempts` does not count the first one.
+fn retries(config: &RoutingConfig) -> usize {
+    config.dns_attempts.saturating_sub(1)
 }
 
 /// What a record says; `None` for types that nobody here asks for.
@@ -269,6 +332,10 @@ fn absent<T>(error: &NetError, failure_ttl: Duration) -> Timed<T> {
         ResponseCode::NXDomain => Timed {
             answer: Answer::NoName,
             ttl,
+        },
+        ResponseCode::NoError if !is_denial(error) => Timed {
+            answer: Answer::Failed("the name server sent a referral; it must be recursive".into()),
+            ttl: failure_ttl,
         },
         ResponseCode::NoError => Timed {
             answer: Answer::NoRecords,

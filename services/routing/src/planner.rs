@@ -189,7 +189,7 @@ impl<D: Dns> Planner<D> {
         match address {
             Some(address) => (Answer::Found(vec![address]), self.ttls.max),
             None => {
-                let Timed { answer, ttl } = self.dns.addresses(host).await;
+                let Timed { answer, ttl } = self.dns.configured_addresses(host).await;
                 (answer, ttl)
             }
         }

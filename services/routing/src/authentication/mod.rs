@@ -14,17 +14,18 @@ use mail_auth::spf::verify::SpfParameters;
 use mail_auth::{MessageAuthenticator, SpfOutput, SpfResult};
 use postino_proto::routing::v1::authentication_server::{Authentication, AuthenticationServer};
 use postino_proto::routing::v1::{AuthResult, FromProblem, VerifyRequest, VerifyResponse};
-use postino_telemetry::Registry;
 use postino_types::Domain;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Request, Response, Status};
 
-use crate::dns::{DnsSetupError, Resolver};
-use crate::{Metrics, RoutingConfig};
+use crate::RoutingConfig;
+use crate::dns::{DnsSetupError, authenticators};
 
 /// Verifies incoming mail.
 pub struct AuthenticationService {
     dns: MessageAuthenticator,
+    /// One client for each name server, if there are several.
+    fallbacks: Vec<MessageAuthenticator>,
     hostname: Domain,
 }
 
@@ -32,9 +33,10 @@ impl AuthenticationService {
     /// Uses the name server of the settings, with a cache of its own: senders choose these names,
     /// and must not evict the records that delivery needs.
     pub fn new(config: &RoutingConfig, hostname: &Domain) -> Result<Self, DnsSetupError> {
-        let resolver = Resolver::new(config, Metrics::new(&Registry::new()))?;
+        let (dns, fallbacks) = authenticators(config)?;
         Ok(Self {
-            dns: resolver.into_authenticator(),
+            dns,
+            fallbacks,
             hostname: hostname.clone(),
         })
     }
@@ -46,30 +48,50 @@ impl AuthenticationService {
             .max_encoding_message_size(max_message)
     }
 
+    /// One name server that fails at once hides the others, so after a `temperror` each is asked alone.
+    async fn results(&self, ip: IpAddr, request: &VerifyRequest) -> VerifyResponse {
+        let limit = Duration::from_millis(request.timeout_ms.into());
+        let deadline = Instant::now() + limit;
+        let results = self.results_from(&self.dns, ip, request, limit).await;
+        if has_temperror(&results) {
+            for dns in &self.fallbacks {
+                let left = deadline.saturating_duration_since(Instant::now());
+                let again = self.results_from(dns, ip, request, left).await;
+                if !has_temperror(&again) {
+                    return again;
+                }
+            }
+        }
+        results
+    }
+
     /// Each method times out by itself, and alignment has time left after them. Otherwise a forger
     /// could turn a DMARC failure into `temperror` with a slow name server of their own.
-    async fn results(&self, ip: IpAddr, request: &VerifyRequest) -> VerifyResponse {
-        let (now, limit) = (
-            Instant::now(),
-            Duration::from_millis(request.timeout_ms.into()),
-        );
+    async fn results_from(
+        &self,
+        dns: &MessageAuthenticator,
+        ip: IpAddr,
+        request: &VerifyRequest,
+        limit: Duration,
+    ) -> VerifyResponse {
+        let now = Instant::now();
         let (first, last) = (now + limit.mul_f32(0.8), now + limit);
         let header = [&request.header[..], b"\r\n"].concat();
         let message = signatures::parse(&header, &request.body_hashes);
         let (authors, from_problem) = authors::domains(&header, &message.from);
         let singles = signatures::one_per_signature(&message);
         let (spf, dkim, (arc, arc_sets), policies) = tokio::join!(
-            self.spf(ip, request, first),
+            self.spf(dns, ip, request, first),
             join_all(
                 singles
                     .iter()
-                    .map(|single| signatures::dkim(&self.dns, single, first))
+                    .map(|single| signatures::dkim(dns, single, first))
             ),
-            signatures::arc(&self.dns, &message, first),
+            signatures::arc(dns, &message, first),
             join_all(
                 authors
                     .iter()
-                    .map(|author| dmarc::discover(&self.dns, author, first))
+                    .map(|author| dmarc::discover(dns, author, first))
             ),
         );
         let evidence = dmarc::Evidence {
@@ -80,7 +102,7 @@ impl AuthenticationService {
                 _ => &dkim,
             },
         };
-        let evaluate = |policy| dmarc::evaluate(&self.dns, policy, evidence, request, last);
+        let evaluate = |policy| dmarc::evaluate(dns, policy, evidence, request, last);
         let dmarc = join_all(policies.into_iter().map(evaluate)).await;
         VerifyResponse {
             spf: spf_result(spf.result()).into(),
@@ -92,7 +114,13 @@ impl AuthenticationService {
         }
     }
 
-    async fn spf(&self, ip: IpAddr, request: &VerifyRequest, deadline: Instant) -> SpfOutput {
+    async fn spf(
+        &self,
+        dns: &MessageAuthenticator,
+        ip: IpAddr,
+        request: &VerifyRequest,
+        deadline: Instant,
+    ) -> SpfOutput {
         let (helo, host) = (request.helo.as_str(), self.hostname.as_str());
         let sender = request.mail_from.as_str();
         let (domain, parameters) = match sender.rsplit_once('@') {
@@ -108,9 +136,16 @@ impl AuthenticationService {
         if domain.starts_with('[') {
             return output(SpfResult::None);
         }
-        let verified = timeout_at(deadline, self.dns.verify_spf(parameters)).await;
+        let verified = timeout_at(deadline, dns.verify_spf(parameters)).await;
         verified.unwrap_or_else(|_| output(SpfResult::TempError))
     }
+}
+
+fn has_temperror(results: &VerifyResponse) -> bool {
+    let dkim = results.dkim.iter().map(|dkim| dkim.result);
+    let dmarc = results.dmarc.iter().map(|dmarc| dmarc.result);
+    let mut all = dkim.chain(dmarc).chain([results.spf, results.arc]);
+    all.any(|result| result == i32::from(AuthResult::Temperror))
 }
 
 fn spf_result(result: SpfResult) -> AuthResult {

@@ -14,13 +14,14 @@ use hickory_resolver::net::{DnsError, DnsHandle as _, NetError, RetryDnsHandle};
 use hickory_resolver::proto::dnssec::{Proof, TrustAnchors};
 use hickory_resolver::proto::op::{DnsRequestOptions, Query};
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
-use hickory_resolver::{NameServerPool, PoolContext, TlsConfig, system_conf};
+use hickory_resolver::{NameServerPool, PoolContext, TlsConfig};
 use postino_proto::routing::v1::Tlsa;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::proof::{Link, judge, judge_rejected};
-use super::{DnsSetupError, LOCAL_SERVER, host_name, name_server, unused_tls};
+use super::servers::Servers;
+use super::{DnsSetupError, host_name, retries, system, unused_tls};
 use crate::config::RoutingConfig;
 
 /// The longest CNAME chain that is followed.
@@ -28,7 +29,7 @@ const MAX_ALIASES: usize = 8;
 /// How many ancestors of a name are searched for an unsigned zone, from the top.
 const MAX_ANCESTORS: u8 = 4;
 
-type Pool = RetryDnsHandle<NameServerPool<TokioRuntimeProvider>>;
+type Pool = Servers<RetryDnsHandle<NameServerPool<TokioRuntimeProvider>>>;
 
 /// An answer that is either secure or provably unsigned.
 #[derive(Debug)]
@@ -73,21 +74,18 @@ impl Validator {
         anchor_file: Option<&Path>,
     ) -> Result<Self, DnsSetupError> {
         let anchors = anchor_file.map(read_anchors).transpose()?;
-        let servers = match config.dns {
-            Some(server) => vec![name_server(server)],
-            None => match system_conf::read_system_conf() {
-                Ok((system, _)) => system.name_servers,
-                Err(_) => vec![name_server(LOCAL_SERVER)],
-            },
-        };
         let mut options = ResolverOpts::default();
         options.timeout = config.dns_timeout.get();
         let tls = TlsConfig {
             config: unused_tls()?,
         };
         let context = Arc::new(PoolContext::new(options, tls));
-        let pool = NameServerPool::from_config(servers, context, TokioRuntimeProvider::default());
-        let pool = RetryDnsHandle::new(pool, config.dns_attempts);
+        let pools = system::name_servers(config).into_iter().map(|server| {
+            let runtime = TokioRuntimeProvider::default();
+            let pool = NameServerPool::from_config(vec![server], Arc::clone(&context), runtime);
+            RetryDnsHandle::new(pool, retries(config))
+        });
+        let pool = Servers::new(pools);
         let anchors = Arc::new(anchors.unwrap_or_default());
         Ok(Self {
             validated: DnssecDnsHandle::with_trust_anchor(pool.clone(), anchors),
