@@ -174,10 +174,12 @@ impl Desk {
     ) -> Next {
         let now = now_ms();
         let tried = !results.is_empty();
+        let jitter = fastrand::u64(..);
         let mut decisions: Vec<Decision> = results
             .iter()
-            .map(|result| self.decision(job.letter, result, now))
+            .map(|result| self.decision(job.letter, result, now, jitter))
             .collect();
+        retry_together(&mut decisions);
         for (result, decision) in decided {
             results.push(result);
             decisions.push(decision);
@@ -228,7 +230,7 @@ impl Desk {
         }
     }
 
-    fn decision(&self, letter: &Letter, result: &Attempted, now: u64) -> Decision {
+    fn decision(&self, letter: &Letter, result: &Attempted, now: u64, jitter: u64) -> Decision {
         let mut schedule = self.schedule;
         if result.is_unread() {
             // However old: once the store is mended, the letter is as good as ever.
@@ -239,7 +241,7 @@ impl Desk {
             history(letter, result.recipient),
             &schedule,
             now,
-            &mut fastrand::Rng::new(),
+            &mut fastrand::Rng::with_seed(jitter),
         )
     }
 
@@ -344,6 +346,20 @@ fn is_reported(decision: &Decision) -> bool {
     )
 }
 
+/// Recipients that were deferred together share their next attempt, even if their attempt counts differ.
+/// Otherwise each would get a transfer and a notification of its own.
+fn retry_together(decisions: &mut [Decision]) {
+    let earliest = next_of(decisions).at();
+    for decision in decisions {
+        if let Decision::Deferred {
+            next_attempt_ms, ..
+        } = decision
+        {
+            *next_attempt_ms = earliest;
+        }
+    }
+}
+
 fn next_of(decisions: &[Decision]) -> Next {
     let times = decisions.iter().filter_map(|decision| match decision {
         Decision::Deferred {
@@ -357,6 +373,17 @@ fn next_of(decisions: &[Decision]) -> Next {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn recipients_deferred_together_share_the_earliest_retry() {
+        let at = |next_attempt_ms| Decision::Deferred {
+            next_attempt_ms,
+            notice: Notice::NotDue,
+        };
+        let mut decisions = [at(30), Decision::Delivered, at(20)];
+        retry_together(&mut decisions);
+        assert_eq!(decisions, [at(20), Decision::Delivered, at(20)]);
+    }
 
     #[test]
     fn the_earliest_time_counts() {

@@ -8,6 +8,7 @@
 mod capabilities;
 mod login;
 mod machine;
+mod replies;
 mod report;
 mod transaction;
 

@@ -7,13 +7,14 @@ use postino_message::seven_bit::{Conversion, Converter, NotConvertible, Survey};
 use postino_message::{Limits, Scanner, Structure};
 use postino_smtp::BodyKind;
 
+use super::folding::Folder;
 use super::{Parcel, Remote};
 use crate::ports::CallError;
 
 /// What goes to one server.
 #[derive(Debug, Clone)]
 pub(super) struct Content {
-    /// Octets.
+    /// Octets. Breaking long lines may add to them, so this is an estimate (RFC 1870 section 5).
     pub(super) size: u64,
     /// What the server is told of them. A letter that cannot be converted stays eight-bit, which the
     /// client then refuses for the server.
@@ -125,30 +126,45 @@ impl Remote {
 impl Content {
     /// Turns the letter's octets into these.
     pub(super) fn writer(&self) -> Writer {
-        Writer(self.conversion.as_ref().map(Converter::new))
+        Writer {
+            converter: self.conversion.as_ref().map(Converter::new),
+            folder: Folder::default(),
+        }
     }
 }
 
 /// Writes what goes out, chunk by chunk.
-pub(super) struct Writer(Option<Converter>);
+pub(super) struct Writer {
+    converter: Option<Converter>,
+    folder: Folder,
+}
 
 impl Writer {
     /// What the next chunk of the letter becomes.
-    pub(super) fn next(&mut self, chunk: Bytes) -> Result<Bytes, NotConvertible> {
-        let Some(converter) = &mut self.0 else {
-            return Ok(chunk);
-        };
+    pub(super) fn next(&mut self, mut chunk: Bytes) -> Result<Bytes, NotConvertible> {
+        if let Some(converter) = &mut self.converter {
+            let mut converted = Vec::with_capacity(chunk.len());
+            converter.feed(&chunk, &mut converted)?;
+            chunk = converted.into();
+        }
         let mut out = Vec::with_capacity(chunk.len());
-        converter.feed(&chunk, &mut out)?;
+        self.folder.feed(&chunk, &mut out);
         Ok(out.into())
     }
 
+    /// Whether a line of the body was too long so far.
+    pub(super) fn broke_body(&self) -> bool {
+        self.folder.broke_body()
+    }
+
     /// What is left at the letter's end.
-    pub(super) fn finish(self) -> Bytes {
-        let mut out = Vec::new();
-        if let Some(converter) = self.0 {
-            converter.finish(&mut out);
+    pub(super) fn finish(mut self) -> Bytes {
+        let (mut rest, mut out) = (Vec::new(), Vec::new());
+        if let Some(converter) = self.converter {
+            converter.finish(&mut rest);
         }
+        self.folder.feed(&rest, &mut out);
+        self.folder.finish(&mut out);
         out.into()
     }
 }

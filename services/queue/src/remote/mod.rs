@@ -3,12 +3,14 @@
 mod attempt;
 mod conversion;
 mod course;
+mod folding;
 mod peer;
 mod prefetched;
 mod security;
 mod session;
 mod signing;
 mod tls_counts;
+mod tls_demand;
 mod transaction;
 
 use std::sync::{Arc, OnceLock};

@@ -153,7 +153,11 @@ impl SessionError {
                 temporary(4, 0, format!("the server refused the session: {reply}"))
             }
             Self::Failed(SessionFailure::Refused { reply, .. }) => match reply.failure() {
-                Some(Permanence::Permanent | Permanence::Temporary) => Failure {
+                // It is about this host or about us, and says nothing about the recipient.
+                Some(Permanence::Permanent) => {
+                    temporary(4, 0, format!("the server refused the session: {reply}"))
+                }
+                Some(Permanence::Temporary) => Failure {
                     reply,
                     remote: target.host.clone(),
                 },

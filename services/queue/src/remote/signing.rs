@@ -4,7 +4,6 @@
 use futures::StreamExt;
 use postino_dkim::{BodyHasher, body_hasher};
 use postino_message::Limits;
-use postino_message::seven_bit::LongLines;
 use postino_telemetry::mark;
 use tracing::field::Empty;
 use tracing::{Instrument, Span};
@@ -62,8 +61,8 @@ impl Remote {
         };
         record(&keys);
         while reading.next().await? {}
-        // A relay would fold such a line, which breaks the signature. Encoding it loses nothing.
-        if reading.parts.lines.found()
+        // Breaking a long line changes the text. Encoding it loses nothing.
+        if reading.broke_body
             && let Some(encoded) = self
                 .with_short_lines(parcel)
                 .await
@@ -86,6 +85,7 @@ impl Remote {
             chunks: chunks.map_err(NotSigned::Message)?,
             writer: Some(content.writer()),
             parts: Parts::new(),
+            broke_body: false,
         })
     }
 }
@@ -103,6 +103,8 @@ struct Reading {
     /// `None` at the end.
     writer: Option<Writer>,
     parts: Parts,
+    /// The body has a line that is too long for SMTP.
+    broke_body: bool,
 }
 
 impl Reading {
@@ -121,6 +123,7 @@ impl Reading {
                 NotSigned::Message(CallError::Refused("the conversion failed".to_owned()))
             })?;
         self.parts.feed(&piece);
+        self.broke_body = writer.broke_body();
         self.writer = Some(writer);
         Ok(true)
     }
@@ -132,7 +135,6 @@ struct Parts {
     /// The empty line after the header has been seen.
     has_header: bool,
     body: BodyHasher,
-    lines: LongLines,
 }
 
 impl Parts {
@@ -141,7 +143,6 @@ impl Parts {
             header: Vec::new(),
             has_header: false,
             body: body_hasher(),
-            lines: LongLines::default(),
         }
     }
 
@@ -160,7 +161,6 @@ impl Parts {
             piece = rest;
         }
         self.body.feed(piece);
-        self.lines.feed(piece);
     }
 }
 

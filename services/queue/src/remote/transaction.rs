@@ -14,6 +14,7 @@ use super::conversion::Content;
 use super::course::{Failure, Verdict};
 use super::session::{Session, Step};
 use super::signing::NotSigned;
+use super::tls_demand::demands_tls;
 use super::{Parcel, Remote};
 use crate::lease::Tenure;
 use crate::outcome::{Attempted, UNREAD};
@@ -135,24 +136,24 @@ impl Remote {
         if let Some(failure) = not_begun(report, target) {
             return Transacted::NotBegun(failure);
         }
-        if session.lacks_tls()
-            && let Some(reply) = insists_on_tls(report, target)
-        {
-            return Transacted::NotBegun(Failure::ours(reply));
-        }
+        let lacks_tls = session.lacks_tls();
         let verdicts: Vec<Verdict> = parcel
             .recipients
             .iter()
             .zip(&report.recipients)
-            .map(|(&(index, _), told)| verdict(index, told, target))
+            .map(
+                |(&(index, _), told)| match insists_on_tls(told, target).filter(|_| lacks_tls) {
+                    Some(reply) => Verdict::Open(Attempted::ours(index, &reply)),
+                    None => verdict(index, told, target),
+                },
+            )
             .collect();
         record(&Span::current(), report);
-        if report
-            .recipients
-            .iter()
-            .any(|told| wants_login(told, target).is_some())
-        {
-            // The login may have expired; a new connection logs in again.
+        if report.recipients.iter().any(|told| {
+            wants_login(told, target).is_some()
+                || (lacks_tls && insists_on_tls(told, target).is_some())
+        }) {
+            // The login may have expired, or TLS may work now: a new connection tries both again.
             return Transacted::Done {
                 verdicts,
                 session: None,
@@ -268,17 +269,15 @@ fn not_begun(report: &Report, target: &Target) -> Option<Failure> {
     reasons?.into_iter().next()
 }
 
-/// What is said of a host that takes nothing without TLS (RFC 3207 section 4) if TLS failed this time.
-fn insists_on_tls(report: &Report, target: &Target) -> Option<Reply> {
-    let mut replies = report.recipients.iter().map(|told| match &told.outcome {
-        Told::Refused(reply) if reply.code() == 530 => Some(reply),
+/// The deferral for a refusal that asks for TLS (RFC 3207 section 4), which may work the next time.
+fn insists_on_tls(told: &RecipientReport, target: &Target) -> Option<Reply> {
+    match &told.outcome {
+        Told::Refused(reply) if told.stage != Stage::Hello && demands_tls(reply) => {
+            let text = format!("{target}: TLS failed, and the server insists on it: {reply}");
+            Some(Reply::new(451, EnhancedStatus::temporary(7, 5), text))
+        }
         _ => None,
-    });
-    let reply = replies.next()??;
-    replies.all(|reply| reply.is_some()).then(|| {
-        let text = format!("{target}: TLS failed, and the server insists on it: {reply}");
-        Reply::new(451, EnhancedStatus::temporary(7, 5), text)
-    })
+    }
 }
 
 /// The deferral for a smart host's reply that asks for a login or rejects ours (RFC 4954 section 6).

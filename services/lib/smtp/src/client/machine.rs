@@ -6,10 +6,11 @@ use bytes::BytesMut;
 use postino_types::{Recipient, Reply};
 
 use super::login::Login;
+use super::replies::Replies;
 use super::report::{SessionFailure, Stage};
 use super::transaction::{FinalDot, Transaction};
 use super::{Action, Capabilities, Channel, Letter, Protocol, Settings, TlsUse, Wait};
-use crate::{Command, DotStuffer, RcptCommand, ReplyParser};
+use crate::{Command, DotStuffer, RcptCommand};
 
 /// The client's side of one connection. See the module's page for how to drive it.
 #[derive(Debug)]
@@ -23,7 +24,7 @@ pub struct Client {
     transaction: Option<Transaction>,
     login: Option<Login>,
     input: BytesMut,
-    parser: ReplyParser,
+    parser: Replies,
     /// Whole replies that came.
     replies: u64,
     output: BytesMut,
@@ -67,7 +68,7 @@ impl Client {
     /// A client on a fresh connection; the server speaks first.
     pub fn new(settings: Settings, channel: Channel) -> Self {
         Self {
-            parser: ReplyParser::new(settings.replies),
+            parser: Replies::new(settings.replies),
             settings,
             channel,
             offered: Capabilities::default(),
@@ -243,20 +244,17 @@ impl Client {
             return self.on_refusal(awaited, reply);
         }
         match awaited {
-            Awaited::Greeting if reply.code() == 220 => self.say_hello(),
+            Awaited::Greeting if reply.is_positive() => self.say_hello(),
             Awaited::Ehlo if reply.is_positive() => {
                 self.offered = Capabilities::of(&reply);
                 self.after_hello();
             }
-            // RFC 5321 section 3.2: an old server refuses EHLO as unknown.
-            Awaited::Ehlo
-                if (500..=504).contains(&reply.code())
-                    && self.settings.protocol == Protocol::Smtp =>
-            {
+            // RFC 5321 section 3.2: an old server refuses EHLO, and not always as unknown.
+            Awaited::Ehlo if self.settings.protocol == Protocol::Smtp => {
                 self.command(Command::Helo(self.settings.hello.clone()), Awaited::Helo);
             }
             Awaited::Helo if reply.is_positive() => self.after_hello(),
-            Awaited::StartTls if reply.code() == 220 => self.start_tls(),
+            Awaited::StartTls if reply.is_positive() => self.start_tls(),
             Awaited::StartTls if self.settings.tls == TlsUse::Opportunistic => self.log_in(),
             Awaited::StartTls => self.fail(SessionFailure::TlsNotOffered),
             Awaited::Auth if reply.code() == 334 => self.on_challenge(reply),
@@ -381,13 +379,13 @@ impl Client {
             .as_ref()
             .is_some_and(|t| !t.accepted().is_empty());
         match (reply.code(), wanted) {
-            (354, true) => {
+            (300..=399, true) => {
                 self.phase = Phase::Body(DotStuffer::new());
                 self.actions.push_back(Action::SendBody);
             }
             // RFC 2920 section 3.1: the server may accept DATA though all recipients were
             // refused; it gets an empty letter and what it says of it does not matter.
-            (354, false) => {
+            (300..=399, false) => {
                 self.output.extend_from_slice(b".\r\n");
                 self.awaited.push_back(Awaited::EmptyEnd);
             }
