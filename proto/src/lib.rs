@@ -51,6 +51,12 @@ generated! {
 /// The key of the `RecordKind::Acme` record that has the certificate and its private key.
 pub const ACME_CERTIFICATE: &str = "certificate";
 
+/// `RecipientState::next_attempt_ms` of a recipient that is held or suspended.
+pub const NEVER_MS: u64 = u64::MAX;
+
+/// The upper bounds of the age classes in `DestinationCount::by_age`, in minutes. The last class has none.
+pub const QUEUE_AGE_MINUTES: [u64; 9] = [5, 10, 20, 40, 80, 160, 320, 640, 1280];
+
 /// The key of the `RecordKind::Web` record.
 pub const WEB_SITE: &str = "site";
 

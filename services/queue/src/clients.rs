@@ -174,6 +174,7 @@ impl Routing for RoutingClient {
         let request = FindRouteRequest {
             domain: domain.to_string(),
             sender_domain: sender.map(Domain::to_string).unwrap_or_default(),
+            ..FindRouteRequest::default()
         };
         let response = match self.find_route(request).await {
             Err(failure) if failure.is_unknown_method() => return Ok(None),

@@ -78,7 +78,8 @@ impl Backlog {
             all = all.and(Self {
                 letters: 1,
                 due: u64::from(is_due),
-                oldest_ms: Some(id.unix_millis()),
+                // A held or suspended message is not late.
+                oldest_ms: (due_ms != postino_proto::NEVER_MS).then(|| id.unix_millis()),
                 due_since_ms: is_due.then_some(due_ms),
                 held_shards: 0,
             });

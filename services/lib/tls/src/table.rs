@@ -107,6 +107,23 @@ const TABLE: &[Row] = &[
         &["ListLetters", "RetryNow"],
         &[STORE],
     ),
+    (
+        "postino.store.v1.Suspensions",
+        &["GetSuspensions"],
+        &[STORE],
+    ),
+    (
+        "postino.admin.v1.QueueControl",
+        &[
+            "SurveyQueue",
+            "HoldMessages",
+            "ReleaseMessages",
+            "RerouteMessages",
+            "SuspendDelivery",
+            "ResumeDelivery",
+        ],
+        &[ADMIN],
+    ),
     // Mailboxes: access alone reads and changes them; who takes log-ins reads credentials.
     ("postino.store.v1.MailStore", &["Deliver"], &[QUEUE]),
     (

@@ -34,6 +34,11 @@ impl Selection {
         chosen.map(|(.., host)| host)
     }
 
+    /// The smart host with this key in `outbound.smart_hosts`.
+    pub(crate) fn named(&self, name: &str) -> Option<&SmartHost> {
+        self.smart_hosts.iter().find(|host| host.name == name)
+    }
+
     /// Whether any sender's mail to this domain goes to a smart host.
     pub(crate) fn may_use_smart_host(&self, recipient: &Domain, route: Option<usize>) -> bool {
         self.candidates(recipient, route).next().is_some()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use postino_client::StoreClient;
-use postino_config::outbound::OutboundConfig;
+use postino_config::outbound::{OutboundConfig, SmartHost};
 use postino_proto::routing::v1::outbound_server::{Outbound, OutboundServer};
 use postino_proto::routing::v1::routing_server::RoutingServer;
 use postino_proto::routing::v1::{
@@ -11,7 +11,7 @@ use postino_proto::routing::v1::{
     find_route_response,
 };
 use postino_telemetry::Registry;
-use postino_types::{Domain, Reply};
+use postino_types::{Domain, EnhancedStatus, Reply};
 use tonic::{Request, Response, Status};
 
 use super::{RoutingService, bad_address};
@@ -58,6 +58,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             let plan = self.traced_plan(domain, None);
             return policies.secure(domain, routes.find(domain), plan).await;
         };
+        self.route_via(domain, smart).await
+    }
+
+    async fn route_via(&self, domain: &Domain, smart: &SmartHost) -> Result<Route, Reply> {
         let next_hop = NextHop {
             host: smart.host.clone(),
             port: smart.port,
@@ -68,6 +72,30 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             smart_host: smart.name.clone(),
             ..Requirement::fixed(TlsLevel::Verify).apply(domain, plan)?
         })
+    }
+
+    /// The route to a next hop that an operator chose. Every failure is temporary, so that a mistyped
+    /// name bounces nothing.
+    async fn reroute(&self, domain: &Domain, next_hop: &str) -> Result<Route, Reply> {
+        let deferred = |why: &str| {
+            let text = format!("rerouted to {next_hop}: {why}");
+            Reply::new(451, EnhancedStatus::temporary(4, 4), text)
+        };
+        let policies = self.policies.as_ref();
+        let route = match next_hop.parse::<NextHop>() {
+            Ok(hop) if next_hop.contains(':') => {
+                let plan = self.traced_plan(domain, Some(&hop));
+                match policies {
+                    Some(policies) => policies.secure(domain, Some(&hop), plan).await,
+                    None => Requirement::fixed(TlsLevel::May).apply(domain, plan.await),
+                }
+            }
+            _ => match policies.and_then(|policies| policies.selection.named(next_hop)) {
+                Some(smart) => self.route_via(domain, smart).await,
+                None => return Err(deferred("there is no such smart host")),
+            },
+        };
+        route.map_err(|reply| deferred(&reply.to_string()))
     }
 
     /// The answer to `Routing.Plan`. If `Hosts` cannot express the route, the call fails: the older
@@ -130,6 +158,9 @@ impl<R: Directory, D: Dns> Outbound for RoutingService<R, D> {
             .transpose()
             .map_err(|error| Status::invalid_argument(format!("sender_domain: {error}")))?;
         let route = match request.domain.parse::<Domain>() {
+            Ok(domain) if !request.next_hop.is_empty() => {
+                Box::pin(self.reroute(&domain, &request.next_hop)).await
+            }
             Ok(domain) => self.route(&domain, sender.as_ref()).await,
             Err(error) => Err(bad_address(&error.to_string())),
         };

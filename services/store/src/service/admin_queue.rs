@@ -53,7 +53,7 @@ pub(super) async fn page(
 }
 
 /// What a list tells of the letters that pass: who writes to whom, and nothing of what they write.
-fn listed(mut letters: Vec<Letter>, filter: &LetterFilter) -> ListQueueResponse {
+pub(super) fn listed(mut letters: Vec<Letter>, filter: &LetterFilter) -> ListQueueResponse {
     letters.retain(|letter| filter.passes(letter));
     for letter in &mut letters {
         letter.email = None;

@@ -18,6 +18,7 @@ use postino_proto::admin::v1::backup_server::Backup;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::formation_server::Formation;
 use postino_proto::admin::v1::nodes_server::Nodes;
+use postino_proto::admin::v1::queue_control_server::QueueControl;
 use postino_proto::admin::v1::*;
 use postino_proto::cluster::v1::placement_server::Placement;
 use postino_proto::cluster::v1::*;
@@ -150,6 +151,25 @@ audited! {
             list_account_moves(ListAccountMovesRequest) -> ListAccountMovesResponse;
             list_aliases(ListAliasesRequest) -> ListAliasesResponse;
             list_queue(ListQueueRequest) -> Self::ListQueueStream;
+        }
+    }
+}
+
+audited! {
+    QueueControl by context {
+        type SurveyQueueStream = Pages<SurveyQueueResponse>;
+        acts {
+            suspend_delivery(SuspensionRequest) -> SuspendDeliveryResponse;
+        }
+        polls {}
+        pages {
+            hold_messages(ControlMessagesRequest) -> ControlMessagesResponse;
+            release_messages(ControlMessagesRequest) -> ControlMessagesResponse;
+            reroute_messages(ControlMessagesRequest) -> ControlMessagesResponse;
+            resume_delivery(SuspensionRequest) -> ControlMessagesResponse;
+        }
+        others {
+            survey_queue(SurveyQueueRequest) -> Self::SurveyQueueStream;
         }
     }
 }

@@ -100,7 +100,7 @@ pub(super) fn letter(
     let Some(row) = row else { return Ok(None) };
     let envelope = Envelope::decode(row.envelope).map_err(DbError::corrupt)?;
     let trace = TraceContext::decode(row.trace).map_err(DbError::corrupt)?;
-    Ok(Some(Letter {
+    let mut letter = Letter {
         queue_id: id.to_string(),
         envelope: Some(envelope),
         size: row.size,
@@ -108,7 +108,9 @@ pub(super) fn letter(
         email: email_content(&row.email)?,
         recipients: spool::recipient_states(rows, space, id)?,
         remote_held: spool::is_remote_held(rows, space)?,
-    }))
+    };
+    super::suspensions::mark(&mut letter, &spool::suspension_list(rows, space)?);
+    Ok(Some(letter))
 }
 
 #[cfg(test)]

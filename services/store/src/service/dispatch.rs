@@ -9,7 +9,7 @@ use postino_store_state::model::spool::{self, LetterRow};
 use tonic::{Request, Response, Status};
 
 use super::body::{self, Octets};
-use super::{Context, convert};
+use super::{Context, convert, suspensions};
 
 /// The largest content that comes with its envelope, in bytes.
 const SMALL: u64 = 32 << 10;
@@ -32,10 +32,15 @@ impl Dispatch for Context {
                 body::copy(snapshot, space, id.shard(), parts).ok()?
             };
             let content = is_about_to_be_relayed(&letter).then(read).flatten();
+            let suspend = suspensions::to_record(snapshot, space, &letter).map_err(broken)?;
             let letter = Some(letter);
-            Ok(GetDueResponse { letter, content })
+            Ok((GetDueResponse { letter, content }, suspend))
         });
-        due.await.map(Response::new)
+        let (due, suspend) = due.await?;
+        if let Some(command) = suspend {
+            suspensions::record(self, &group, command).await?;
+        }
+        Ok(Response::new(due))
     }
 }
 
@@ -48,6 +53,7 @@ fn is_about_to_be_relayed(letter: &Letter) -> bool {
         let recipient = envelope.recipient(state.recipient);
         state.status() == RecipientStatus::Pending
             && state.attempts == 0
+            && state.next_attempt_ms != postino_proto::NEVER_MS
             && recipient.is_some_and(|recipient| recipient.local.is_none())
     })
 }

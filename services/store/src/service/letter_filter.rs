@@ -1,5 +1,6 @@
 //! Which letters of the queue an operator means: those of a sender, those for a domain, or both.
 
+use postino_proto::admin::v1::QueueFilter;
 use postino_proto::mail::v1::{Envelope, Recipient};
 use postino_proto::store::v1::{Letter, RecipientStatus};
 use postino_types::{Domain, EmailAddress, ReversePath};
@@ -12,6 +13,10 @@ use super::convert;
 pub(super) struct LetterFilter {
     sender: Option<ReversePath>,
     domain: Option<Domain>,
+    /// Unix milliseconds.
+    accepted_by_ms: Option<u64>,
+    /// In lower case.
+    reply: Option<String>,
 }
 
 impl LetterFilter {
@@ -26,7 +31,32 @@ impl LetterFilter {
             "" => None,
             text => Some(convert::parsed(text)?),
         };
-        Ok(Self { sender, domain })
+        Ok(Self {
+            sender,
+            domain,
+            ..Self::default()
+        })
+    }
+
+    /// The same with conditions on age and reply.
+    pub(super) fn at(filter: Option<QueueFilter>, now_ms: u64) -> Result<Self, Status> {
+        let filter = filter.unwrap_or_default();
+        let age_ms = filter.older_than_ms;
+        Ok(Self {
+            accepted_by_ms: (age_ms > 0).then_some(now_ms.saturating_sub(age_ms)),
+            reply: Some(filter.reply.to_lowercase()).filter(|text| !text.is_empty()),
+            ..Self::new(&filter.sender, &filter.domain)?
+        })
+    }
+
+    /// Sender and domain in one spelling, as a suspension stores them.
+    pub(super) fn canonical(&self) -> (String, String) {
+        let sender = self.sender.as_ref().map(|path| match path.address() {
+            Some(address) => address.to_string().to_lowercase(),
+            None => "<>".to_owned(),
+        });
+        let domain = self.domain.as_ref().map(Domain::to_string);
+        (sender.unwrap_or_default(), domain.unwrap_or_default())
     }
 
     /// Whether it has no condition, so that all letters pass.
@@ -46,7 +76,14 @@ impl LetterFilter {
         let Some(envelope) = envelope.filter(|envelope| self.is_from(envelope)) else {
             return Vec::new();
         };
+        if self
+            .accepted_by_ms
+            .is_some_and(|by_ms| envelope.accepted_ms > by_ms)
+        {
+            return Vec::new();
+        }
         let states = letter.recipients.iter();
+        let states = states.filter(|state| self.has_reply(&state.last_reply));
         let waiting = states.filter(|state| state.status() == RecipientStatus::Pending);
         let waiting = waiting.map(|state| state.recipient);
         waiting.filter(|one| self.is_to(envelope, *one)).collect()
@@ -63,6 +100,11 @@ impl LetterFilter {
         let user = origin.map(|origin| origin.authenticated_address.parse::<EmailAddress>());
         path.is_ok_and(|path| path == *sender)
             || matches!(&user, Some(Ok(user)) if sender.address() == Some(user))
+    }
+
+    fn has_reply(&self, reply: &str) -> bool {
+        let wanted = self.reply.as_deref();
+        wanted.is_none_or(|text| reply.to_lowercase().contains(text))
     }
 
     fn is_to(&self, envelope: &Envelope, recipient: u32) -> bool {
@@ -105,6 +147,30 @@ mod tests {
                 ..Envelope::default()
             }),
             ..Letter::default()
+        }
+    }
+
+    #[test]
+    fn age_and_reply_narrow_the_selection() {
+        let to = ["x@b.test", "y@b.test"].map(|to| (to, RecipientStatus::Pending));
+        let mut letter = letter("alice@a.test", "", &to);
+        letter.envelope.as_mut().unwrap().accepted_ms = 900;
+        letter.recipients[1].last_reply = "421 4.7.0 Rate Limited".into();
+        let table: [(u64, &str, &[u32]); 5] = [
+            (100, "", &[0, 1]),
+            (101, "", &[]),
+            (u64::MAX, "", &[]),
+            (100, "rate LIMITED", &[1]),
+            (0, "4.2.2", &[]),
+        ];
+        for (older_than_ms, reply, expected) in table {
+            let filter = QueueFilter {
+                older_than_ms,
+                reply: reply.into(),
+                ..QueueFilter::default()
+            };
+            let filter = LetterFilter::at(Some(filter), 1_000).unwrap();
+            assert_eq!(filter.recipients(&letter), expected, "{filter:?}");
         }
     }
 

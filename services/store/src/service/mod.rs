@@ -31,6 +31,8 @@ mod mover;
 mod nodes;
 mod pages;
 mod propose;
+mod queue_control;
+mod queue_survey;
 mod records;
 mod removal;
 mod reports;
@@ -39,6 +41,7 @@ mod same_cluster;
 mod sending;
 mod spool;
 mod steps;
+mod suspensions;
 mod trace;
 mod transfer;
 mod watch;
@@ -57,6 +60,7 @@ use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
 use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
+use postino_proto::admin::v1::queue_control_server::QueueControlServer;
 use postino_proto::admin::v1::reports_server::ReportsServer;
 use postino_proto::admin::v1::web_server::WebServer;
 use postino_proto::cluster::v1::cluster_server::ClusterServer;
@@ -74,6 +78,7 @@ use postino_proto::store::v1::report_intake_server::ReportIntakeServer;
 use postino_proto::store::v1::sending_server::SendingServer;
 use postino_proto::store::v1::shards_server::ShardsServer;
 use postino_proto::store::v1::spool_server::SpoolServer;
+use postino_proto::store::v1::suspensions_server::SuspensionsServer;
 use postino_proto::store::v1::transfer_server::TransferServer;
 use tokio::sync::Semaphore;
 use tonic::Status;
@@ -207,6 +212,7 @@ impl Context {
             DomainsServer,
             WebServer,
             DispatchServer,
+            SuspensionsServer,
             LoginsServer,
             ShardsServer,
             MarksServer,
@@ -221,6 +227,7 @@ impl Context {
             DkimServer,
             FormationServer,
             NodesServer,
+            QueueControlServer,
             PlacementServer
         );
         let (accounts, comparer) = (&self.accounts, &self.comparer);

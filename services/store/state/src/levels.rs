@@ -9,7 +9,7 @@
 //! | 5     | the control group knows where the audit log begins                |
 //! | 6     | a removed mailbox knows how far it is emptied                     |
 //! | 7     | `RemoveLetters`: operators take letters out of the queue          |
-//! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk; `SetDisabled` |
+//! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk; `ControlRecipients`, `SetSuspension`; `SetDisabled` |
 //!
 //! A build supports some levels and reports which. Each shard stores its level, which only rises:
 //! by a command, once every node supports more (`placement/levels`). A command that needs more than
@@ -63,6 +63,8 @@ pub(crate) const FIRST_AUDIT: u32 = 5;
 pub(crate) const DOOM_PROGRESS: u32 = 6;
 /// The level at which operators can take letters out of the queue.
 const REMOVED_LETTERS: u32 = 7;
+/// The level at which operators can hold, reroute and suspend messages.
+const QUEUE_CONTROL: u32 = 8;
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
 /// The level at which a delivery can name another mailbox than INBOX, and add header fields.
@@ -147,6 +149,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::ForgetAccount(forget) if forget.last_uid_validity > 0 => UID_VALIDITY_FLOORS,
         Kind::RecordAct(_) => AUDIT,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
+        Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
         Kind::PutRecord(_) => RECORDS,
         Kind::SetDisabled(_) => DISABLED_ACCOUNTS,
         Kind::Accept(_)

@@ -183,6 +183,7 @@ fn parts(family: Family, key: &[u8], value: &Bytes) -> Result<Vec<BodyPart>, DbE
         | RowKind::Progress
         | RowKind::Lease
         | RowKind::Upload
+        | RowKind::Suspensions
         | RowKind::Shard
         | RowKind::Doomed
         | RowKind::Story => Vec::new(),

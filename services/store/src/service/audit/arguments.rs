@@ -49,6 +49,9 @@ arguments! {
     ReleaseQueueRequest {};
     // No secret, but the pages of one removal are one act.
     RemoveLettersRequest { queue_ids, sender, domain, bounce } secret { after_queue_id };
+    ControlMessagesRequest { queue_ids, filter, next_hop } secret { after_queue_id };
+    SuspensionRequest { sender, domain } secret { after_queue_id };
+    QueueFilter { sender, domain, older_than_ms, reply };
     ShowLetterRequest { queue_id };
     TraceLetterRequest { queue_id };
     HoldRequest { cut };
@@ -104,6 +107,15 @@ shown!(String, u64, u32, bool);
 impl Shown for Vec<String> {
     fn shown(&self) -> String {
         self.join(" ")
+    }
+}
+
+impl Shown for Option<QueueFilter> {
+    fn shown(&self) -> String {
+        let conditions = self.iter().flat_map(Arguments::arguments);
+        let conditions = conditions.filter(|one| !matches!(one.value.as_str(), "" | "0"));
+        let conditions = conditions.map(|one| format!("{}:{}", one.name, one.value));
+        conditions.collect::<Vec<_>>().join(" ")
     }
 }
 

@@ -10,6 +10,7 @@ mod append;
 mod audit;
 mod body;
 mod commit;
+mod control;
 mod copy;
 mod deliver;
 mod directory;
@@ -161,6 +162,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::Settle(command) => settle::settle(commit, command),
         Kind::Retry(command) => spool::retry(commit, &command),
         Kind::RemoveLetters(command) => remove::remove_letters(commit, &command),
+        Kind::ControlRecipients(command) => control::recipients(commit, &command),
+        Kind::SetSuspension(command) => control::set_suspension(commit, command),
         Kind::AcquireLease(command) => lease::acquire(commit, command),
         Kind::ReleaseLease(command) => lease::release(commit, &command),
         Kind::Hold(command) => hold::hold(commit, command),

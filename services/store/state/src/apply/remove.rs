@@ -58,7 +58,7 @@ fn remove_letter(commit: &mut Commit<'_>, letter: &RemovedLetter, bounce: bool) 
     Ok(chosen.len() as u64)
 }
 
-fn is_chosen(letter: &RemovedLetter, state: &RecipientState) -> bool {
+pub(super) fn is_chosen(letter: &RemovedLetter, state: &RecipientState) -> bool {
     let named = &letter.recipients;
     let is_named = named.is_empty() || named.binary_search(&state.recipient).is_ok();
     is_named && state.status() == RecipientStatus::Pending
@@ -68,11 +68,13 @@ fn is_chosen(letter: &RemovedLetter, state: &RecipientState) -> bool {
 /// off, or deliver it.
 fn cancel(state: &mut RecipientState, now_ms: u64) {
     state.cancelled = true;
+    super::control::clear(state);
     state.next_attempt_ms = state.next_attempt_ms.min(now_ms);
 }
 
 fn remove(state: &mut RecipientState) {
     state.set_status(RecipientStatus::Removed);
+    super::control::clear(state);
     // What a host said last was not the reason.
     state.last_reply.clear();
     state.last_remote.clear();

@@ -10,7 +10,7 @@ use postino_types::QueueId;
 
 use super::commit::{Commit, Outcome};
 use super::spool::{accept_letter, put_progress, queue_id};
-use super::{hold, lease, story};
+use super::{control, hold, lease, story};
 use crate::model::Rows;
 use crate::model::spool::{self, LetterRow, ProgressRow, StoryRow};
 
@@ -82,13 +82,19 @@ fn settle_recipient(
         Some(Attempt::Delivered(done)) => (RecipientStatus::Delivered, &done.reply, &done.remote),
         Some(Attempt::Bounced(done)) => (RecipientStatus::Bounced, &done.reply, &done.remote),
         Some(Attempt::Deferred(later)) => {
-            state.next_attempt_ms = later.next_attempt_ms;
+            // The attempt may have begun before a hold or a suspension.
+            if !control::is_paused(&state) {
+                state.next_attempt_ms = later.next_attempt_ms;
+            }
             state.delay_notified |= later.delay_notified;
             (RecipientStatus::Pending, &later.reply, &later.remote)
         }
         None => return Ok(None),
     };
     state.set_status(status);
+    if status != RecipientStatus::Pending {
+        control::clear(&mut state);
+    }
     state.last_reply.clone_from(reply);
     state.last_remote.clone_from(remote);
     let key = spool::recipient(commit.space(), id, outcome.recipient);

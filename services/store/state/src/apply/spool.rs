@@ -7,6 +7,7 @@
 //! | (none)    | PENDING   | Accept: remote, on another shard, or its account is gone        |
 //! | (none)    | DELIVERED | Accept: filed into a mailbox of this shard in the same commit   |
 //! | PENDING   | PENDING   | Settle deferred; Retry; RemoveLetters that are to bounce        |
+//! | PENDING   | PENDING   | ControlRecipients: held, suspended, rerouted (`control`)        |
 //! | PENDING   | DELIVERED | Settle delivered                                                |
 //! | PENDING   | BOUNCED   | Settle bounced                                                  |
 //! | PENDING   | REMOVED   | RemoveLetters                                                   |
@@ -209,7 +210,14 @@ pub(super) fn retry(commit: &mut Commit<'_>, command: &RetryCommand) -> Outcome 
     };
     let mut letters = 0;
     for id in ids {
-        letters += u64::from(retry_letter(commit, &id)?);
+        match retry_letter(commit, &id)? {
+            Retried::Due => letters += 1,
+            Retried::Paused if !command.queue_id.is_empty() => {
+                let why = "the message is held or suspended: release or resume it";
+                return Err(refuse(RefusalKind::FailedPrecondition, why));
+            }
+            Retried::Paused | Retried::Unknown => {}
+        }
     }
     if letters == 0 && !command.queue_id.is_empty() {
         return Err(refuse(
@@ -245,14 +253,28 @@ fn letters_after(commit: &Commit<'_>, command: &RetryCommand) -> Outcome<(Vec<Qu
     Ok((ids, next))
 }
 
-fn retry_letter(commit: &mut Commit<'_>, id: &QueueId) -> Outcome<bool> {
+enum Retried {
+    Due,
+    /// Every pending recipient is held or suspended.
+    Paused,
+    Unknown,
+}
+
+fn retry_letter(commit: &mut Commit<'_>, id: &QueueId) -> Outcome<Retried> {
     let space = commit.space();
     let now = commit.stamp_ms();
     let key = spool::progress(space, id);
     let Some(old) = commit.rows.row::<ProgressRow>(Family::Spool, key)? else {
-        return Ok(false);
+        return Ok(Retried::Unknown);
     };
-    for mut state in spool::recipient_states(&commit.rows, space, id)? {
+    let mut states = spool::recipient_states(&commit.rows, space, id)?;
+    let all = states.len();
+    states.retain(|state| !super::control::is_paused(state));
+    let is_pending = |state: &RecipientState| state.status() == RecipientStatus::Pending;
+    if states.len() < all && !states.iter().any(is_pending) {
+        return Ok(Retried::Paused);
+    }
+    for mut state in states {
         if state.status() == RecipientStatus::Pending && state.next_attempt_ms > now {
             state.next_attempt_ms = now;
             let key = spool::recipient(space, id, state.recipient);
@@ -260,7 +282,7 @@ fn retry_letter(commit: &mut Commit<'_>, id: &QueueId) -> Outcome<bool> {
         }
     }
     make_due(commit, id, old);
-    Ok(true)
+    Ok(Retried::Due)
 }
 
 /// Has the queue look at a letter now. It is told even if the letter was due already: the holder may have

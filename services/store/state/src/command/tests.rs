@@ -151,6 +151,26 @@ fn golden() -> Vec<(Kind, &'static str)> {
              0201021001",
         ),
         (
+            Kind::ControlRecipients(proto::ControlRecipientsCommand {
+                letters: vec![proto::RemovedLetter {
+                    queue_id: "q".into(),
+                    recipients: vec![1],
+                }],
+                action: proto::ControlAction::Reroute.into(),
+                next_hop: "h".into(),
+                suspensions_version: 4,
+            }),
+            "01b2090f0a060a017112010110031a01682004",
+        ),
+        (
+            Kind::SetSuspension(proto::SetSuspensionCommand {
+                sender: "s".into(),
+                domain: "d".into(),
+                step: proto::SuspensionStep::BeginResume.into(),
+            }),
+            "01ba09080a01731201641802",
+        ),
+        (
             Kind::AcquireLease(proto::AcquireLeaseCommand {
                 holder: "q".into(),
                 ttl_ms: 2,

@@ -76,6 +76,7 @@ row_kinds! {
     Lease: Spool, spool::LEASE, Shard;
     Upload: Spool, spool::UPLOAD, Shard;
     Chunk: Spool, spool::CHUNK, Shard;
+    Suspensions: Spool, spool::SUSPENSIONS, Shard;
     Shard: Spool, spool::SHARD, Shard;
     Doomed: Spool, spool::DOOMED, Shard;
     Story: Spool, spool::STORY, Shard;

@@ -13,6 +13,7 @@
 //! | Spool 9                                | [`ShardRow`]                              |
 //! | Spool 10, account, mailbox             | [`DoomedRow`]: a removed mailbox          |
 //! | Spool 11, queue-id, number             | [`StoryRow`]                              |
+//! | Spool 50                               | `SuspensionList`                          |
 //! | Dedupe 1, queue-id turned, recipient   | filed, and for which account (level 3)    |
 //! | Dedupe 2, account, upload-id           | [`AppendMarkRow`]                         |
 //! | Dedupe 3, ms, account, upload-id       | nothing: when that was                    |
@@ -21,7 +22,7 @@
 //! so that marks of letters from any shard sort by time and go by age.
 
 use bytes::Bytes;
-use postino_proto::store::v1::{AttemptEnd, RecipientState};
+use postino_proto::store::v1::{AttemptEnd, RecipientState, SuspensionList};
 use postino_store_db::{DbError, Family, Key, Space};
 use postino_types::QueueId;
 
@@ -40,6 +41,7 @@ pub const CHUNK: u8 = 8;
 pub const SHARD: u8 = 9;
 pub(super) const DOOMED: u8 = 10;
 pub(super) const STORY: u8 = 11;
+pub(super) const SUSPENSIONS: u8 = 50;
 pub(super) const FILED: u8 = 1;
 pub const APPENDED: u8 = 2;
 pub const APPENDED_AT: u8 = 3;
@@ -298,6 +300,16 @@ pub fn chunks(space: Space, upload: &str) -> Range {
 
 pub fn shard(space: Space) -> Key {
     space.key().u8(SHARD)
+}
+
+pub fn suspensions(space: Space) -> Key {
+    space.key().u8(SUSPENSIONS)
+}
+
+/// The suspensions of a shard.
+pub fn suspension_list(rows: &impl Rows, space: Space) -> Result<SuspensionList, DbError> {
+    let row = rows.row(Family::Spool, suspensions(space))?;
+    Ok(row.unwrap_or_default())
 }
 
 /// Whether letters for other servers must not leave.

@@ -275,7 +275,7 @@ fn rows_of_the_spool_are_golden() {
         last_remote: "h".into(),
         last_attempt_ms: 7,
         delay_notified: true,
-        cancelled: false,
+        ..RecipientState::default()
     };
     check(
         recipient.clone(),
@@ -291,6 +291,37 @@ fn rows_of_the_spool_are_golden() {
     );
     assert!(decode::<BodyPart>(Bytes::from_static(b"\x02")).is_err());
     assert!(decode::<BodyPart>(Bytes::new()).is_err());
+}
+
+#[test]
+fn rows_of_queue_control_are_golden() {
+    use postino_proto::store::v1::{Suspension, SuspensionList};
+    let recipient = RecipientState {
+        held: true,
+        suspended: true,
+        paused_since_ms: 3,
+        paused_ms: 4,
+        next_hop: "h".into(),
+        ..RecipientState::default()
+    };
+    check(
+        recipient,
+        b"\x01\x90\x03\x01\x98\x03\x01\xa0\x03\x03\xa8\x03\x04\xb2\x03\x01h",
+    );
+    let list = SuspensionList {
+        suspensions: vec![Suspension {
+            sender: "s".into(),
+            domain: "d".into(),
+            since_ms: 3,
+            resuming: true,
+        }],
+        version: 2,
+    };
+    check(
+        list,
+        b"\x01\x0a\x0a\x0a\x01s\x12\x01d\x18\x03\x20\x01\x10\x02",
+    );
+    assert_eq!(spool::suspensions(SPACE).as_slice(), key(b"\x32"));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod accounts;
 mod auditing;
+mod controlling;
 mod determinism;
 mod directory;
 mod holding;
