@@ -159,6 +159,22 @@ async fn submitted_mail_and_dsns_are_signed_and_forwarded_mail_is_not() -> Resul
     assert_eq!(results, pass);
     assert!(arrived.lines().all(|line| line.len() <= 998));
     assert!(arrived.replace("=\n", "").contains(&long));
+    let subject = format!(
+        "long field\r\nCc: {}{FAR}\r\nX-Word: {long}",
+        "someone@remote.test, ".repeat(100)
+    );
+    let field = message(ALICE, &subject, "text\r\n");
+    smtp::submit(
+        postino.address("submission"),
+        ALICE,
+        PASSWORD,
+        &[FAR],
+        field.as_bytes(),
+    )
+    .await?;
+    let (arrived, results) = world.arrived("long field").await?;
+    assert_eq!(results, pass);
+    assert!(arrived.lines().all(|line| line.len() <= 998));
 
     let (dsn, results) = world.bounce().await?;
     assert!(dsn.contains("<MAILER-DAEMON@mail.example.org>"), "{dsn}");

@@ -620,6 +620,77 @@ async fn a_server_that_insists_on_tls_is_tried_again_if_that_fails() {
 }
 
 #[tokio::test]
+async fn a_refused_session_and_a_demand_for_tls_defer() {
+    let greeting = Manners {
+        greeting: Some("554 5.7.1 go away"),
+        ..Manners::default()
+    };
+    let tls = Manners {
+        offers: &["STARTTLS"],
+        recipients: HashMap::from([("x@remote.example", vec!["550 TLS required"])]),
+        ..Manners::default()
+    };
+    for (manners, reason) in [(greeting, "554 5.7.1 go away"), (tls, "550 TLS required")] {
+        let first = MailServer::start(manners.clone()).await;
+        let second = MailServer::start(manners).await;
+        let (store, queue) = start_remote(patient(), &[first.address, second.address]);
+        let id = store.spool("a@example.org", &["x@remote.example"], LETTER);
+        let state = || store.letter_of(id).recipients.remove(0);
+        until("it was tried", || state().attempts == 1).await;
+        assert_eq!(state().status(), RecipientStatus::Pending);
+        assert!(state().last_reply.ends_with(reason), "{:?}", state());
+        assert!(second.connections.load(Ordering::SeqCst) > 0);
+        queue.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn recipients_deferred_together_get_one_transfer_or_one_notification() {
+    let to: Vec<&'static str> = (0..20)
+        .map(|n| &*format!("r{n}@remote.example").leak())
+        .collect();
+    for (then, transfers, notifications) in [("250 ok", 1, 0), ("550 no", 0, 1)] {
+        let server = MailServer::start(Manners {
+            recipients: to.iter().map(|to| (*to, vec!["450 later", then])).collect(),
+            ..Manners::default()
+        })
+        .await;
+        let wait = postino_config::Duration::millis(300);
+        let config = postino_queue::QueueConfig {
+            min_backoff: wait,
+            max_backoff: wait,
+            jitter: 1.0,
+            ..config()
+        };
+        let (store, queue) = start_remote(config, &[server.address]);
+        settled(&store, "sender@example.org", &to, LETTER).await;
+        until("the queue is empty", || store.notifications(&[]).is_empty()).await;
+        assert_eq!(server.received().len(), transfers);
+        let delivered = store.state().mailboxes.get(&1).map_or(0, Vec::len);
+        assert_eq!(delivered, notifications);
+        queue.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn no_line_of_more_than_998_octets_goes_out() {
+    let server = MailServer::start(Manners::default()).await;
+    let (store, queue) = start_remote(config(), &[server.address]);
+    let (subject, body) = (" word".repeat(400), "x".repeat(70_000));
+    let message = format!("Subject:{subject}\r\n\r\n{body}\r\n");
+    settled(&store, "a@example.org", &["x@remote.example"], &message).await;
+    let sent = server.received().remove(0).body;
+    assert!(sent.lines().all(|line| line.len() <= 998));
+    let (sent_header, sent_body) = sent.split_once("\r\n\r\n").expect("two parts");
+    assert_eq!(
+        sent_header.replace("\r\n", ""),
+        format!("Subject:{subject}")
+    );
+    assert_eq!(sent_body.replace("\r\n ", "").trim_end(), body);
+    queue.stop().await;
+}
+
+#[tokio::test]
 async fn a_connection_lost_after_the_final_dot_means_again() {
     let server = MailServer::start(Manners {
         dots: vec![""],

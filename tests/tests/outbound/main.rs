@@ -1,7 +1,10 @@
 //! Smart hosts and transport security, against Postfix, unbound, Knot and an HTTPS server on loopback.
 
 mod dane;
+mod differential;
 mod mta_sts;
+mod scripted;
+mod search_list;
 mod smart_hosts;
 mod tls_policy;
 
