@@ -33,12 +33,19 @@ impl AuthenticationService {
     /// Uses the name server of the settings, with a cache of its own: senders choose these names,
     /// and must not evict the records that delivery needs.
     pub fn new(config: &RoutingConfig, hostname: &Domain) -> Result<Self, DnsSetupError> {
-        let (dns, fallbacks) = authenticators(config)?;
-        Ok(Self {
+        Ok(Self::with_clients(authenticators(config)?, hostname))
+    }
+
+    pub(crate) fn with_clients(
+        (dns, fallbacks): (MessageAuthenticator, Vec<MessageAuthenticator>),
+        hostname: &Domain,
+    ) -> Self {
+        let hostname = hostname.clone();
+        Self {
             dns,
             fallbacks,
-            hostname: hostname.clone(),
-        })
+            hostname,
+        }
     }
 
     /// The server to mount.

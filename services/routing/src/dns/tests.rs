@@ -5,10 +5,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use hickory_resolver::proto::op::{Message, OpCode};
 use hickory_resolver::proto::rr::Record;
 use hickory_resolver::proto::rr::rdata::NS;
+use postino_proto::routing::v1::authentication_server::Authentication as _;
+use postino_proto::routing::v1::{AuthResult, VerifyRequest};
 use postino_telemetry::Registry;
 use tokio::net::UdpSocket;
 
 use super::*;
+use crate::authentication::AuthenticationService;
 
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 /// The one name that a healthy server knows.
@@ -142,4 +145,28 @@ async fn only_configured_hosts_use_the_search_list() {
     assert_eq!(healthy.addresses("relay").await.answer, Answer::NoName);
     let missing = healthy.configured_addresses("other").await;
     assert_eq!(missing.answer, Answer::NoName);
+}
+
+#[tokio::test]
+async fn sender_authentication_asks_each_server_after_a_temperror() {
+    let broken = server(Behaviour::Fails(ResponseCode::ServFail)).await.0;
+    let healthy = server(Behaviour::Healthy).await.0;
+    let asking = |server| {
+        let client = client(vec![name_server(server)], &RoutingConfig::default());
+        mail_auth::MessageAuthenticator(client.expect("a client"))
+    };
+    for (last, expected) in [(healthy, AuthResult::None), (broken, AuthResult::Temperror)] {
+        let clients = (asking(broken), vec![asking(broken), asking(last)]);
+        let service =
+            AuthenticationService::with_clients(clients, &"mx.test".parse().expect("a domain"));
+        let request = VerifyRequest {
+            client_ip: ADDRESS.to_string(),
+            helo: "far.test".into(),
+            mail_from: "a@far.test".into(),
+            timeout_ms: 20_000,
+            ..VerifyRequest::default()
+        };
+        let results = service.verify(tonic::Request::new(request)).await;
+        assert_eq!(results.expect("results").into_inner().spf(), expected);
+    }
 }
