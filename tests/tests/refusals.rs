@@ -113,7 +113,8 @@ async fn users_send_as_themselves_only() -> Result<()> {
 
 #[tokio::test]
 async fn a_smuggled_letter_is_not_taken() -> Result<()> {
-    let postino = Postino::start().await?;
+    let strict = Postino::builder().set("ingress.syntax", "strict");
+    let postino = strict.start().await?;
     let trick = |end: &[u8]| {
         let mut bytes = b"Subject: outer\r\n\r\nbody".to_vec();
         bytes.extend_from_slice(end);

@@ -3,8 +3,8 @@
 use ipnet::IpNet;
 use postino_config::{ByteSize, Duration, SettingError, loopback};
 use postino_net::LetterMemory;
-use postino_smtp::DataLimits;
 use postino_smtp::server::Limits;
+use postino_smtp::{DataLimits, Syntax};
 use postino_types::Domain;
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +18,12 @@ pub struct IngressConfig {
     pub max_size: ByteSize,
     /// Octets of a letter that is refused already which are read to find its end.
     pub max_discard: ByteSize,
-    /// Longest line of a letter.
+    /// "lenient" repairs malformed commands, line ends and headers where the meaning is clear. "strict"
+    /// refuses malformed commands and line ends. See deploy/smtp.md.
+    pub syntax: SyntaxMode,
+    /// Omit the client's address and hello name from the `Received` field of a logged-in user.
+    pub hide_client: bool,
+    /// Longest line of a message. 0: no limit, or 64 KiB if `syntax` is "strict".
     pub max_letter_line: ByteSize,
     /// Most `Received:` fields of a letter; more are a loop (RFC 5321 section 6.3).
     pub max_received: u32,
@@ -99,6 +104,26 @@ impl Default for AuthenticationConfig {
             exempt: loopback(),
             trusted_arc_sealers: Vec::new(),
             timeout: Duration::secs(10),
+        }
+    }
+}
+
+/// How malformed SMTP input is treated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SyntaxMode {
+    /// Repaired where the meaning is clear.
+    #[default]
+    Lenient,
+    /// Refused.
+    Strict,
+}
+
+impl From<SyntaxMode> for Syntax {
+    fn from(mode: SyntaxMode) -> Self {
+        match mode {
+            SyntaxMode::Lenient => Self::Lenient,
+            SyntaxMode::Strict => Self::Strict,
         }
     }
 }
@@ -191,7 +216,9 @@ impl Default for IngressConfig {
             // 50 MiB of content, and its header.
             max_size: ByteSize::mib(60),
             max_discard: ByteSize::mib(16),
-            max_letter_line: ByteSize::kib(64),
+            syntax: SyntaxMode::default(),
+            hide_client: false,
+            max_letter_line: ByteSize::kib(0),
             max_received: 50,
             max_recipients: 1000,
             max_targets: 1_000,
@@ -236,7 +263,7 @@ impl IngressConfig {
             ),
             // Section 4.5.3.1.6, the CRLF included.
             (
-                self.max_letter_line.get() >= 1000,
+                !(1..1000).contains(&self.max_letter_line.get()),
                 "max_letter_line must be 1000 octets at least",
             ),
             // Section 4.5.3.1.4, the CRLF included.
@@ -301,7 +328,11 @@ impl IngressConfig {
         Limits {
             data: DataLimits {
                 size: self.max_size.get(),
-                line: octets(self.max_letter_line),
+                line: match (self.max_letter_line.get(), self.syntax) {
+                    (0, SyntaxMode::Lenient) => usize::MAX,
+                    (0, SyntaxMode::Strict) => DataLimits::default().line,
+                    _ => octets(self.max_letter_line),
+                },
                 received_fields: self.max_received,
             },
             discard: self.max_discard.get(),

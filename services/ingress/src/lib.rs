@@ -29,6 +29,7 @@ use tokio::task::JoinSet;
 
 pub use config::{
     AuthenticationConfig, DmarcMode, FromCheck, IngressConfig, RatesConfig, RecipientLimits,
+    SyntaxMode,
 };
 pub use spam::config::{MilterAddress, MilterConfig, OnFailure, RspamdConfig, SpamConfig};
 pub use spam::dns_list::DnsList;

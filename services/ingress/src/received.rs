@@ -21,6 +21,8 @@ pub(crate) struct Client<'a> {
 pub(crate) enum Login {
     None,
     User,
+    /// A user whose address and hello name are left out.
+    HiddenUser,
 }
 
 impl Client<'_> {
@@ -30,8 +32,8 @@ impl Client<'_> {
             (Hello::Helo(_), ..) => "SMTP",
             (_, false, Login::None) => "ESMTP",
             (_, true, Login::None) => "ESMTPS",
-            (_, false, Login::User) => "ESMTPA",
-            (_, true, Login::User) => "ESMTPSA",
+            (_, false, Login::User | Login::HiddenUser) => "ESMTPA",
+            (_, true, Login::User | Login::HiddenUser) => "ESMTPSA",
         }
     }
 }
@@ -62,9 +64,12 @@ pub(crate) fn received_field(
         seconds: unix_seconds,
         offset_minutes: 0,
     });
+    let from = match client.login {
+        Login::HiddenUser => String::new(),
+        _ => format!("from {} ({literal})\r\n\t", client.hello.name().as_str()),
+    };
     format!(
-        "Received: from {} ({literal})\r\n\tby {hostname} with {}{tls}\r\n\tid {id}{recipient};\r\n\t{date}\r\n",
-        client.hello.name().as_str(),
+        "Received: {from}by {hostname} with {}{tls}\r\n\tid {id}{recipient};\r\n\t{date}\r\n",
         client.protocol(),
     )
 }

@@ -42,6 +42,11 @@ pub(crate) struct Server {
 }
 
 impl Port {
+    /// Whether messages come here from their authors, and are completed (RFC 6409 section 8).
+    pub(crate) fn is_submission(self) -> bool {
+        matches!(self, Self::Submission | Self::Submissions)
+    }
+
     /// As it is named in settings.
     fn as_str(self) -> &'static str {
         match self {

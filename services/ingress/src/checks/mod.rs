@@ -15,6 +15,7 @@ mod reports;
 mod reputation;
 mod rspamd;
 mod run;
+mod submission;
 
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -46,6 +47,7 @@ impl Checks {
     ) -> Self {
         let mut checks: Vec<Box<dyn Check>> = vec![
             Box::new(OwnResults(surroundings.hostname.clone())),
+            Box::new(submission::Submission(surroundings.hostname.clone())),
             Box::new(Authentication::new(
                 &config.authentication,
                 clients,

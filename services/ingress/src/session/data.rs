@@ -16,14 +16,17 @@ use tracing::Instrument;
 use super::hand_over::refusal;
 use super::header::{Header, Rest};
 use super::mail::{Transaction, refused};
+use super::separator::Separator;
 use super::{Session, unavailable};
 use crate::checks::SessionChecks;
+use crate::config::SyntaxMode;
 use crate::received::{Client, Login};
 
 /// A letter that comes in.
 pub(super) struct Letter {
     pub(super) upload: AcceptUpload,
     pub(super) scanner: Scanner,
+    separator: Separator,
     pub(super) header: Header,
     /// The bytes after the header block that have not gone to the store.
     pub(super) pending: BytesMut,
@@ -117,6 +120,7 @@ impl Session {
             hello: hello.clone(),
             tls: connection.tls().cloned(),
             login: match self.user {
+                Some(_) if self.server.config.hide_client => Login::HiddenUser,
                 Some(_) => Login::User,
                 None => Login::None,
             },
@@ -133,6 +137,10 @@ impl Session {
         Ok(Letter {
             upload: store.accept(id, transaction.announced),
             scanner: Scanner::new(ScanLimits::default()),
+            separator: match self.server.config.syntax {
+                SyntaxMode::Strict if !self.port.is_submission() => Separator::off(),
+                SyntaxMode::Strict | SyntaxMode::Lenient => Separator::new(),
+            },
             header: Header::Open(Vec::new()),
             pending: BytesMut::new(),
             received: 0,
@@ -158,6 +166,7 @@ impl Session {
         let (Some(letter), Some(checks)) = (&mut self.letter, &mut self.checks) else {
             return Ok(());
         };
+        let chunk = letter.separator.feed(chunk);
         if letter.received == 0 && matches!(chunk.first(), Some(b' ' | b'\t')) {
             // Such a line would go on with our trace field (RFC 5322 section 2.2.3). It is none of a
             // header, so the letter has none.
@@ -195,6 +204,10 @@ impl Session {
     }
 
     pub(super) async fn body_end(&mut self, summary: DataSummary) {
+        let held = self.letter.as_mut().map(|letter| letter.separator.finish());
+        if let Some(held) = held.filter(|held| !held.is_empty()) {
+            self.body_chunk(held).await;
+        }
         let (span, began) = (self.span(), Clock::now());
         let outcome = match (self.letter.take(), self.transaction.take()) {
             (Some(letter), Some(transaction)) => {

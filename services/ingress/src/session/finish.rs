@@ -84,6 +84,10 @@ impl Finish<'_> {
         Envelope {
             reverse_path: self.transaction.reverse_path.to_string(),
             recipients: self.transaction.targets.clone(),
+            delivery_fields: self
+                .transaction
+                .originals
+                .delivery_fields(&self.transaction.targets),
             eight_bit,
             accepted_ms,
             spam: self.spam,

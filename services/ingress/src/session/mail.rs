@@ -11,6 +11,7 @@ use postino_telemetry::mark;
 use postino_types::{AccountId, EmailAddress, EnhancedStatus, Reply, ReversePath};
 use tracing::{Instrument, Span};
 
+use super::originals::Originals;
 use super::rcpt::Place;
 use super::{Session, unavailable};
 use crate::checks::{Client, Mail};
@@ -26,6 +27,7 @@ pub(super) struct Transaction {
     pub(super) targets: Vec<Target>,
     /// Those places.
     pub(super) places: HashSet<Place>,
+    pub(super) originals: Originals,
     /// Whether some recipient has remote targets only.
     pub(super) has_remote_only: bool,
     /// Recipients the client named and that were accepted.
@@ -121,6 +123,7 @@ impl Session {
                     targets: Vec::new(),
                     has_remote_only: false,
                     places: HashSet::new(),
+                    originals: Originals::default(),
                     accepted: Vec::new(),
                     refusal: None,
                 });

@@ -10,9 +10,11 @@ mod from;
 mod hand_over;
 mod header;
 mod mail;
+mod originals;
 mod outbound;
 mod rcpt;
 mod replace;
+mod separator;
 
 use std::io;
 use std::net::SocketAddr;
@@ -95,11 +97,12 @@ impl Session {
         let settings = Arc::new(server.settings(&connection, port));
         let span = tracing::info_span!(parent: None, "smtp.session", client.address = %peer.ip());
         let accepted_by = Instant::now() + server.config.session_timeout.get();
+        let syntax = server.config.syntax.into();
         let mut session = Self {
             server,
             peer,
             port,
-            machine: machine::Session::new(settings, channel),
+            machine: machine::Session::new(settings, channel).with_syntax(syntax),
             user: None,
             transaction: None,
             letter: None,

@@ -100,11 +100,10 @@ impl Transaction {
     /// Adds where a recipient's mail goes; a mailbox that is reached twice gets one copy.
     fn add(&mut self, recipient: String, targets: Vec<Target>, limit: usize) -> Result<(), Reply> {
         let is_remote_only = targets.iter().all(|target| target.local.is_none());
-        let new: Vec<(Place, Target)> = targets
+        let (known, new): (Vec<_>, Vec<_>) = targets
             .into_iter()
             .map(|target| (Place::of(&target), target))
-            .filter(|(place, _)| !self.places.contains(place))
-            .collect();
+            .partition(|(place, _)| self.places.contains(place));
         if self.targets.len() + new.len() > limit {
             // RFC 5321 section 4.5.3.1.10.
             let text = "Too many recipients after aliases";
@@ -114,6 +113,9 @@ impl Transaction {
             if self.places.insert(place) {
                 self.targets.push(target);
             }
+        }
+        for (_, target) in known {
+            self.originals.add(target);
         }
         self.has_remote_only |= is_remote_only;
         self.accepted.push(recipient);
@@ -175,6 +177,7 @@ mod tests {
             targets: Vec::new(),
             has_remote_only: false,
             places: HashSet::new(),
+            originals: Default::default(),
             accepted: Vec::new(),
             refusal: None,
         }

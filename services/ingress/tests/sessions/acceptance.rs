@@ -1,7 +1,7 @@
 //! Letters from other servers: taken when the store has them, and only then.
 
 use postino_config::{ByteSize, Duration, PlaintextPolicy};
-use postino_ingress::IngressConfig;
+use postino_ingress::{IngressConfig, SyntaxMode};
 use postino_proto::{Fault, FaultKind};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -309,7 +309,11 @@ async fn too_large_letters_are_refused_before_and_after() {
 
 #[tokio::test]
 async fn a_smuggled_letter_is_refused_and_nothing_of_it_is_taken() {
-    let ingress = Ingress::start().await;
+    let config = IngressConfig {
+        syntax: SyntaxMode::Strict,
+        ..IngressConfig::default()
+    };
+    let ingress = Ingress::with(config, PlaintextPolicy::Never).await;
     let mut talk = begin(&ingress).await;
     let smuggled = "x\r\n\n.\r\nMAIL FROM:<evil@example.com>\r\n";
     assert!(talk.letter(smuggled).await.starts_with("550 5.5.2 "));

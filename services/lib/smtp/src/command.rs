@@ -1,10 +1,14 @@
 //! Commands (RFC 5321 section 4.1.1 and extensions): what bytes they are made of.
 
+mod loose_path;
 mod parse;
 mod path;
+mod repair;
 
 use bytes::{BufMut, BytesMut};
 use postino_types::{Recipient, ReversePath, Secret};
+
+pub(crate) use repair::parse_leniently;
 
 /// Why a line is no command that can be obeyed. `server` maps each to a reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -3,6 +3,8 @@
 use bytes::{Bytes, BytesMut};
 use memchr::memchr2;
 
+use crate::Syntax;
+
 /// What a letter may be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DataLimits {
@@ -103,11 +105,14 @@ pub struct DataReceiver {
     line_length: usize,
     summary: DataSummary,
     fault: Option<DataFault>,
+    syntax: Syntax,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
     LineStart,
+    /// In lenient mode: a line starts, but it cannot be the end of data.
+    AfterBareLf,
     InLine,
 }
 
@@ -130,6 +135,7 @@ struct Pass {
     consumed: usize,
     written: usize,
     ended: bool,
+    has_bare_lf: bool,
 }
 
 impl DataReceiver {
@@ -146,7 +152,14 @@ impl DataReceiver {
                 content: Content::SevenBit,
             },
             fault: None,
+            syntax: Syntax::Strict,
         }
+    }
+
+    /// In lenient mode a bare LF becomes CRLF and a bare CR becomes a space.
+    #[must_use]
+    pub fn with_syntax(self, syntax: Syntax) -> Self {
+        Self { syntax, ..self }
     }
 
     /// Octets of content so far, as the size limit counts them.
@@ -168,6 +181,9 @@ impl DataReceiver {
         let pass = self.pass(input);
         let mut chunk = input.split_to(pass.consumed);
         chunk.truncate(pass.written);
+        if pass.has_bare_lf {
+            chunk = with_crlf(&chunk);
+        }
         self.summary.size += chunk.len() as u64;
         if self.summary.size > self.limits.size {
             self.fail(DataFault::TooLarge {
@@ -192,10 +208,11 @@ impl DataReceiver {
     /// final dot or where the input no longer tells what comes.
     fn pass(&mut self, buffer: &mut [u8]) -> Pass {
         let (mut read, mut written, mut segment) = (0, 0, 0);
-        let mut ended = false;
+        let (mut ended, mut has_bare_lf) = (false, false);
+        let lenient = self.syntax == Syntax::Lenient;
         loop {
-            if self.place == Place::LineStart {
-                match line_start(&buffer[read..]) {
+            if self.place != Place::InLine {
+                match self.line_start(&buffer[read..]) {
                     LineStart::Unknown => break,
                     LineStart::EndOfData => {
                         ended = true;
@@ -228,6 +245,11 @@ impl DataReceiver {
             self.count_line(found);
             let at = read + found;
             match (buffer[at], buffer.get(at + 1)) {
+                (b'\n', _) if lenient => {
+                    has_bare_lf = true;
+                    read = at + 1;
+                    self.place = Place::AfterBareLf;
+                }
                 (b'\n', _) => {
                     self.fail(DataFault::BareLineFeed);
                     read = at + 1;
@@ -240,6 +262,11 @@ impl DataReceiver {
                     read = at + 2;
                     self.place = Place::LineStart;
                 }
+                (_, Some(_)) if lenient => {
+                    buffer[at] = b' ';
+                    self.count_line(1);
+                    read = at + 1;
+                }
                 (_, Some(_)) => {
                     self.fail(DataFault::BareCarriageReturn);
                     read = at + 1;
@@ -251,6 +278,18 @@ impl DataReceiver {
             consumed: read,
             written,
             ended,
+            has_bare_lf,
+        }
+    }
+
+    /// Clients that send bare LF double the dots after it too. A lone dot beside a bare LF is content.
+    fn line_start(&self, rest: &[u8]) -> LineStart {
+        match line_start(rest) {
+            LineStart::EndOfData if self.place == Place::AfterBareLf => LineStart::Plain,
+            LineStart::Stuffed if self.syntax == Syntax::Lenient && rest[1] == b'\n' => {
+                LineStart::Plain
+            }
+            start => start,
         }
     }
 
@@ -272,6 +311,7 @@ impl DataReceiver {
         match line {
             [b'\r'] => return false,
             [b'\r', b'\n', ..] => self.section = Section::Body,
+            [b'\n', ..] if self.syntax == Syntax::Lenient => self.section = Section::Body,
             _ => {}
         }
         true
@@ -300,6 +340,21 @@ fn line_start(rest: &[u8]) -> LineStart {
         [b'.', ..] => LineStart::Stuffed,
         _ => LineStart::Plain,
     }
+}
+
+/// Turns each bare LF into CRLF. A chunk never ends between CR and LF.
+fn with_crlf(chunk: &[u8]) -> BytesMut {
+    let mut result = BytesMut::with_capacity(chunk.len() + chunk.len() / 16);
+    for line in chunk.split_inclusive(|byte| *byte == b'\n') {
+        match line.strip_suffix(b"\n") {
+            Some(text) if !text.ends_with(b"\r") => {
+                result.extend_from_slice(text);
+                result.extend_from_slice(b"\r\n");
+            }
+            _ => result.extend_from_slice(line),
+        }
+    }
+    result
 }
 
 /// Moves `segment..read` to where content ends so far; returns the new end.

@@ -15,6 +15,7 @@ mod line;
 mod reply;
 pub mod sasl;
 pub mod server;
+mod syntax;
 
 pub use command::{
     AuthCommand, BodyKind, ClientName, Command, CommandError, Internationalized, MailCommand,
@@ -24,3 +25,4 @@ pub use data::{Content, DataEvent, DataFault, DataLimits, DataReceiver, DataSumm
 pub use dot_stuff::DotStuffer;
 pub use line::{LineError, LineReader};
 pub use reply::{ReplyError, ReplyLimits, ReplyParser, encode_reply};
+pub use syntax::Syntax;

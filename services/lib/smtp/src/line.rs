@@ -1,7 +1,9 @@
-//! Command lines: ended by CRLF and by nothing else.
+//! Command lines: ended by CRLF, or in lenient mode by LF.
 
 use bytes::{Bytes, BytesMut};
-use memchr::memchr2;
+use memchr::{memchr, memchr2};
+
+use crate::Syntax;
 
 /// Why a line was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -20,13 +22,14 @@ pub enum LineError {
 /// Takes lines off a buffer, however the network cut them.
 ///
 /// Peers that disagree on where a line ends can be made to disagree on where a letter ends (SMTP
-/// smuggling), so a bare CR or LF is an error and never a line end.
+/// smuggling), so in strict mode a bare CR or LF is an error and never a line end.
 #[derive(Debug)]
 pub struct LineReader {
     limit: usize,
     /// Octets at the start of the buffer that hold no line end.
     scanned: usize,
     skipping: bool,
+    syntax: Syntax,
 }
 
 impl LineReader {
@@ -36,12 +39,22 @@ impl LineReader {
             limit,
             scanned: 0,
             skipping: false,
+            syntax: Syntax::Strict,
         }
+    }
+
+    /// In lenient mode LF ends a line, CRs before it are dropped, and other CRs stay in the line.
+    #[must_use]
+    pub fn with_syntax(self, syntax: Syntax) -> Self {
+        Self { syntax, ..self }
     }
 
     /// The next line without its CRLF, or `None` if more input is needed. After `None`, the
     /// buffer holds at most the limit and one CR.
     pub fn next_line(&mut self, input: &mut BytesMut) -> Option<Result<Bytes, LineError>> {
+        if self.syntax == Syntax::Lenient {
+            return self.next_lenient_line(input);
+        }
         let Some(found) = memchr2(b'\r', b'\n', &input[self.scanned..]) else {
             self.scanned = input.len();
             self.skip_if_too_long(input);
@@ -72,6 +85,23 @@ impl LineReader {
         input.clear();
         self.scanned = 0;
         self.skipping = false;
+    }
+
+    fn next_lenient_line(&mut self, input: &mut BytesMut) -> Option<Result<Bytes, LineError>> {
+        let Some(found) = memchr(b'\n', &input[self.scanned..]) else {
+            self.scanned = input.len() - usize::from(input.ends_with(b"\r"));
+            self.skip_if_too_long(input);
+            return None;
+        };
+        let end = std::mem::take(&mut self.scanned) + found;
+        let mut line = input.split_to(end + 1);
+        let length = end - usize::from(line.ends_with(b"\r\n"));
+        if std::mem::take(&mut self.skipping) || length > self.limit {
+            return Some(Err(LineError::TooLong));
+        }
+        let last = line[..end].iter().rposition(|byte| *byte != b'\r');
+        line.truncate(last.map_or(0, |last| last + 1));
+        Some(Ok(line.freeze()))
     }
 
     fn take_line(&mut self, input: &mut BytesMut, end: usize) -> Result<Bytes, LineError> {
@@ -145,6 +175,33 @@ mod tests {
             lines,
             [Err(LineError::TooLong), Ok(Bytes::from_static(b"ok"))]
         );
+    }
+
+    #[test]
+    fn lenient_lines_end_with_lf_and_keep_the_limit() {
+        let wire = b"1234\n1234\r\n12345\na\rb\r\n12\r\r\n123456789\r\n\n";
+        let line = |text: &'static str| Ok(Bytes::from(text));
+        let long = || Err(LineError::TooLong);
+        let (full, empty) = (|| line("1234"), line(""));
+        let expected = [
+            full(),
+            full(),
+            long(),
+            line("a\rb"),
+            line("12"),
+            long(),
+            empty,
+        ];
+        for size in 1..=wire.len() {
+            let mut reader = LineReader::new(4).with_syntax(Syntax::Lenient);
+            let (mut input, mut lines) = (BytesMut::new(), Vec::new());
+            for chunk in wire.chunks(size) {
+                input.extend_from_slice(chunk);
+                lines.extend(std::iter::from_fn(|| reader.next_line(&mut input)));
+                assert!(input.len() <= 5, "the buffer is bounded");
+            }
+            assert_eq!(lines, expected, "{size}");
+        }
     }
 
     proptest! {

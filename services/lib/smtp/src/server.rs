@@ -22,6 +22,7 @@ mod action;
 mod auth;
 mod body;
 mod dispatch;
+mod lenient;
 mod replies;
 mod session;
 mod settings;

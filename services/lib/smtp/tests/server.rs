@@ -10,11 +10,11 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use postino_smtp::DataLimits;
 use postino_smtp::server::{
     Action, AuthOffer, Authentication, Channel, Event, HandOver, Limits, PlaintextAuth, Role,
     Session, Settings, TlsOffer, Verdict,
 };
+use postino_smtp::{DataLimits, Syntax};
 use postino_types::{EnhancedStatus, QueueId, Recipient, Reply, ShardId};
 
 struct Server {
@@ -64,8 +64,12 @@ impl Server {
                 ..Limits::default()
             },
         };
+        let session = Session::new(Arc::new(settings), Channel::Plain);
         Self {
-            session: Session::new(Arc::new(settings), Channel::Plain),
+            session: match has("lenient") {
+                true => session.with_syntax(Syntax::Lenient),
+                false => session,
+            },
             wire: Vec::new(),
             letter: Vec::new(),
             recipients: VecDeque::new(),

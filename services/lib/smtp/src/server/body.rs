@@ -23,7 +23,7 @@ impl Session {
         match verdict {
             Verdict::Accept => {
                 self.state = State::Body(Body {
-                    receiver: DataReceiver::new(self.settings.limits.data),
+                    receiver: DataReceiver::new(self.settings.limits.data).with_syntax(self.syntax),
                     refusal: None,
                 });
                 self.reply(replies::send_data());

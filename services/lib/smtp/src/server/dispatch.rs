@@ -48,7 +48,7 @@ impl Session {
         if line.len() > self.settings.limits.line && !is_auth {
             return self.error(replies::line_too_long());
         }
-        match Command::parse(&line) {
+        match self.read_command(&line) {
             Ok(command) => self.on_command(command),
             Err(CommandError::Unknown) if is_http(&line) => {
                 // A browser or proxy was made to talk to us; it must not get a dialogue.

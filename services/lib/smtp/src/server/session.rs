@@ -11,7 +11,7 @@ use super::body::Body;
 use super::replies;
 use super::settings::{Role, Settings};
 use crate::sasl::Exchange;
-use crate::{ClientName, LineReader, encode_reply, sasl};
+use crate::{ClientName, LineReader, Syntax, encode_reply, sasl};
 
 /// What the bytes travel on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +51,7 @@ pub struct Session {
     pub(super) transaction: Option<Transaction>,
     pub(super) actions: VecDeque<Action>,
     pub(super) counts: Counts,
+    pub(super) syntax: Syntax,
     input: BytesMut,
     lines: LineReader,
     output: BytesMut,
@@ -121,6 +122,7 @@ impl Session {
             transaction: None,
             actions: VecDeque::new(),
             counts: Counts::default(),
+            syntax: Syntax::Strict,
             input: BytesMut::new(),
             output: BytesMut::new(),
             slots: VecDeque::new(),
@@ -130,6 +132,14 @@ impl Session {
         };
         session.reply(replies::greeting(&session.settings.hostname));
         session
+    }
+
+    /// Sets how malformed input is treated; a new session is strict.
+    #[must_use]
+    pub fn with_syntax(mut self, syntax: Syntax) -> Self {
+        self.lines = self.lines.with_syntax(syntax);
+        self.syntax = syntax;
+        self
     }
 
     /// Takes bytes that were read from the connection.

@@ -1,0 +1,23 @@
+//! What a lenient session overlooks in a command.
+
+use super::session::{Hello, Session};
+use crate::command::parse_leniently;
+use crate::{ClientName, Command, CommandError, Syntax};
+
+impl Session {
+    /// Parses a command line. A lenient session also supplies the hello that the client skipped.
+    pub(super) fn read_command(&mut self, line: &[u8]) -> Result<Command, CommandError> {
+        if self.syntax == Syntax::Strict {
+            return Command::parse(line);
+        }
+        let mut command = parse_leniently(line, &self.settings.hostname)?;
+        if self.hello.is_none() && matches!(command, Command::Mail(_) | Command::Auth(_)) {
+            self.hello = Some(Hello::Helo(ClientName::new("unknown")?));
+        }
+        if let Command::Mail(mail) = &mut command {
+            // A server may always disregard `AUTH=` (RFC 4954 section 5).
+            mail.submitter = None;
+        }
+        Ok(command)
+    }
+}
