@@ -1,9 +1,10 @@
 //! The trace that the current piece of work belongs to.
 
-use opentelemetry::Context;
-use opentelemetry::trace::{SpanContext, TraceContextExt};
+use opentelemetry::trace::SpanContext;
+use tracing::Event;
+use tracing::dispatcher::get_default;
 
-use crate::policy;
+use crate::recorder;
 
 /// The id of the current trace, 32 hexadecimal digits, if it is exported: a metric's exemplar must
 /// not name a trace that nobody can look up.
@@ -14,11 +15,16 @@ pub fn current_trace_id() -> Option<String> {
 
 /// The current span; not valid if there is none.
 pub(crate) fn current_span() -> SpanContext {
-    Context::map_current(|context| context.span().span_context().clone())
+    get_default(|dispatch| recorder::context_of(dispatch, None))
+}
+
+/// The span in which an event is logged; not valid if there is none.
+pub(crate) fn span_of(event: &Event<'_>) -> SpanContext {
+    get_default(|dispatch| recorder::context_of(dispatch, event.parent()))
 }
 
 /// Whether a span's trace is exported: the ratio took it, or something in it has failed.
 pub(crate) fn is_exported(span: &SpanContext) -> bool {
-    let is_kept = || policy::ask(|policy| policy.undecided.is_kept(span.trace_id()));
+    let is_kept = || recorder::ask(|recorder| recorder.undecided.is_kept(span.trace_id()));
     span.is_sampled() || span.is_valid() && is_kept() == Some(true)
 }

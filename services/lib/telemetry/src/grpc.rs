@@ -6,7 +6,6 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use tonic::codegen::http::{Request, Response};
-use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 use tower::{Layer, Service};
 use tracing::{Instrument, Span};
@@ -116,7 +115,7 @@ fn server_span<B>(request: &Request<B>) -> Span {
     let short = service.rsplit('.').next().unwrap_or(service);
     let span = tracing::info_span!(
         "rpc",
-        otel.name = format!("{short}/{method}"),
+        otel.name = %format_args!("{short}/{method}"),
         otel.kind = "server",
         rpc.system = "grpc",
         rpc.service = service,
@@ -129,6 +128,6 @@ fn server_span<B>(request: &Request<B>) -> Span {
         mail.outcome = tracing::field::Empty,
         smtp.reply_code = tracing::field::Empty,
     );
-    propagate::extract_grpc(&MetadataMap::from_headers(request.headers().clone())).adopt(&span);
+    propagate::extract_headers(request.headers()).adopt(&span);
     span
 }

@@ -5,22 +5,23 @@ use std::io::IsTerminal;
 use postino_config::{Duration, SettingError};
 use serde::{Deserialize, Serialize};
 use tracing::{Level, Metadata};
-use tracing_subscriber::filter::{EnvFilter, FilterFn, filter_fn};
+use tracing_subscriber::filter::{EnvFilter, FilterExt, FilterFn, filter_fn};
 use tracing_subscriber::fmt::format;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, fmt};
 
-use crate::export::Exporters;
+use crate::current::span_of;
+use crate::export::{Exporters, environment};
 use crate::json::Traced;
-use crate::policy::Policy;
-use crate::role::{Role, RoleLayer};
+use crate::metrics::Registry;
+use crate::role::Role;
 
 /// The target of the audit log.
 const AUDIT: &str = "audit=info";
-/// The environment variable that switches the export of spans on.
-const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
+/// Spans that exist only for export. Log lines do not name them, so their fields are not formatted.
+const UNLOGGED: [&str; 2] = ["rpc", "raft.commit"];
 
 /// How logs look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -42,8 +43,9 @@ pub struct TelemetryConfig {
     pub log: String,
     /// "text" or "json"; logs go to standard error.
     pub format: LogFormat,
-    /// Where spans are exported to by OTLP over gRPC, http://HOST:PORT. Empty: the environment
-    /// variable OTEL_EXPORTER_OTLP_ENDPOINT; if that is not set either, nothing is exported.
+    /// The OTLP receiver for spans, http://HOST:PORT or https://HOST:PORT. Empty: the variables
+    /// OTEL_EXPORTER_OTLP_TRACES_ENDPOINT and OTEL_EXPORTER_OTLP_ENDPOINT; without them, nothing is
+    /// exported. The protocol is gRPC unless OTEL_EXPORTER_OTLP_PROTOCOL is http/protobuf.
     pub otlp_endpoint: String,
     /// The share of new traces that is exported, 0 to 1. One in which something fails or is deferred
     /// is exported too, by the process that sees it and those it asks from then on.
@@ -133,6 +135,13 @@ impl Guard {
         }
     }
 
+    /// Adds `postino_trace_spans_total` to the metrics, if spans are exported.
+    pub fn register(&self, registry: &Registry) {
+        if let Some(exporters) = &self.exporters {
+            exporters.register(registry);
+        }
+    }
+
     /// Whether spans are exported.
     pub fn exports(&self) -> bool {
         self.exporters.is_some()
@@ -142,46 +151,28 @@ impl Guard {
 /// Starts logs and traces for the roles of this process; to be called once, within tokio.
 /// Spans that belong to no role are exported under the first one.
 pub fn init(roles: &[Role], config: &TelemetryConfig) -> Result<Guard, InitError> {
-    let exporters = exporters(roles, config)?;
-    let spans = exporters.as_ref().map(|exporters| {
-        let spans = tracing_opentelemetry::layer()
-            .with_tracer(exporters.tracer())
-            .with_location(false)
-            .with_threads(false)
-            .with_target(false)
-            .with_tracked_inactivity(false);
-        let policy = Policy {
-            undecided: exporters.undecided(),
-            addresses: config.addresses,
-        };
-        // One filter for all: a layer without one would have every event of every crate made.
-        RoleLayer
-            .and_then(policy)
-            .and_then(spans)
-            .with_filter(exported())
-    });
+    let (target, warnings) = environment::read(config, |name| std::env::var(name).ok());
+    let (mut exporters, mut spans) = (None, None);
+    if let Some(target) = target.filter(|_| !roles.is_empty()) {
+        let made = Exporters::new(&target, roles, config).map_err(|error| InitError::Export {
+            endpoint: target.url.clone(),
+            error,
+        })?;
+        // A layer without a filter would have every event of every crate made.
+        spans = Some(
+            made.recorder(target.sampling, config)
+                .with_filter(exported()),
+        );
+        exporters = Some(made);
+    }
     tracing_subscriber::registry()
         .with(spans)
         .with(logs(config)?)
         .try_init()?;
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
     Ok(Guard { exporters })
-}
-
-fn exporters(roles: &[Role], config: &TelemetryConfig) -> Result<Option<Exporters>, InitError> {
-    let endpoint = match config.otlp_endpoint.is_empty() {
-        true => std::env::var(ENDPOINT).unwrap_or_default(),
-        false => config.otlp_endpoint.clone(),
-    };
-    if endpoint.is_empty() || roles.is_empty() {
-        return Ok(None);
-    }
-    match Exporters::new(&endpoint, roles, config) {
-        Ok(exporters) => Ok(Some(exporters)),
-        Err(error) => Err(InitError::Export {
-            endpoint,
-            error: error.to_string(),
-        }),
-    }
 }
 
 /// Our own spans, and our warnings as events in them. Other crates' spans stay out: those of the
@@ -204,6 +195,8 @@ where
     S: tracing::Subscriber + for<'a> LookupSpan<'a>,
 {
     let filter = EnvFilter::try_new(&config.log)?.add_directive(AUDIT.parse()?);
+    let logged = filter_fn(|metadata| !metadata.is_span() || !UNLOGGED.contains(&metadata.name()));
+    let filter = FilterExt::<S>::and(filter, logged.with_max_level_hint(Level::TRACE));
     let stderr = || fmt::layer().with_writer(std::io::stderr);
     Ok(match config.format {
         LogFormat::Text => {
@@ -212,7 +205,7 @@ where
         }
         LogFormat::Json => stderr()
             .json()
-            .event_format(Traced(format::json()))
+            .event_format(Traced(format::json(), span_of))
             .with_filter(filter)
             .boxed(),
     })

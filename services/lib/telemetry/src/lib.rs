@@ -1,7 +1,7 @@
 //! Logs, traces and metrics of all services.
 //!
 //! Spans are made with `tracing`, under the names and keys of [`span`]; [`init`] prints logs and,
-//! where `OTEL_EXPORTER_OTLP_ENDPOINT` is set, exports the spans of each role under its own
+//! where an OTLP endpoint is set, exports the spans of each role under its own
 //! `service.name`, also when several roles share the process. [`mark`] says that something failed,
 //! which has the trace exported whatever the ratio says, as far as this process still has it.
 //! [`propagate`] carries a trace through gRPC calls and through records on disk. [`Registry`] holds
@@ -9,13 +9,16 @@
 
 mod current;
 mod export;
+mod fields;
 mod grpc;
 mod init;
 mod json;
 pub mod mark;
 mod metrics;
-mod policy;
 pub mod propagate;
+mod record;
+mod recorder;
+mod redact;
 mod role;
 mod sampler;
 pub mod span;
@@ -25,5 +28,5 @@ pub use current::current_trace_id;
 pub use grpc::{ServerTrace, ServerTraceLayer};
 pub use init::{Guard, InitError, LogFormat, TelemetryConfig, init};
 pub use metrics::{MetricsFormat, Registry, metric};
-pub use policy::exports;
+pub use recorder::exports;
 pub use role::{Role, current_role, in_current_role, role};

@@ -2,20 +2,23 @@
 
 use std::fmt::Display;
 
-use opentelemetry::trace::{Status, TraceContextExt};
+use postino_types::Reply;
 use tracing::Span;
-use tracing_opentelemetry::OpenTelemetrySpanExt;
 
-use crate::policy;
+use crate::recorder::{self, with_record};
+use crate::redact::without_local_parts;
+
+/// Characters of a free-text attribute at most.
+const TEXT_LENGTH: usize = 512;
 
 /// The work of a span has failed, in a word or two: its status says so, and what this process still
 /// has of its trace is exported whatever the ratio says, with all that follows. To be called before
 /// calls that belong to the failure.
 pub fn failed(span: &Span, why: &'static str) {
-    span.set_status(Status::error(why));
-    let context = span.context();
-    let trace = context.span().span_context().trace_id();
-    policy::ask(|policy| policy.undecided.keep(trace));
+    with_record(span, |recorder, record| {
+        record.fail(why);
+        recorder.undecided.keep(recorder.context(record).trace_id());
+    });
 }
 
 /// Addresses as an attribute of a span, separated by a comma and a space; nothing unless
@@ -25,8 +28,39 @@ pub fn addresses<A: Display>(
     key: &'static str,
     addresses: impl IntoIterator<Item = A>,
 ) {
-    if policy::ask(|policy| policy.addresses) == Some(true) {
+    if recorder::ask(|recorder| recorder.addresses) == Some(true) {
         let all: Vec<String> = addresses.into_iter().map(|one| one.to_string()).collect();
-        span.set_attribute(key, all.join(", "));
+        with_record(span, |_, record| record.fields.set(key, &all.join(", ")));
+    }
+}
+
+/// Free text as an attribute of a span, cut to 512 characters. Addresses in it lose their local parts
+/// unless `telemetry.addresses` is on.
+pub fn text(span: &Span, key: &'static str, text: impl Display) {
+    let text: String = match recorder::ask(|recorder| recorder.addresses) {
+        None => return,
+        Some(true) => text.to_string(),
+        Some(false) => without_local_parts(&text.to_string()),
+    };
+    let cut = text.char_indices().nth(TEXT_LENGTH);
+    let text = &text[..cut.map_or(text.len(), |(at, _)| at)];
+    with_record(span, |_, record| record.fields.set(key, text));
+}
+
+/// Records an SMTP reply as `smtp.reply_code` and, by the rules of [`text`], `smtp.reply_text`.
+pub fn reply(span: &Span, reply: &Reply) {
+    text(span, "smtp.reply_code", reply.code());
+    text(span, "smtp.reply_text", reply);
+}
+
+/// Records a negative SMTP reply with its `mail.outcome`: `deferred` for 4xx, which also marks the span
+/// as [`failed`], and `refused` for 5xx.
+pub fn refusal(span: &Span, refusal: &Reply) {
+    reply(span, refusal);
+    if refusal.code() < 500 {
+        span.record("mail.outcome", "deferred");
+        failed(span, "deferred");
+    } else {
+        span.record("mail.outcome", "refused");
     }
 }

@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use opentelemetry::Context;
 use opentelemetry::propagation::{Extractor, Injector, TextMapPropagator};
-use opentelemetry::trace::TraceContextExt;
+use opentelemetry::trace::{SpanContext, TraceContextExt};
+use opentelemetry_http::HeaderExtractor;
 use opentelemetry_sdk::propagation::TraceContextPropagator;
-use tonic::metadata::{AsciiMetadataKey, KeyRef, MetadataMap};
+use tonic::codegen::http::HeaderMap;
+use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, KeyRef, MetadataMap};
 use tonic::{Request, Status};
 use tracing::Span;
-use tracing_opentelemetry::OpenTelemetrySpanExt;
 
-use crate::current::is_exported;
-use crate::policy;
+use crate::current::{current_span, is_exported};
+use crate::recorder::{self, with_record};
 use crate::sampler::is_brief;
 use crate::undecided;
 
@@ -20,36 +21,42 @@ const TRACEPARENT: &str = "traceparent";
 const TRACESTATE: &str = "tracestate";
 
 /// A span of another process, or of a letter's earlier life.
-#[derive(Debug, Clone, Default)]
-pub struct RemoteSpan(Context);
+#[derive(Debug, Clone)]
+pub struct RemoteSpan(SpanContext);
+
+impl Default for RemoteSpan {
+    fn default() -> Self {
+        Self(SpanContext::NONE)
+    }
+}
 
 impl RemoteSpan {
     /// Whether there is such a span at all.
     pub fn is_valid(&self) -> bool {
-        self.0.span().span_context().is_valid()
+        self.0.is_valid()
     }
 
     /// Makes `span` its child. To be called before the span is entered or has children.
     pub fn adopt(&self, span: &Span) {
         if self.is_valid() {
-            // Fails only if the span has started, or nothing is exported.
-            let _ = span.set_parent(self.0.clone());
+            with_record(span, |_, record| {
+                if !record.context.is_valid() {
+                    record.parent = self.0.clone();
+                }
+            });
         }
     }
 
     /// Links `span` to it, without making it a child.
     pub fn link(&self, span: &Span) {
-        span.add_link(self.0.span().span_context().clone());
+        with_record(span, |_, record| record.link(self.0.clone()));
     }
 
     /// The same span, marked as exported: what is made its child or linked to it is exported, too.
     /// For what goes on with a failure.
     pub fn exported(self) -> Self {
         match self.is_valid() {
-            true => {
-                let context = undecided::sampled(self.0.span().span_context());
-                Self(self.0.with_remote_span_context(context))
-            }
+            true => Self(undecided::sampled(&self.0)),
             false => self,
         }
     }
@@ -63,47 +70,50 @@ impl RemoteSpan {
         at_ms: u64,
         attributes: impl FnOnce() -> Vec<(&'static str, String)>,
     ) {
-        if let Some(undecided) = policy::ask(|policy| Arc::clone(&policy.undecided)) {
-            undecided.recall(self.0.span().span_context(), name, at_ms, attributes);
+        if let Some(undecided) = recorder::ask(|recorder| Arc::clone(&recorder.undecided)) {
+            undecided.recall(&self.0, name, at_ms, attributes);
         }
     }
 
     /// Its trace id in hexadecimal, for logs; `None` if there is no such span.
     pub fn trace_id(&self) -> Option<String> {
-        self.is_valid()
-            .then(|| self.0.span().span_context().trace_id().to_string())
+        self.is_valid().then(|| self.0.trace_id().to_string())
     }
 }
 
-/// A span's context as others get it: marked as exported also where the ratio left its trace out and
-/// something has failed since. Of a brief one they are not told.
-fn outward(span: &Span) -> Context {
-    let context = span.context();
-    let local = context.span().span_context().clone();
-    if is_brief(&local) {
-        return Context::new();
+/// Writes a span's context as others get it: marked as exported also where the ratio left its trace out
+/// and something has failed since. Of a brief one they are not told.
+fn inject(span: SpanContext, carrier: &mut dyn Injector) {
+    if !span.is_valid() || is_brief(&span) {
+        return;
     }
-    match !local.is_sampled() && is_exported(&local) {
-        true => context.with_remote_span_context(undecided::sampled(&local)),
-        false => context,
-    }
+    let span = match is_exported(&span) {
+        true => undecided::sampled(&span),
+        false => span,
+    };
+    let context = Context::new().with_remote_span_context(span);
+    TraceContextPropagator::new().inject_context(&context, carrier);
+}
+
+fn extract(carrier: &dyn Extractor) -> RemoteSpan {
+    let context = TraceContextPropagator::new().extract_with_context(&Context::new(), carrier);
+    RemoteSpan(context.span().span_context().clone())
 }
 
 /// Puts the current span's context into the metadata of a call.
 pub fn inject_grpc(metadata: &mut MetadataMap) {
-    let context = outward(&Span::current());
-    if context.span().span_context().is_valid() {
-        TraceContextPropagator::new().inject_context(&context, &mut IntoMetadata(metadata));
-    }
+    inject(current_span(), &mut IntoMetadata(metadata));
+}
+
+/// Reads the caller's span out of the headers of a request.
+pub(crate) fn extract_headers(headers: &HeaderMap) -> RemoteSpan {
+    extract(&HeaderExtractor(headers))
 }
 
 /// Reads the caller's span out of the metadata of a call.
 pub fn extract_grpc(metadata: &MetadataMap) -> RemoteSpan {
     match metadata.contains_key(TRACEPARENT) {
-        true => RemoteSpan(
-            TraceContextPropagator::new()
-                .extract_with_context(&Context::new(), &FromMetadata(metadata)),
-        ),
+        true => extract(&FromMetadata(metadata)),
         false => RemoteSpan::default(),
     }
 }
@@ -116,10 +126,8 @@ pub fn to_record() -> (String, String) {
 /// A span as `(traceparent, tracestate)`, to be stored; both empty if it is not traced.
 pub fn span_to_record(span: &Span) -> (String, String) {
     let mut pair = Pair::default();
-    let context = outward(span);
-    if context.span().span_context().is_valid() {
-        TraceContextPropagator::new().inject_context(&context, &mut pair);
-    }
+    let context = span.with_subscriber(|(id, dispatch)| recorder::context_of(dispatch, Some(id)));
+    inject(context.unwrap_or(SpanContext::NONE), &mut pair);
     (pair.traceparent, pair.tracestate)
 }
 
@@ -129,7 +137,7 @@ pub fn from_record(traceparent: &str, tracestate: &str) -> RemoteSpan {
         traceparent: traceparent.to_owned(),
         tracestate: tracestate.to_owned(),
     };
-    RemoteSpan(TraceContextPropagator::new().extract_with_context(&Context::new(), &pair))
+    extract(&pair)
 }
 
 /// A tonic interceptor: each call of a client carries the span it is made in.
@@ -147,8 +155,13 @@ struct IntoMetadata<'a>(&'a mut MetadataMap);
 
 impl Injector for IntoMetadata<'_> {
     fn set(&mut self, key: &str, value: String) {
+        if value.is_empty() {
+            return;
+        }
         let key = AsciiMetadataKey::from_bytes(key.as_bytes());
-        if let (Ok(key), Ok(value)) = (key, value.parse()) {
+        if let (Ok(key), Ok(mut value)) = (key, value.parse::<AsciiMetadataValue>()) {
+            // The value is new in each call: this keeps it out of the HPACK table.
+            value.set_sensitive(true);
             self.0.insert(key, value);
         }
     }
@@ -202,12 +215,7 @@ impl Extractor for Pair {
 
 #[cfg(test)]
 mod tests {
-    use opentelemetry::trace::TracerProvider;
-    use opentelemetry_sdk::trace::SdkTracerProvider;
-    use tracing_subscriber::layer::SubscriberExt;
-
     use super::*;
-    use crate::sampler::Share;
 
     const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
@@ -243,18 +251,5 @@ mod tests {
         assert!(metadata.is_empty());
         assert_eq!(to_record(), (String::new(), String::new()));
         assert!(!crate::exports());
-    }
-
-    #[test]
-    fn others_are_told_of_a_letter_that_is_left_out_and_not_of_an_imap_command() {
-        let provider = SdkTracerProvider::builder().with_sampler(Share::new(0.0));
-        let tracer = provider.build().tracer("test");
-        let spans = tracing_opentelemetry::layer().with_tracer(tracer);
-        tracing::subscriber::with_default(tracing_subscriber::registry().with(spans), || {
-            let (traceparent, _) = span_to_record(&tracing::info_span!("smtp.transaction"));
-            assert!(traceparent.ends_with("-00"), "{traceparent:?}");
-            let command = span_to_record(&tracing::info_span!("imap.fetch"));
-            assert_eq!(command, (String::new(), String::new()));
-        });
     }
 }

@@ -4,16 +4,9 @@
 //! belongs to the role of the crate that made it; one made by a shared library belongs to the
 //! role of its task, or else to that of its parent.
 
-use std::cell::Cell;
 use std::fmt;
 use std::future::Future;
 use std::str::FromStr;
-
-use tracing::span::{Attributes, Id};
-use tracing::{Metadata, Subscriber};
-use tracing_subscriber::Layer;
-use tracing_subscriber::layer::Context;
-use tracing_subscriber::registry::LookupSpan;
 
 /// A role of the product.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -126,57 +119,6 @@ pub fn in_current_role<F: Future>(task: F) -> impl Future<Output = F::Output> {
         match inherited {
             Some(inherited) => TASK.scope(inherited, task).await,
             None => task.await,
-        }
-    }
-}
-
-thread_local! {
-    static NEW_SPAN: Cell<Option<Role>> = const { Cell::new(None) };
-}
-
-/// The role of the span that is being made on this thread, for the tracer.
-pub(crate) fn of_new_span() -> Option<Role> {
-    NEW_SPAN.get()
-}
-
-/// Finds the role of each new span, and remembers it for the span's children.
-pub(crate) struct RoleLayer;
-
-#[derive(Clone, Copy)]
-struct SpanRole(Option<Role>);
-
-impl RoleLayer {
-    fn find<S>(
-        metadata: &Metadata<'_>,
-        attrs: &Attributes<'_>,
-        ctx: &Context<'_, S>,
-    ) -> Option<Role>
-    where
-        S: Subscriber + for<'a> LookupSpan<'a>,
-    {
-        let parent = || {
-            let parent = match attrs.parent() {
-                Some(parent) => ctx.span(parent),
-                None if attrs.is_contextual() => ctx.lookup_current(),
-                None => None,
-            };
-            parent.and_then(|span| span.extensions().get::<SpanRole>().and_then(|role| role.0))
-        };
-        Role::of_target(metadata.target())
-            .or_else(current_role)
-            .or_else(parent)
-    }
-}
-
-impl<S> Layer<S> for RoleLayer
-where
-    S: Subscriber + for<'a> LookupSpan<'a>,
-{
-    fn on_new_span(&self, attrs: &Attributes<'_>, id: &Id, ctx: Context<'_, S>) {
-        let role = Self::find(attrs.metadata(), attrs, &ctx);
-        NEW_SPAN.set(role);
-        if let Some(span) = ctx.span(id) {
-            span.extensions_mut().insert(SpanRole(role));
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Which traces are exported from their first span on.
 
-use opentelemetry::trace::{Link, SpanContext, SpanKind, TraceContextExt, TraceId, TraceState};
-use opentelemetry::{Context, KeyValue};
-use opentelemetry_sdk::trace::{Sampler, SamplingDecision, SamplingResult, ShouldSample};
+use opentelemetry::trace::{SpanContext, SpanKind, TraceId, TraceState};
+use opentelemetry_sdk::trace::{Sampler, SamplingDecision, ShouldSample};
+
+use crate::record::Record;
 
 /// What the trace state of an IMAP command says that is left out.
 const BRIEF: (&str, &str) = ("postino", "brief");
@@ -23,54 +24,39 @@ impl Share {
     pub(crate) fn new(share: f64) -> Self {
         Self(Sampler::TraceIdRatioBased(share))
     }
-}
 
-impl ShouldSample for Share {
-    fn should_sample(
-        &self,
-        parent: Option<&Context>,
-        trace: TraceId,
-        name: &str,
-        kind: &SpanKind,
-        attributes: &[KeyValue],
-        links: &[Link],
-    ) -> SamplingResult {
-        let parent = parent.map(|parent| parent.span().span_context().clone());
-        let parent = parent.filter(SpanContext::is_valid);
+    /// Whether a new span of a trace is sampled, and its trace state.
+    pub(crate) fn decide(&self, trace: TraceId, span: &Record) -> (bool, TraceState) {
+        if span.parent.is_valid() {
+            return (span.parent.is_sampled(), span.parent.trace_state().clone());
+        }
+        let (name, kind, links) = (span.name(), span.kind(), &span.links);
         // A letter is linked to the session that it came in, and is not part of it.
-        let is_new = links.is_empty() || *kind == SpanKind::Server;
-        let taken = match &parent {
-            Some(parent) => parent.is_sampled(),
-            None if is_new => {
-                let share = &self.0;
-                let result = share.should_sample(None, trace, name, kind, attributes, links);
+        let taken = match links.is_empty() || kind == SpanKind::Server {
+            true => {
+                let result = self.0.should_sample(None, trace, name, &kind, &[], links);
                 result.decision == SamplingDecision::RecordAndSample
             }
-            None => links.iter().any(|link| link.span_context.is_sampled()),
+            false => links.iter().any(|link| link.span_context.is_sampled()),
         };
-        let trace_state = match parent {
-            Some(parent) => parent.trace_state().clone(),
-            None if !taken && name.starts_with("imap.") => {
-                TraceState::from_key_value([BRIEF]).unwrap_or_default()
-            }
-            None => TraceState::default(),
-        };
-        SamplingResult {
-            decision: match taken {
-                true => SamplingDecision::RecordAndSample,
-                false => SamplingDecision::RecordOnly,
-            },
-            attributes: Vec::new(),
-            trace_state,
+        match !taken && name.starts_with("imap.") {
+            true => (
+                false,
+                TraceState::from_key_value([BRIEF]).unwrap_or_default(),
+            ),
+            false => (taken, TraceState::default()),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::SystemTime;
+
     use opentelemetry::trace::{SpanId, TraceFlags};
 
     use super::*;
+    use crate::fields::Fields;
 
     fn span(flags: TraceFlags) -> SpanContext {
         let (trace, span) = (TraceId::from(7_u128), SpanId::from(7_u64));
@@ -80,27 +66,24 @@ mod tests {
     #[test]
     fn children_and_what_is_linked_share_the_choice_and_a_new_letter_has_its_own() {
         let taken = |share, parent: Option<TraceFlags>, kind, links: &[TraceFlags]| {
-            let parent = parent.map(|flags| Context::new().with_remote_span_context(span(flags)));
-            let links: Vec<Link> = links
-                .iter()
-                .map(|flags| Link::new(span(*flags), Vec::new(), 0))
-                .collect();
-            let trace = TraceId::from(u128::MAX);
-            let result =
-                Share::new(share).should_sample(parent.as_ref(), trace, "x", &kind, &[], &links);
-            result.decision == SamplingDecision::RecordAndSample
+            let mut record = Record::new("x", SystemTime::UNIX_EPOCH, Fields::default());
+            record.fields.set("otel.kind", kind);
+            record.parent = parent.map_or(SpanContext::NONE, span);
+            links.iter().for_each(|flags| record.link(span(*flags)));
+            Share::new(share)
+                .decide(TraceId::from(u128::MAX), &record)
+                .0
         };
-        use SpanKind::{Consumer, Server};
         let (yes, no) = (TraceFlags::SAMPLED, TraceFlags::NOT_SAMPLED);
         for (share, parent, kind, links, expected) in [
-            (1.0, None, Consumer, &[][..], true),
-            (0.0, None, Consumer, &[], false),
-            (0.0, Some(yes), Consumer, &[], true),
-            (1.0, Some(no), Consumer, &[yes], false),
-            (0.0, None, Consumer, &[no, yes], true),
-            (1.0, None, Consumer, &[no], false),
-            (0.0, None, Server, &[yes], false),
-            (1.0, None, Server, &[no], true),
+            (1.0, None, "consumer", &[][..], true),
+            (0.0, None, "consumer", &[], false),
+            (0.0, Some(yes), "consumer", &[], true),
+            (1.0, Some(no), "consumer", &[yes], false),
+            (0.0, None, "consumer", &[no, yes], true),
+            (1.0, None, "consumer", &[no], false),
+            (0.0, None, "server", &[yes], false),
+            (1.0, None, "server", &[no], true),
         ] {
             let case = format!("{share} {parent:?} {kind:?} {links:?}");
             assert_eq!(taken(share, parent, kind, links), expected, "{case}");

@@ -41,6 +41,8 @@ pub const NAMES: &[&str] = &[
     "mail.read_report",
     // An aggregate report that is composed and queued; a new trace.
     "create mail.report",
+    // The links of a root span to other traces; its child, without duration.
+    "link",
 ];
 
 /// Keys of attributes.
@@ -79,6 +81,12 @@ pub const KEYS: &[&str] = &[
     "mail.dmarc",
     // SMTP reply code.
     "smtp.reply_code",
+    // The whole SMTP reply. Addresses in it follow `telemetry.addresses`.
+    "smtp.reply_text",
+    // Why a message was deferred, bounced or refused. Addresses in it follow `telemetry.addresses`.
+    "mail.reason",
+    // The time of the next attempt (RFC 3339).
+    "mail.next_retry",
     // How the client spoke: ESMTP, ESMTPS, ESMTPA, ESMTPSA (RFC 3848).
     "smtp.protocol",
     // The spam check: lists, reputation, greylist, rspamd or milter.

@@ -7,31 +7,21 @@
 //! open span go when their room is needed, the longest at rest first.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use opentelemetry::trace::{SpanContext, SpanId, SpanKind, Status, TraceId};
-use opentelemetry::{InstrumentationScope, KeyValue};
-use opentelemetry_sdk::trace::{
-    BatchSpanProcessor, SpanData, SpanEvents, SpanLinks, SpanProcessor,
-};
+use opentelemetry::trace::{SpanContext, TraceId};
 
-use crate::export::ROLE;
+use crate::export::Exit;
+use crate::fields::Fields;
+use crate::record::Record;
 use crate::role::{Role, current_role};
 use crate::sampler::is_brief;
 
 /// Parts with a lock each, so that threads rarely wait for one another.
 const PARTS: usize = 16;
-
-/// A role, and the way out of its spans.
-pub(crate) type Exit = (Role, Arc<BatchSpanProcessor>);
-
-/// A span that has ended, and the way out of the role that made it.
-#[derive(Debug)]
-pub(crate) struct Ended {
-    pub(crate) span: SpanData,
-    pub(crate) exit: Arc<BatchSpanProcessor>,
-}
+/// Spans of a usual trace, for which memory is reserved at once.
+const USUAL_SPANS: usize = 8;
 
 /// The undecided traces of a process; all its roles share them.
 #[derive(Debug)]
@@ -52,6 +42,11 @@ impl Undecided {
         }
     }
 
+    /// The export queues of all roles.
+    pub(crate) fn exits(&self) -> &[Exit] {
+        &self.exits
+    }
+
     /// A span of a trace that is left out has begun; without a valid parent it is the root.
     pub(crate) fn begun(&self, trace: TraceId, parent: &SpanContext) {
         self.part(trace).begun(trace, parent);
@@ -68,39 +63,29 @@ impl Undecided {
         attributes: impl FnOnce() -> Vec<(&'static str, String)>,
     ) {
         let trace = span.trace_id();
-        let mut roles = self.exits.iter().map(|exit| exit.0);
+        let mut roles = self.exits.iter().map(|exit| exit.role);
         let has_ingress = roles.any(|role| role == Role::Ingress);
         if !span.is_valid() || span.is_sampled() || has_ingress || self.has_root(trace) {
             return;
         }
-        let role = current_role();
-        let mut exits = self.exits.iter();
-        let exit = exits.find(|exit| Some(exit.0) == role);
-        let Some((role, exit)) = exit.or(self.exits.first()) else {
-            return;
-        };
-        let attributes = attributes().into_iter();
-        let attributes = attributes.map(|(key, value)| KeyValue::new(key, value));
-        let role = KeyValue::new(ROLE, role.as_str());
+        let attributes = attributes();
+        let mut fields = Fields::with_capacity(attributes.len() + 1);
+        fields.set("otel.kind", "producer");
+        for (key, value) in attributes {
+            fields.set(key, &value);
+        }
         let at = SystemTime::UNIX_EPOCH + Duration::from_millis(at_ms);
-        let span = SpanData {
-            span_context: span.clone(),
-            parent_span_id: SpanId::INVALID,
-            parent_span_is_remote: false,
-            span_kind: SpanKind::Producer,
-            name: name.into(),
-            start_time: at,
-            end_time: at,
-            attributes: attributes.chain([role]).collect(),
-            dropped_attributes_count: 0,
-            events: SpanEvents::default(),
-            links: SpanLinks::default(),
-            status: Status::Unset,
-            instrumentation_scope: InstrumentationScope::builder("postino").build(),
-        };
-        let exit = Arc::clone(exit);
+        let mut record = Record::new(name, at, fields);
+        record.context = span.clone();
+        record.role = self.exit(current_role()).map(|exit| exit.role);
         self.begun(trace, &SpanContext::NONE);
-        self.ended(Ended { span, exit });
+        self.ended(record);
+    }
+
+    /// The export queue of a role, or else the first.
+    fn exit(&self, role: Option<Role>) -> Option<&Exit> {
+        let own = self.exits.iter().find(|exit| Some(exit.role) == role);
+        own.or(self.exits.first())
     }
 
     fn has_root(&self, trace: TraceId) -> bool {
@@ -109,9 +94,8 @@ impl Undecided {
     }
 
     /// A span has ended: it is exported, waits, or is forgotten.
-    pub(crate) fn ended(&self, ended: Ended) {
-        let span = &ended.span.span_context;
-        let failed = matches!(ended.span.status, Status::Error { .. });
+    pub(crate) fn ended(&self, ended: Record) {
+        let (span, failed) = (&ended.context, ended.has_failed());
         match (span.is_sampled(), is_brief(span)) {
             (false, false) => {
                 let trace = span.trace_id();
@@ -136,16 +120,17 @@ impl Undecided {
     }
 
     /// Exports spans, and whatever waits of the traces that they link to: a link leads somewhere.
-    fn export(&self, mut ended: Vec<Ended>) {
-        while let Some(Ended { mut span, exit }) = ended.pop() {
-            for link in span.links.iter() {
+    fn export(&self, mut ended: Vec<Record>) {
+        while let Some(span) = ended.pop() {
+            for link in &span.links {
                 if !link.span_context.is_sampled() {
                     let linked = link.span_context.trace_id();
                     ended.extend(self.part(linked).keep(linked));
                 }
             }
-            span.span_context = sampled(&span.span_context);
-            exit.on_end(span);
+            if let Some(exit) = self.exit(span.role) {
+                span.into_spans().for_each(|span| exit.send(span));
+            }
         }
     }
 
@@ -182,7 +167,7 @@ struct Part {
 #[derive(Debug, Default)]
 struct Trace {
     open: usize,
-    waiting: Vec<Ended>,
+    waiting: Vec<Record>,
     kept: bool,
     has_root: bool,
     rest: u64,
@@ -199,8 +184,8 @@ impl Part {
     }
 
     /// Gives the spans that may go now.
-    fn ended(&mut self, trace: TraceId, ended: Ended, room: usize) -> Vec<Ended> {
-        let failed = matches!(ended.span.status, Status::Error { .. });
+    fn ended(&mut self, trace: TraceId, ended: Record, room: usize) -> Vec<Record> {
+        let failed = ended.has_failed();
         let Some(known) = self.traces.get_mut(&trace) else {
             return Vec::new();
         };
@@ -211,6 +196,9 @@ impl Part {
             self.held -= free.len();
             free.push(ended);
         } else {
+            if known.waiting.is_empty() {
+                known.waiting.reserve(USUAL_SPANS);
+            }
             known.waiting.push(ended);
             self.held += 1;
         }
@@ -243,7 +231,7 @@ impl Part {
         }
     }
 
-    fn keep(&mut self, trace: TraceId) -> Vec<Ended> {
+    fn keep(&mut self, trace: TraceId) -> Vec<Record> {
         let Some(known) = self.traces.get_mut(&trace) else {
             return Vec::new();
         };

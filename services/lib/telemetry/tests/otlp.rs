@@ -125,6 +125,7 @@ async fn one_letter_is_one_trace_under_every_roles_own_name() {
         services,
         [
             ("create mail.dsn", "postino-queue"),
+            ("link", "postino-queue"),
             ("process mail.queue", "postino-queue"),
             ("raft.commit", "postino-store"),
             ("send mail.queue", "postino-ingress"),
@@ -144,6 +145,8 @@ async fn one_letter_is_one_trace_under_every_roles_own_name() {
     }
     let dsn = span("create mail.dsn");
     assert_ne!(dsn.trace_id, root.trace_id);
-    assert_eq!(dsn.links.len(), 1);
-    assert_eq!(dsn.links[0].trace_id, root.trace_id);
+    let link = span("link");
+    assert_eq!(link.parent_span_id, dsn.span_id);
+    assert_eq!((dsn.links.len(), link.links.len()), (0, 1));
+    assert_eq!(link.links[0].trace_id, root.trace_id);
 }

@@ -80,9 +80,11 @@ impl Process {
         let store = StoreClient::new(config.store_client.clone(), channels.clone());
         let routing = RoutingClient::new(config.routing_client.clone(), channels.clone());
         let tiers = Tiers::new(config.net.drain.get());
+        let registry = Registry::new();
+        telemetry.register(&registry);
         Ok(Self {
             directory: DirectoryCache::new(store.clone()),
-            registry: Registry::new(),
+            registry,
             readiness: Readiness::new(tiers.stopping()),
             tiers,
             config,

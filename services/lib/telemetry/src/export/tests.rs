@@ -1,27 +1,39 @@
-//! What becomes of traces that the ratio leaves out.
+//! What becomes of traces that the ratio leaves out, and what exported spans carry.
 
 use std::convert::Infallible;
 use std::sync::Mutex;
 
-use opentelemetry::trace::{
-    Link, SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceId, TraceState,
-};
+use opentelemetry::trace::{SpanContext, SpanId, TraceFlags, TraceId, TraceState};
+use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
+use opentelemetry_sdk::trace::SpanData;
+use postino_types::Reply;
+use tracing::Span;
+use tracing::subscriber::DefaultGuard;
+use tracing_subscriber::layer::SubscriberExt;
 
 use super::*;
+use crate::recorder::with_record;
+use crate::{MetricsFormat, mark, propagate};
 
+/// Keeps spans, and fails a batch that has one named "poison".
 #[derive(Debug, Clone, Default)]
 struct Seen(Arc<Mutex<Vec<SpanData>>>);
 
-impl Export for Seen {
+impl SpanExporter for Seen {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
+        if batch.iter().any(|span| span.name == "poison") {
+            return Err(OTelSdkError::InternalFailure("refused".to_owned()));
+        }
         self.0.lock().expect("no panic").extend(batch);
         Ok(())
     }
 }
 
+/// Records the spans of this thread.
 struct Process {
     exporters: Exporters,
     seen: Seen,
+    _subscriber: DefaultGuard,
 }
 
 impl Process {
@@ -36,31 +48,33 @@ impl Process {
             held_spans,
             ..TelemetryConfig::default()
         };
+        Self::with(roles, &config)
+    }
+
+    fn with(roles: &[Role], config: &TelemetryConfig) -> Self {
         let seen = Seen::default();
-        let exporter = |_| Ok::<_, Infallible>(seen.clone());
-        let exporters = Exporters::through(exporter, roles, &config).expect("it cannot fail");
-        Self { exporters, seen }
+        let exporter = |_: &Arc<Health>| Ok::<_, Infallible>(seen.clone());
+        let exporters = Exporters::through(exporter, roles, config).expect("it cannot fail");
+        let recorder = exporters.recorder(config.sampling, config);
+        let subscriber = tracing_subscriber::registry().with(recorder);
+        Self {
+            exporters,
+            seen,
+            _subscriber: tracing::subscriber::set_default(subscriber),
+        }
     }
 
-    fn start(&self, span: SpanBuilder, parent: &Context) -> Context {
-        parent.with_span(self.exporters.tracer().build_with_context(span, parent))
-    }
-
-    fn begin(&self, name: &'static str, parent: &Context) -> Context {
-        self.start(SpanBuilder::from_name(name), parent)
-    }
-
-    /// One span, begun and ended.
-    fn pass(&self, name: &'static str, parent: &Context) {
-        self.begin(name, parent).span().end();
+    fn spans(&self) -> Vec<SpanData> {
+        for exit in self.exporters.undecided.exits() {
+            // A failed export shows as missing spans.
+            let _ = exit.batches.force_flush();
+        }
+        self.seen.0.lock().expect("no panic").clone()
     }
 
     /// The names of what was exported, in the order of the alphabet.
     fn exported(&self) -> Vec<String> {
-        for (_, provider) in &self.exporters.providers {
-            provider.force_flush().expect("exported");
-        }
-        let seen = self.seen.0.lock().expect("no panic");
+        let seen = self.spans();
         assert!(seen.iter().all(|span| span.span_context.is_sampled()));
         let mut names: Vec<String> = seen.iter().map(|span| span.name.to_string()).collect();
         names.sort_unstable();
@@ -68,23 +82,48 @@ impl Process {
     }
 }
 
+fn begin(name: &str, parent: &Span) -> Span {
+    tracing::info_span!(parent: parent.id(), "test", otel.name = name)
+}
+
+fn root(name: &str) -> Span {
+    begin(name, &Span::none())
+}
+
+/// One span, begun and ended.
+fn pass(name: &str, parent: &Span) {
+    drop(begin(name, parent));
+}
+
+/// One span below a span of another process, begun and ended.
+fn pass_below(name: &str, remote: &SpanContext) {
+    with_record(&root(name), |_, record| record.parent = remote.clone());
+}
+
+/// Ends a span with the status "error".
+fn fail(span: Span) {
+    tracing::error!(parent: &span, "failed");
+}
+
+fn context(span: &Span) -> SpanContext {
+    with_record(span, |recorder, record| recorder.context(record).clone()).expect("recorded")
+}
+
+fn remote(trace: TraceId, span: SpanId, flags: TraceFlags) -> SpanContext {
+    SpanContext::new(trace, span, flags, true, TraceState::default())
+}
+
 #[test]
 fn a_failure_has_all_of_its_trace_exported_and_nothing_of_others() {
     let process = Process::new(1000);
-    let (letter, other) = (
-        process.begin("letter", &Context::new()),
-        process.begin("other", &Context::new()),
-    );
-    process.pass("before", &letter);
-    process.pass("of the other", &other);
+    let (letter, other) = (root("letter"), root("other"));
+    pass("before", &letter);
+    pass("of the other", &other);
     assert_eq!(process.exported(), [""; 0]);
-    let failing = process.begin("failing", &letter);
-    failing.span().set_status(Status::error("deferred"));
-    failing.span().end();
+    fail(begin("failing", &letter));
     assert_eq!(process.exported(), ["before", "failing"]);
-    process.pass("later", &letter);
-    letter.span().end();
-    other.span().end();
+    pass("later", &letter);
+    drop((letter, other));
     let expected = ["before", "failing", "later", "letter"];
     assert_eq!(process.exported(), expected);
 }
@@ -92,64 +131,46 @@ fn a_failure_has_all_of_its_trace_exported_and_nothing_of_others() {
 #[test]
 fn a_trace_can_be_kept_before_its_failed_span_ends() {
     let process = Process::new(1000);
-    let letter = process.begin("letter", &Context::new());
-    process.pass("before", &letter);
-    let (undecided, trace) = (
-        process.exporters.undecided(),
-        letter.span().span_context().trace_id(),
-    );
+    let letter = root("letter");
+    pass("before", &letter);
+    let (undecided, trace) = (&process.exporters.undecided, context(&letter).trace_id());
     assert!(!undecided.is_kept(trace));
-    undecided.keep(trace);
+    mark::failed(&letter, "deferred");
     assert!(undecided.is_kept(trace));
     assert_eq!(process.exported(), ["before"]);
     // Another process says so by the mark on its call.
-    let answered = process.begin("answered", &Context::new());
-    let known = answered.span().span_context().clone();
-    answered.span().end();
-    let (trace, span) = (known.trace_id(), known.span_id());
-    let marked = SpanContext::new(
-        trace,
-        span,
-        TraceFlags::SAMPLED,
-        true,
-        TraceState::default(),
-    );
-    let caller = Context::new().with_remote_span_context(marked);
-    process.pass("settled", &caller);
+    let known = context(&root("answered"));
+    let marked = remote(known.trace_id(), known.span_id(), TraceFlags::SAMPLED);
+    pass_below("settled", &marked);
     assert_eq!(process.exported(), ["answered", "before", "settled"]);
 }
 
 /// A span of another process, which left its trace out.
 fn left_out_elsewhere() -> SpanContext {
-    SpanContext::new(
-        TraceId::from(7_u128),
-        SpanId::from(7_u64),
-        TraceFlags::NOT_SAMPLED,
-        true,
-        TraceState::default(),
-    )
+    let (trace, span) = (TraceId::from(7_u128), SpanId::from(7_u64));
+    remote(trace, span, TraceFlags::NOT_SAMPLED)
 }
 
 #[test]
 fn a_root_that_another_process_left_out_is_told_once_and_never_in_place_of_ones_own() {
     let process = Process::of(&[Role::Queue, Role::Store], 1000);
-    let undecided = process.exporters.undecided();
+    let undecided = &process.exporters.undecided;
     let recall = |span: &SpanContext| undecided.recall(span, "spooled", 7, Vec::new);
     let spooled = left_out_elsewhere();
-    let record = Context::new().with_remote_span_context(spooled.clone());
     for attempt in ["at one site", "at another"] {
         recall(&spooled);
-        process.pass(attempt, &record);
+        pass_below(attempt, &spooled);
     }
-    let own = process.begin("own", &Context::new());
-    recall(own.span().span_context());
-    own.span().end();
+    let open = root("own");
+    let own = context(&open);
+    recall(&own);
+    drop(open);
     assert_eq!(process.exported(), [""; 0]);
     undecided.keep(spooled.trace_id());
-    undecided.keep(own.span().span_context().trace_id());
+    undecided.keep(own.trace_id());
     let expected = ["at another", "at one site", "own", "spooled"];
     assert_eq!(process.exported(), expected);
-    let seen = process.seen.0.lock().expect("no panic");
+    let seen = process.spans();
     let root = seen.iter().find(|seen| seen.name == "spooled");
     let ids = root.map(|root| (root.span_context.span_id(), root.parent_span_id));
     assert_eq!(ids, Some((spooled.span_id(), SpanId::INVALID)));
@@ -160,7 +181,7 @@ fn a_root_that_another_process_left_out_is_told_once_and_never_in_place_of_ones_
 fn a_process_with_an_ingress_tells_no_beginning_of_anothers_letter() {
     let process = Process::new(1000);
     let spooled = left_out_elsewhere();
-    let undecided = process.exporters.undecided();
+    let undecided = &process.exporters.undecided;
     undecided.recall(&spooled, "spooled", 7, Vec::new);
     undecided.keep(spooled.trace_id());
     assert_eq!(process.exported(), [""; 0]);
@@ -169,55 +190,118 @@ fn a_process_with_an_ingress_tells_no_beginning_of_anothers_letter() {
 #[test]
 fn an_imap_command_waits_for_no_decision_and_is_exported_if_it_fails() {
     let process = Process::new(1000);
-    let fine = process.begin("imap.fetch", &Context::new());
-    fine.span().end();
-    let trace = fine.span().span_context().trace_id();
-    process.exporters.undecided().keep(trace);
-    let failing = process.begin("imap.select", &Context::new());
-    failing.span().set_status(Status::error("unavailable"));
-    failing.span().end();
+    let fine = context(&root("imap.fetch"));
+    process.exporters.undecided.keep(fine.trace_id());
+    fail(root("imap.select"));
     assert_eq!(process.exported(), ["imap.select"]);
+}
+
+#[test]
+fn others_are_told_of_a_letter_that_is_left_out_and_not_of_an_imap_command() {
+    let _process = Process::new(1000);
+    let (traceparent, _) = propagate::span_to_record(&root("smtp.transaction"));
+    assert!(traceparent.ends_with("-00"), "{traceparent:?}");
+    let command = propagate::span_to_record(&root("imap.fetch"));
+    assert_eq!(command, (String::new(), String::new()));
 }
 
 #[test]
 fn a_link_leads_to_a_trace_that_is_exported_too() {
     let process = Process::new(1000);
-    let session = process.begin("session", &Context::new());
-    process.pass("login", &session);
-    let link = Link::new(session.span().span_context().clone(), Vec::new(), 0);
-    let letter = SpanBuilder::from_name("letter")
-        .with_kind(SpanKind::Server)
-        .with_links(vec![link]);
-    let letter = process.start(letter, &Context::new());
-    letter.span().set_status(Status::error("refused"));
-    letter.span().end();
-    session.span().end();
-    assert_eq!(process.exported(), ["letter", "login", "session"]);
+    let session = root("session");
+    pass("login", &session);
+    let letter = tracing::info_span!(parent: None, "letter", otel.kind = "server");
+    letter.follows_from(&session);
+    let (from, to) = (context(&letter), context(&session));
+    fail(letter);
+    drop(session);
+    assert_eq!(process.exported(), ["letter", "link", "login", "session"]);
+    // A child carries the link, not the root.
+    let spans = process.spans();
+    let linking = spans.iter().filter(|span| !span.links.is_empty());
+    let links: Vec<_> = linking
+        .map(|span| (span.parent_span_id, span.links[0].span_context.span_id()))
+        .collect();
+    assert_eq!(links, [(from.span_id(), to.span_id())]);
 }
 
 #[test]
 fn room_is_made_by_the_longest_at_rest_and_never_by_a_trace_that_goes_on() {
     // Each part has room for four, so that one trace of one span and its mark remain beside another.
     let process = Process::new(64);
-    let going_on = process.begin("going on", &Context::new());
-    process.pass("its child", &going_on);
-    let trace = |context: &Context| context.span().span_context().trace_id();
-    let part = |context: &Context| trace(context).to_bytes()[15] % 16;
+    let going_on = root("going on");
+    pass("its child", &going_on);
+    let trace = context(&going_on).trace_id();
+    let part = |trace: TraceId| trace.to_bytes()[15] % 16;
     // Traces of the same part, ended without failure.
     let mut ended = Vec::new();
     while ended.len() < 20 {
-        let other = process.begin("other", &Context::new());
-        other.span().end();
-        if part(&other) == part(&going_on) {
+        let other = context(&root("other")).trace_id();
+        if part(other) == part(trace) {
             ended.push(other);
         }
     }
-    let undecided = process.exporters.undecided();
-    for other in &ended {
-        undecided.keep(trace(other));
+    let undecided = &process.exporters.undecided;
+    for other in ended {
+        undecided.keep(other);
     }
     assert_eq!(process.exported(), ["other"], "the last one was there yet");
-    undecided.keep(trace(&going_on));
-    going_on.span().end();
+    undecided.keep(trace);
+    drop(going_on);
     assert_eq!(process.exported(), ["going on", "its child", "other"]);
+}
+
+#[test]
+fn replies_and_warnings_have_addresses_only_if_the_setting_is_on() {
+    for (addresses, shown) in [(false, "<***@a.test>"), (true, "<bob@a.test>")] {
+        let config = TelemetryConfig {
+            addresses,
+            ..TelemetryConfig::default()
+        };
+        let process = Process::with(&[Role::Queue], &config);
+        let span = tracing::info_span!("attempt", mail.outcome = "open");
+        mark::refusal(&span, &Reply::plain(451, "<bob@a.test> is busy"));
+        tracing::warn!(parent: &span, to = "<bob@a.test>", "slow");
+        drop(span);
+        let spans = process.spans();
+        let (span, event) = (&spans[0], &spans[0].events[0]);
+        let all = span.attributes.iter().chain(event.attributes.last());
+        let all: Vec<_> = all.map(|it| format!("{}={}", it.key, it.value)).collect();
+        let expected = [
+            "mail.outcome=deferred".to_owned(),
+            "smtp.reply_code=451".to_owned(),
+            format!("smtp.reply_text=451 {shown} is busy"),
+            format!("to={shown}"),
+        ];
+        assert_eq!(all, expected);
+        assert_eq!(event.name, "slow");
+    }
+}
+
+#[test]
+fn every_span_is_counted_as_exported_failed_or_dropped() {
+    let config = TelemetryConfig {
+        export_queue: 1,
+        ..TelemetryConfig::default()
+    };
+    let process = Process::with(&[Role::Queue], &config);
+    let registry = Registry::new();
+    process.exporters.register(&registry);
+    drop(root("poison"));
+    assert_eq!(process.exported(), [""; 0]);
+    // The exporter is blocked: it takes one span at most, and one waits.
+    let blocked = process.seen.0.lock().expect("no panic");
+    (0..10).for_each(|_| drop(root("fine")));
+    drop(blocked);
+    let exported = process.exported().len();
+    assert!((1..=2).contains(&exported), "{exported}");
+    let text = registry.encode(MetricsFormat::Text);
+    for (outcome, count) in [
+        ("exported", exported),
+        ("failed", 1),
+        ("dropped", 10 - exported),
+    ] {
+        let line = format!("postino_trace_spans_total{{outcome=\"{outcome}\"}} {count}");
+        assert!(text.lines().any(|found| found == line), "{line}\n{text}");
+    }
 }

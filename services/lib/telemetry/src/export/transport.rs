@@ -1,0 +1,179 @@
+//! Connections to an OTLP receiver: gRPC or HTTP, with or without TLS.
+
+use std::error::Error;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::{BodyExt, Full, Limited};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
+use opentelemetry_otlp::{SpanExporter, WithExportConfig, WithHttpConfig, WithTonicConfig};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, RootCertStore};
+use tokio::runtime::Handle;
+use tonic::codegen::http::Uri;
+use tonic::transport::Endpoint;
+
+use super::environment::{Protocol, Target};
+use super::health::Health;
+
+/// Bytes of an HTTP response at most.
+const RESPONSE_SIZE: usize = 1 << 20;
+
+/// Makes exporters to one receiver.
+pub(super) struct Transport {
+    uri: Uri,
+    protocol: Protocol,
+    timeout: Duration,
+    tls: ClientConfig,
+}
+
+impl Transport {
+    /// Checks the URL and reads the certificates. The error is a message for the operator.
+    pub(super) fn new(target: &Target) -> Result<Self, String> {
+        let uri = target.url.parse::<Uri>().map_err(|error| chain(&error))?;
+        if uri.host().is_none_or(str::is_empty) {
+            return Err("the URL has no host".to_owned());
+        }
+        let roots = match uri.scheme_str() {
+            Some("https") => roots(target.ca.as_deref())?,
+            Some("http") => RootCertStore::empty(),
+            _ => return Err("the scheme must be http or https".to_owned()),
+        };
+        Ok(Self {
+            uri,
+            protocol: target.protocol,
+            timeout: target.timeout,
+            tls: tls(roots, target)?,
+        })
+    }
+
+    /// An exporter with its own connection. Must be called within tokio.
+    pub(super) fn exporter(&self, health: &Arc<Health>) -> Result<SpanExporter, String> {
+        let connector = HttpsConnectorBuilder::new()
+            .with_tls_config(self.tls.clone())
+            .https_or_http();
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        let built = match self.protocol {
+            Protocol::Grpc => {
+                let channel = Endpoint::from(self.uri.clone())
+                    .connect_timeout(self.timeout)
+                    .timeout(self.timeout)
+                    .connect_with_connector_lazy(connector.enable_http2().wrap_connector(tcp));
+                SpanExporter::builder()
+                    .with_tonic()
+                    .with_channel(channel)
+                    .with_timeout(self.timeout)
+                    .build()
+            }
+            Protocol::Http => {
+                let connector = connector.enable_http1().wrap_connector(tcp);
+                let client = Http {
+                    client: Client::builder(TokioExecutor::new()).build(connector),
+                    runtime: Handle::current(),
+                    timeout: self.timeout,
+                    health: Arc::clone(health),
+                };
+                SpanExporter::builder()
+                    .with_http()
+                    .with_http_client(client)
+                    .with_protocol(opentelemetry_otlp::Protocol::HttpBinary)
+                    .with_endpoint(self.uri.to_string())
+                    .with_timeout(self.timeout)
+                    .build()
+            }
+        };
+        built.map_err(|error| chain(&error))
+    }
+}
+
+/// The CAs of a file, or else those of the system.
+fn roots(file: Option<&Path>) -> Result<RootCertStore, String> {
+    let found = match file {
+        Some(file) => certificates(file)?,
+        None => rustls_native_certs::load_native_certs().certs,
+    };
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(found);
+    match roots.is_empty() {
+        true => Err("no usable CA certificate: see OTEL_EXPORTER_OTLP_CERTIFICATE".to_owned()),
+        false => Ok(roots),
+    }
+}
+
+fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    CertificateDer::pem_file_iter(file)
+        .and_then(|found| found.collect())
+        .map_err(|error| format!("{}: {error}", file.display()))
+}
+
+fn tls(roots: RootCertStore, target: &Target) -> Result<ClientConfig, String> {
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let builder = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(|error| chain(&error))?
+        .with_root_certificates(roots);
+    match (&target.certificate, &target.key) {
+        (None, None) => Ok(builder.with_no_client_auth()),
+        (Some(certificate), Some(key)) => {
+            let key = PrivateKeyDer::from_pem_file(key)
+                .map_err(|error| format!("{}: {error}", key.display()))?;
+            builder
+                .with_client_auth_cert(certificates(certificate)?, key)
+                .map_err(|error| format!("{}: {error}", certificate.display()))
+        }
+        _ => Err(
+            "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY must be set together"
+                .to_owned(),
+        ),
+    }
+}
+
+/// An error with its causes.
+fn chain(error: &(dyn Error + 'static)) -> String {
+    let causes = std::iter::successors(Some(error), |&error| error.source());
+    let texts: Vec<String> = causes.map(ToString::to_string).collect();
+    texts.join(": ")
+}
+
+/// The HTTP client of an exporter. Exports run on a thread outside tokio, so each request is a task.
+#[derive(Debug)]
+struct Http {
+    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    runtime: Handle,
+    timeout: Duration,
+    health: Arc<Health>,
+}
+
+#[tonic::async_trait]
+impl HttpClient for Http {
+    async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let (client, timeout) = (self.client.clone(), self.timeout);
+        let task = self.runtime.spawn(async move {
+            let exchanged = tokio::time::timeout(timeout, exchange(client, request)).await;
+            exchanged.unwrap_or_else(|_| Err(format!("no response within {timeout:?}")))
+        });
+        let result = task.await?;
+        // The exporter reports every such error as "network error".
+        self.health.set_cause(result.as_ref().err().cloned());
+        Ok(result?)
+    }
+}
+
+async fn exchange(
+    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    request: Request<Bytes>,
+) -> Result<Response<Bytes>, String> {
+    let response = client.request(request.map(Full::new)).await;
+    let (head, body) = response.map_err(|error| chain(&error))?.into_parts();
+    let body = Limited::new(body, RESPONSE_SIZE).collect().await;
+    let body = body.map_err(|error| error.to_string())?;
+    Ok(Response::from_parts(head, body.to_bytes()))
+}
