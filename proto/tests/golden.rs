@@ -39,6 +39,7 @@ fn envelopes_are_golden() {
         authenticated_account: 4,
         authenticated_address: "g@h".into(),
         ingress: "n".into(),
+        relay_listener: false,
     };
     let envelope = Envelope {
         reverse_path: "a@b".into(),

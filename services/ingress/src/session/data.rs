@@ -133,6 +133,7 @@ impl Session {
             authenticated_account: user.map_or(0, |user| user.account.get()),
             authenticated_address: user.map(|u| u.address.to_string()).unwrap_or_default(),
             ingress: self.server.surroundings.hostname.to_string(),
+            relay_listener: false,
         };
         Ok(Letter {
             upload: store.accept(id, transaction.announced),

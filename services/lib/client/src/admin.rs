@@ -1,6 +1,7 @@
 //! The client of the administration service, which every store node serves.
 
 mod dkim;
+mod forwards;
 mod queue_control;
 mod reports;
 mod web;

@@ -173,6 +173,17 @@ const TABLE: &[Row] = &[
         &["SetDisabled"],
         &[ADMIN, STORE],
     ),
+    (
+        "postino.admin.v1.Forwards",
+        &[
+            "SetForward",
+            "GetForward",
+            "AddDomainAlias",
+            "RemoveDomainAlias",
+            "ListDomainAliases",
+        ],
+        &[ADMIN, STORE],
+    ),
     ("postino.routing.v1.Forwarding", &["Rewrite"], &[INGRESS]),
     // Wrong passwords: whoever takes log-ins tells of them, and store nodes share the count.
     (

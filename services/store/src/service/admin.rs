@@ -38,7 +38,7 @@ impl Context {
     }
 }
 
-fn domain(text: &str) -> Result<String, Status> {
+pub(super) fn domain(text: &str) -> Result<String, Status> {
     let domain: Domain = convert::parsed(text)?;
     match domain.is_literal() {
         true => Err(Status::invalid_argument(
@@ -49,14 +49,14 @@ fn domain(text: &str) -> Result<String, Status> {
 }
 
 /// An address, folded into domain and local part.
-struct Folded {
-    domain: String,
-    local_part: String,
+pub(super) struct Folded {
+    pub(super) domain: String,
+    pub(super) local_part: String,
     /// As it is printed.
-    address: String,
+    pub(super) address: String,
 }
 
-fn address(text: &str) -> Result<Folded, Status> {
+pub(super) fn address(text: &str) -> Result<Folded, Status> {
     let address: EmailAddress = convert::parsed(text)?;
     Ok(Folded {
         domain: domain(address.domain().as_str())?,

@@ -17,6 +17,7 @@ use postino_proto::admin::v1::audit_server::Audit;
 use postino_proto::admin::v1::backup_server::Backup;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::formation_server::Formation;
+use postino_proto::admin::v1::forwards_server::Forwards;
 use postino_proto::admin::v1::nodes_server::Nodes;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
 use postino_proto::admin::v1::*;
@@ -185,6 +186,21 @@ audited! {
         polls {}
         others {
             list_keys(ListDkimKeysRequest) -> DkimKeyList;
+        }
+    }
+}
+
+audited! {
+    Forwards by context {
+        acts {
+            set_forward(SetForwardRequest) -> SetForwardResponse;
+            add_domain_alias(AddDomainAliasRequest) -> AddDomainAliasResponse;
+            remove_domain_alias(RemoveDomainAliasRequest) -> RemoveDomainAliasResponse;
+        }
+        polls {}
+        others {
+            get_forward(GetForwardRequest) -> GetForwardResponse;
+            list_domain_aliases(ListDomainAliasesRequest) -> ListDomainAliasesResponse;
         }
     }
 }

@@ -5,7 +5,7 @@ use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::*;
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
-use postino_store_state::model::directory::{self, DomainRow};
+use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::{Flow, Rows, last_u64};
 use postino_types::ShardId;
 use tokio::time::Instant;
@@ -89,17 +89,31 @@ fn lookup(
         });
     }
     let row: Option<DomainRow> = rows.row(Family::Directory, directory::domain(space, domain))?;
-    if row.is_none() {
+    let Some(DomainRow { alias_of, .. }) = row else {
         return Ok(LookupResponse::default());
-    }
+    };
     let address = directory::find_address(rows, space, domain, local_part)?;
     let entry = match address {
+        // As an alias, so that it is no login name, and routing of any release follows it.
+        None if !alias_of.is_empty() => {
+            directory::find_address(rows, space, &alias_of, local_part)?.map(|row| {
+                let targets = match row.account {
+                    0 => row.targets,
+                    _ => vec![row.address],
+                };
+                let address = format!("{local_part}@{domain}");
+                Entry::Alias(AliasEntry { address, targets })
+            })
+        }
         None => None,
         Some(alias) if alias.account == 0 => Some(Entry::Alias(AliasEntry {
             address: alias.address,
             targets: alias.targets,
         })),
-        Some(address) => account_entry(rows, space, address.account)?.map(Entry::Account),
+        Some(AddressRow {
+            account, forward, ..
+        }) => account_entry(rows, space, account)?
+            .map(|entry| Entry::Account(AccountEntry { forward, ..entry })),
     };
     Ok(LookupResponse {
         domain_is_local: true,
@@ -138,5 +152,6 @@ pub(super) fn account_entry(
         quota_octets: row.quota_octets,
         quota_messages: row.quota_messages,
         disabled: row.disabled,
+        forward: None,
     }))
 }

@@ -18,6 +18,7 @@ mod directory;
 mod disabling;
 mod dispatch;
 mod dkim;
+mod forwards;
 mod greylist;
 mod intake;
 mod keywords;
@@ -58,6 +59,7 @@ use postino_proto::admin::v1::audit_server::AuditServer;
 use postino_proto::admin::v1::backup_server::BackupServer;
 use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
+use postino_proto::admin::v1::forwards_server::ForwardsServer;
 use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
 use postino_proto::admin::v1::queue_control_server::QueueControlServer;
@@ -226,6 +228,7 @@ impl Context {
             BackupServer,
             DkimServer,
             FormationServer,
+            ForwardsServer,
             NodesServer,
             QueueControlServer,
             PlacementServer

@@ -9,7 +9,7 @@
 //! | 5     | the control group knows where the audit log begins                |
 //! | 6     | a removed mailbox knows how far it is emptied                     |
 //! | 7     | `RemoveLetters`: operators take letters out of the queue          |
-//! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk; `ControlRecipients`, `SetSuspension`; `SetDisabled` |
+//! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk; `ControlRecipients`, `SetSuspension`; `SetForward`, `SetDomainAlias`; `SetDisabled` |
 //!
 //! A build supports some levels and reports which. Each shard stores its level, which only rises:
 //! by a command, once every node supports more (`placement/levels`). A command that needs more than
@@ -65,6 +65,8 @@ pub(crate) const DOOM_PROGRESS: u32 = 6;
 const REMOVED_LETTERS: u32 = 7;
 /// The level at which operators can hold, reroute and suspend messages.
 const QUEUE_CONTROL: u32 = 8;
+/// The level that brings forwarding of accounts, and domain aliases.
+const FORWARDS: u32 = 8;
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
 /// The level at which a delivery can name another mailbox than INBOX, and add header fields.
@@ -147,6 +149,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::SetQuota(_) | Kind::RecordQuota(_) => QUOTAS,
         Kind::InitAccount(init) if init.uid_validity_floor > 0 => UID_VALIDITY_FLOORS,
         Kind::ForgetAccount(forget) if forget.last_uid_validity > 0 => UID_VALIDITY_FLOORS,
+        Kind::SetForward(_) | Kind::SetDomainAlias(_) => FORWARDS,
         Kind::RecordAct(_) => AUDIT,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,

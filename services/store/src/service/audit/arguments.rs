@@ -44,6 +44,9 @@ arguments! {
     MoveAccountRequest { address, shard };
     CallOffAccountMoveRequest { address };
     AddAliasRequest { address, targets };
+    SetForwardRequest { address, targets, no_copy };
+    AddDomainAliasRequest { domain, target };
+    RemoveDomainAliasRequest { domain };
     RemoveAliasRequest { address };
     RetryQueueRequest { queue_id };
     ReleaseQueueRequest {};

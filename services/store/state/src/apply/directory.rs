@@ -26,7 +26,7 @@ use crate::model::directory::{self, AccountRow, AddressRow, ControlRow, DomainRo
 use crate::model::{Rows, fixed};
 
 impl Commit<'_> {
-    fn domain(&self, domain: &str) -> Outcome<DomainRow> {
+    pub(super) fn domain(&self, domain: &str) -> Outcome<DomainRow> {
         let key = directory::domain(self.space(), domain);
         let row = self.rows.row(Family::Directory, key)?;
         row.ok_or_else(|| {
@@ -99,7 +99,11 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
             let message = "the domain has accounts or aliases; remove them first";
             return Err(refuse(RefusalKind::FailedPrecondition, message));
         }
-        Some(_) => {}
+        Some(row) if row.alias_domains > 0 => {
+            let message = "the domain has domain aliases; remove them first";
+            return Err(refuse(RefusalKind::FailedPrecondition, message));
+        }
+        Some(row) => super::forwards::release_target(commit, &row)?,
     }
     let key = directory::domain(commit.space(), &command.domain);
     commit.rows.delete(Family::Directory, key);
@@ -123,6 +127,7 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
         account: id,
         targets: Vec::new(),
         address: command.address.clone(),
+        forward: None,
     };
     let key = directory::address(space, &command.domain, &command.local_part);
     commit.put(Family::Directory, key, &address);
@@ -157,6 +162,7 @@ pub(super) fn entry(id: u64, row: AccountRow) -> Answer {
         quota_octets: row.quota_octets,
         quota_messages: row.quota_messages,
         disabled: row.disabled,
+        forward: None,
     })
 }
 
@@ -309,6 +315,7 @@ pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
     let row = AddressRow {
         account: 0,
         targets: command.targets,
+        forward: None,
         address: command.address,
     };
     let key = directory::address(commit.space(), &command.domain, &command.local_part);

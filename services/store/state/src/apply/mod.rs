@@ -17,6 +17,7 @@ mod directory;
 mod expunge;
 mod filing;
 mod flags;
+mod forwards;
 mod hold;
 mod import;
 mod lease;
@@ -202,6 +203,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::CloseAccount(command) => directory::close_account(commit, &command),
         Kind::ForgetAccount(command) => directory::forget_account(commit, &command),
         Kind::SetAlias(command) => directory::set_alias(commit, command),
+        Kind::SetForward(command) => forwards::set_forward(commit, command),
+        Kind::SetDomainAlias(command) => forwards::set_domain_alias(commit, command),
         Kind::RemoveAlias(command) => directory::remove_alias(commit, &command),
         Kind::RecordQuota(command) => directory::record_quota(commit, &command),
         Kind::AllocateNode(command) => directory::allocate_node(commit, command),

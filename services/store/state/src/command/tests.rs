@@ -638,6 +638,23 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "019a0406080110021803",
         ),
         (
+            Kind::SetForward(proto::SetForwardCommand {
+                account: 2,
+                forward: Some(proto::Forward {
+                    targets: vec!["t".into()],
+                    no_copy: true,
+                }),
+            }),
+            "01f20109080212050a01741001",
+        ),
+        (
+            Kind::SetDomainAlias(proto::SetDomainAliasCommand {
+                domain: "a".into(),
+                target: "b".into(),
+            }),
+            "01fa01060a0161120162",
+        ),
+        (
             Kind::RecordBackup(proto::RecordBackupCommand { taken_ms: 9 }),
             "01ca04020809",
         ),

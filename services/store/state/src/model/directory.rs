@@ -17,7 +17,7 @@
 //! Domains and local parts are folded; an empty local part is the domain's catch-all. One row per
 //! address, so that no address is both account and alias.
 
-use postino_proto::store::v1::{AccountMove, Credential, NodeState};
+use postino_proto::store::v1::{AccountMove, Credential, Forward, NodeState};
 use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Flow, Range, Rows, decode, last_u32, last_u64};
@@ -38,6 +38,12 @@ pub const AUDIT: u8 = 10;
 pub struct DomainRow {
     #[prost(uint64, tag = "1")]
     pub addresses: u64,
+    /// The domain that this one is an alias of; empty if none.
+    #[prost(string, tag = "2")]
+    pub alias_of: String,
+    /// How many domains are aliases of this one.
+    #[prost(uint64, tag = "3")]
+    pub alias_domains: u64,
 }
 
 /// What an address stands for.
@@ -51,6 +57,9 @@ pub struct AddressRow {
     /// As it was given.
     #[prost(string, tag = "3")]
     pub address: String,
+    /// Where an account forwards its mail.
+    #[prost(message, optional, tag = "4")]
+    pub forward: Option<Forward>,
 }
 
 /// Where an account lives.

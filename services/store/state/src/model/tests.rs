@@ -414,8 +414,24 @@ fn rows_of_accounts_and_mailboxes_are_golden() {
 
 #[test]
 fn rows_of_the_directory_are_golden() {
-    check(directory::DomainRow { addresses: 1 }, b"\x01\x08\x01");
+    let mut domain = directory::DomainRow {
+        addresses: 1,
+        ..Default::default()
+    };
+    check(domain.clone(), b"\x01\x08\x01");
+    (domain.alias_of, domain.alias_domains) = ("b".into(), 2);
+    check(domain, b"\x01\x08\x01\x12\x01b\x18\x02");
+    let forwarding = directory::AddressRow {
+        account: 1,
+        forward: Some(postino_proto::store::v1::Forward {
+            targets: vec!["t".into()],
+            no_copy: true,
+        }),
+        ..Default::default()
+    };
+    check(forwarding, b"\x01\x08\x01\x22\x05\x0a\x01t\x10\x01");
     let address = directory::AddressRow {
+        forward: None,
         account: 1,
         targets: vec!["c@d".into()],
         address: "A@b".into(),

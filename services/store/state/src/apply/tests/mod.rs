@@ -5,6 +5,7 @@ mod auditing;
 mod controlling;
 mod determinism;
 mod directory;
+mod forwards;
 mod holding;
 mod levels;
 mod mailboxes;
