@@ -10,6 +10,7 @@ mod email;
 pub mod fault;
 mod route;
 mod secret;
+mod tracking;
 
 pub use dkim::DKIM_PENDING;
 pub use fault::{Fault, FaultKind};

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use crate::census::{self, Census};
 use crate::reaper::Reaper;
 use crate::scrub::{self, Scrubber};
-use crate::service::{Accounts, Leases};
+use crate::service::{Accounts, Leases, expire_history};
 
 /// How often accounts that are under way are looked for.
 const SAGAS: Duration = Duration::from_secs(5);
@@ -63,6 +63,7 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
     if group.shard().is_control() {
         tokio::join!(
             complete(context),
+            expire_history(&context.shards, &context.config, group),
             context.accounts.conduct_moves(),
             scrub::run(&context.scrubber, context.config.scrub_interval),
             placement::conduct(&context.placer, group)

@@ -21,7 +21,9 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use postino_store_cluster::config::{DatabaseConfig, PlacementConfig, RaftConfig, StoreConfig};
+pub use postino_store_cluster::config::{
+    DatabaseConfig, PlacementConfig, RaftConfig, StoreConfig, TrackingConfig,
+};
 pub use postino_store_db::identity;
 pub use postino_store_state::levels::Levels;
 pub use service::{OwnAccounts, SameCluster};

@@ -4,6 +4,7 @@ mod dkim;
 mod forwards;
 mod queue_control;
 mod reports;
+mod tracking;
 mod web;
 
 use std::time::Duration;

@@ -15,7 +15,7 @@ use tokio_util::task::TaskTracker;
 use crate::proxy::{self, Proxied};
 use crate::{
     Connection, ConnectionLimits, ListenerMetrics, NetConfig, NetworkRate, Refusal, Shutdown,
-    TlsAcceptor, is_within,
+    TlsAcceptor, TlsError, is_within,
 };
 
 /// How long a refused client may take to read why.
@@ -42,6 +42,17 @@ pub struct Acceptor {
     pub metrics: ListenerMetrics,
 }
 
+/// Why a connection got no session.
+#[derive(Debug)]
+pub enum Unserved {
+    /// A limit refused it.
+    Refused(Refusal),
+    /// The handshake of implicit TLS failed.
+    Tls(TlsError),
+}
+
+type Observer = Arc<dyn Fn(SocketAddr, Unserved) + Send + Sync>;
+
 /// Accepts connections and runs `session` on each, in a task of its own that works for the
 /// caller's role. Ends when stopping has begun and all sessions have ended or were aborted.
 ///
@@ -55,6 +66,25 @@ pub async fn serve_sessions<S, F>(
     S: Fn(Connection) -> F + Clone + Send + Sync + 'static,
     F: Future<Output = ()> + Send + 'static,
 {
+    let log = |peer: SocketAddr, why| match why {
+        Unserved::Refused(refusal) => tracing::warn!(%peer, %refusal, "connection turned away"),
+        Unserved::Tls(error) => tracing::debug!(%peer, %error, "no TLS"),
+    };
+    serve_observed_sessions(listener, acceptor, shutdown, log, session).await;
+}
+
+/// Like [`serve_sessions`], and passes connections that get no session to `observer` instead of the log.
+pub async fn serve_observed_sessions<S, F>(
+    listener: TcpListener,
+    acceptor: Acceptor,
+    shutdown: Shutdown,
+    observer: impl Fn(SocketAddr, Unserved) + Send + Sync + 'static,
+    session: S,
+) where
+    S: Fn(Connection) -> F + Clone + Send + Sync + 'static,
+    F: Future<Output = ()> + Send + 'static,
+{
+    let observer: Observer = Arc::new(observer);
     let limits = ConnectionLimits::new(acceptor.config.connections, acceptor.config.per_address);
     acceptor.metrics.limited_to(acceptor.config.connections);
     let acceptor = Arc::new(acceptor);
@@ -71,9 +101,10 @@ pub async fn serve_sessions<S, F>(
         };
         let (acceptor, limits) = (Arc::clone(&acceptor), limits.clone());
         let (session, until) = (session.clone(), shutdown.clone());
+        let observer = Arc::clone(&observer);
         sessions.spawn(postino_telemetry::in_current_role(async move {
             until
-                .drain(run(stream, peer, &acceptor, &limits, session))
+                .drain(run(stream, peer, &acceptor, &limits, &observer, session))
                 .await;
         }));
     }
@@ -87,6 +118,7 @@ async fn run<S, F>(
     peer: SocketAddr,
     acceptor: &Acceptor,
     limits: &ConnectionLimits,
+    observer: &Observer,
     session: S,
 ) where
     S: Fn(Connection) -> F,
@@ -104,7 +136,7 @@ async fn run<S, F>(
     let permit = match admitted {
         Ok(permit) => permit,
         Err(refusal) => {
-            tracing::warn!(%peer, %refusal, "connection turned away");
+            observer(peer, Unserved::Refused(refusal));
             acceptor.metrics.refused(refusal);
             return turn_away(connection, acceptor, refusal).await;
         }
@@ -115,7 +147,7 @@ async fn run<S, F>(
             Ok(connection) => connection,
             Err(error) => {
                 acceptor.metrics.without_tls();
-                return tracing::debug!(%peer, %error, "no TLS");
+                return observer(peer, Unserved::Tls(error));
             }
         },
     };

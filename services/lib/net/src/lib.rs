@@ -31,7 +31,7 @@ mod shutdown;
 pub mod tls;
 mod wire;
 
-pub use accept::{Acceptor, serve_sessions};
+pub use accept::{Acceptor, Unserved, serve_observed_sessions, serve_sessions};
 pub use client_tls::{ClientTls, ClientTlsError, Verification};
 pub use config::NetConfig;
 pub use connection::{Connection, TlsInfo};

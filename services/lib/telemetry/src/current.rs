@@ -13,6 +13,12 @@ pub fn current_trace_id() -> Option<String> {
     is_exported(&current).then(|| current.trace_id().to_string())
 }
 
+/// The id of the current trace, whether or not it is sampled; `None` in a process that exports no spans.
+pub fn trace_id() -> Option<String> {
+    let current = current_span();
+    current.is_valid().then(|| current.trace_id().to_string())
+}
+
 /// The current span; not valid if there is none.
 pub(crate) fn current_span() -> SpanContext {
     get_default(|dispatch| recorder::context_of(dispatch, None))

@@ -24,7 +24,7 @@ mod sampler;
 pub mod span;
 mod undecided;
 
-pub use current::current_trace_id;
+pub use current::{current_trace_id, trace_id};
 pub use grpc::{ServerTrace, ServerTraceLayer};
 pub use init::{Guard, InitError, LogFormat, TelemetryConfig, init};
 pub use metrics::{MetricsFormat, Registry, metric};

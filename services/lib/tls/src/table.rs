@@ -81,6 +81,23 @@ const TABLE: &[Row] = &[
         &["GetRecord", "ListRecords", "PutRecord"],
         &[ROUTING, QUEUE, INGRESS, ACCESS],
     ),
+    // Message tracking. The queue reads events for the webhook, and a store node for a stream.
+    (
+        "postino.store.v1.TrackingLog",
+        &["AppendEvents"],
+        &[INGRESS, QUEUE],
+    ),
+    (
+        "postino.store.v1.TrackingLog",
+        &["ReadEvents"],
+        &[QUEUE, STORE],
+    ),
+    (
+        "postino.admin.v1.Tracking",
+        &["SearchHistory"],
+        &[ADMIN, STORE],
+    ),
+    ("postino.admin.v1.Tracking", &["FollowEvents"], &[ADMIN]),
     // The web listener.
     ("postino.store.v1.Domains", &["ListHosted"], &[ACCESS]),
     ("postino.admin.v1.Web", &["GetSite"], &[ADMIN, STORE]),

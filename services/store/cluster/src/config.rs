@@ -95,6 +95,8 @@ pub struct StoreConfig {
     pub backup: BackupConfig,
     /// The audit log.
     pub audit: AuditConfig,
+    /// The tracking history.
+    pub tracking: TrackingConfig,
     /// The replicated log.
     pub raft: RaftConfig,
     /// The database.
@@ -137,6 +139,7 @@ impl Default for StoreConfig {
             placement: PlacementConfig::default(),
             backup: BackupConfig::default(),
             audit: AuditConfig::default(),
+            tracking: TrackingConfig::default(),
             raft: RaftConfig::default(),
             database: DatabaseConfig::default(),
         }
@@ -260,6 +263,14 @@ impl StoreConfig {
             ),
             (self.audit.records > 0, "audit.records must not be 0"),
             (self.audit.lifetime > zero, "audit.lifetime must not be 0"),
+            (
+                self.tracking.lifetime > zero,
+                "tracking.lifetime must not be 0",
+            ),
+            (
+                self.tracking.size.min(self.tracking.refusals_size) >= ByteSize::kib(64),
+                "tracking.size and tracking.refusals_size must be at least 64 KiB",
+            ),
             (self.backup.hold > zero, "backup.hold must not be 0"),
             (self.backup.lifetime > zero, "backup.lifetime must not be 0"),
             (
@@ -365,6 +376,30 @@ impl Default for AuditConfig {
         Self {
             records: 200_000,
             lifetime: Duration::days(365),
+        }
+    }
+}
+
+/// Section `[store.tracking]`: the history that `postino trace` searches. The settings of the node that
+/// leads the control group apply, so all nodes should have the same.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TrackingConfig {
+    /// How long events are kept.
+    pub lifetime: Duration,
+    /// Space for the events of accepted messages, before compression; the oldest are deleted first. A
+    /// message with one recipient takes about 500 bytes.
+    pub size: ByteSize,
+    /// Separate space for refusals and for failed TLS handshakes of clients.
+    pub refusals_size: ByteSize,
+}
+
+impl Default for TrackingConfig {
+    fn default() -> Self {
+        Self {
+            lifetime: Duration::days(14),
+            size: ByteSize::mib(512),
+            refusals_size: ByteSize::mib(64),
         }
     }
 }

@@ -143,7 +143,8 @@ impl Placement {
         resting.keys().copied().collect()
     }
 
-    fn is_stopping(&self) -> bool {
+    /// Whether this node is about to stop.
+    pub fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Relaxed)
     }
 

@@ -44,6 +44,7 @@ mod spool;
 mod steps;
 mod suspensions;
 mod trace;
+mod tracking;
 mod transfer;
 mod watch;
 mod web;
@@ -64,6 +65,7 @@ use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
 use postino_proto::admin::v1::queue_control_server::QueueControlServer;
 use postino_proto::admin::v1::reports_server::ReportsServer;
+use postino_proto::admin::v1::tracking_server::TrackingServer;
 use postino_proto::admin::v1::web_server::WebServer;
 use postino_proto::cluster::v1::cluster_server::ClusterServer;
 use postino_proto::cluster::v1::placement_server::PlacementServer;
@@ -81,6 +83,7 @@ use postino_proto::store::v1::sending_server::SendingServer;
 use postino_proto::store::v1::shards_server::ShardsServer;
 use postino_proto::store::v1::spool_server::SpoolServer;
 use postino_proto::store::v1::suspensions_server::SuspensionsServer;
+use postino_proto::store::v1::tracking_log_server::TrackingLogServer;
 use postino_proto::store::v1::transfer_server::TransferServer;
 use tokio::sync::Semaphore;
 use tonic::Status;
@@ -106,6 +109,7 @@ use postino_store_raft::shares::Shares;
 use postino_store_state::checksum::Checksummer;
 use postino_store_state::notify::Notifier;
 pub use same_cluster::SameCluster;
+pub(crate) use tracking::expire_history;
 
 /// What the services share.
 #[derive(Clone)]
@@ -218,6 +222,8 @@ impl Context {
             LoginsServer,
             ShardsServer,
             MarksServer,
+            TrackingLogServer,
+            TrackingServer,
             ReportsServer,
             MailboxesServer
         );

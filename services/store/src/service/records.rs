@@ -35,7 +35,7 @@ const fn roles(kind: RecordKind, access: Access) -> &'static [Role] {
         (RecordKind::Cluster, Access::Read) => &[Role::Ingress, Role::Routing, Role::Queue],
         (RecordKind::ReportCounts, Access::Read) => &[Role::Queue],
         (RecordKind::ReportCounts, Access::Write) => &[Role::Ingress, Role::Queue],
-        (RecordKind::Dkim, _) => &[Role::Queue],
+        (RecordKind::Dkim | RecordKind::Webhook, _) => &[Role::Queue],
         (RecordKind::Srs | RecordKind::MtaSts, _) => &[Role::Routing],
         (RecordKind::Acme | RecordKind::Web, _) => &[Role::Access],
         (RecordKind::Report, _) => &[],

@@ -77,6 +77,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::OpenImport(_)
         | Kind::ImportEmail(_)
         | Kind::ImportRows(_) => false,
+        Kind::AppendEvents(command) => command.mail.is_none() && command.refusals.is_none(),
         Kind::PutRecord(command) => command.value.is_empty(),
         Kind::Settle(_)
         | Kind::Retry(_)
@@ -202,6 +203,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::RecordQuota(_)
         | Kind::RecordAct(_)
         | Kind::RecordBackup(_)
+        | Kind::AppendEvents(_)
         | Kind::PutRecord(_)
         | Kind::SetDisabled(_) => None,
     }

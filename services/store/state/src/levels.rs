@@ -67,6 +67,8 @@ const REMOVED_LETTERS: u32 = 7;
 const QUEUE_CONTROL: u32 = 8;
 /// The level that brings forwarding of accounts, and domain aliases.
 const FORWARDS: u32 = 8;
+/// The level that brings the tracking history.
+const TRACKING: u32 = 8;
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
 /// The level at which a delivery can name another mailbox than INBOX, and add header fields.
@@ -151,6 +153,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::ForgetAccount(forget) if forget.last_uid_validity > 0 => UID_VALIDITY_FLOORS,
         Kind::SetForward(_) | Kind::SetDomainAlias(_) => FORWARDS,
         Kind::RecordAct(_) => AUDIT,
+        Kind::AppendEvents(_) => TRACKING,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
         Kind::PutRecord(_) => RECORDS,

@@ -12,6 +12,7 @@ pub(crate) mod reports;
 mod sending;
 mod settings;
 mod spool;
+mod tracking;
 
 use std::future::Future;
 use std::pin::Pin;

@@ -33,6 +33,7 @@ mod remove;
 mod settle;
 mod spool;
 mod story;
+mod tracking;
 mod upload;
 
 use std::sync::Arc;
@@ -219,6 +220,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::RecordBackup(command) => directory::record_backup(commit, &command),
         Kind::Checksum(_) => level::mark(commit),
         Kind::RaiseLevel(command) => level::raise(commit, &command),
+        Kind::AppendEvents(command) => tracking::append(commit, command),
         Kind::RecordAct(command) => audit::record(commit, &command),
         Kind::PutRecord(command) => records::put(commit, command),
         Kind::SetDisabled(command) => match commit.space().shard().is_control() {

@@ -667,6 +667,24 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01c204070a014510021803",
         ),
         (
+            Kind::AppendEvents(proto::AppendEventsCommand {
+                writer: 1,
+                number: 2,
+                mail: Some(proto::TrackingBatch {
+                    events: bytes("e"),
+                    count: 1,
+                    terms: bytes("t"),
+                    latest_ms: 4,
+                    earliest_ms: 3,
+                }),
+                refusals: Some(proto::TrackingBatch::default()),
+                keep_ms: 5,
+                keep_mail_bytes: 6,
+                keep_refusal_bytes: 7,
+            }),
+            "01e2082109010000000000000010021a0c0a016510011a0174200428032200280530063807",
+        ),
+        (
             Kind::PutRecord(proto::PutRecordRequest {
                 kind: proto::RecordKind::Dkim.into(),
                 key: "k".into(),

@@ -13,6 +13,7 @@
 //! | Directory 9, shard                  | [`MoveRow`]: a replica that is moving          |
 //! | Directory 10, time, number          | `postino.admin.v1.AuditEvent`, never changed   |
 //! | Directory 11, 12                    | see `records`                                  |
+//! | Directory 20 to 22                  | see `tracking`                                 |
 //!
 //! Domains and local parts are folded; an empty local part is the domain's catch-all. One row per
 //! address, so that no address is both account and alias.

@@ -14,6 +14,7 @@
 //! | `email`     | Email               | immutable emails, counts of references                  |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
+//! | `tracking`  | Directory           | the tracking history and its index                      |
 //! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
 
 pub mod account;
@@ -26,6 +27,7 @@ pub mod message;
 pub mod records;
 mod rows;
 pub mod spool;
+pub mod tracking;
 
 pub use kinds::RowKind;
 pub(crate) use rows::Visitor;

@@ -16,6 +16,7 @@ mod records;
 mod removing;
 mod settling;
 mod spooling;
+mod tracking;
 
 use std::sync::Arc;
 

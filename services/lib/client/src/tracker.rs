@@ -1,0 +1,182 @@
+//! Tracking events: each is one log line at once, and goes to the store's history in a batch.
+
+mod buffer;
+mod line;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use postino_proto::mail::v1::Recipient;
+use postino_proto::store::v1::{AppendEventsRequest, TrackingEvent, TrackingKind};
+use postino_telemetry::metric::Counter;
+use postino_telemetry::{Registry, Role};
+use postino_types::ShardId;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+use tonic::Code;
+
+use crate::StoreClient;
+use buffer::Buffer;
+
+/// How long an event waits for others to share its commit.
+pub const TRACKING_DELAY: Duration = Duration::from_millis(200);
+/// The wait after the store was unavailable.
+const RETRY: Duration = Duration::from_secs(1);
+/// The wait after the store refused: it is below feature level 8, or its disk is full.
+const REFUSED: Duration = Duration::from_secs(10);
+/// Time to save the last events when the process stops.
+const LAST_SAVE: Duration = Duration::from_secs(1);
+/// Recipients in one stored event.
+const RECIPIENTS: usize = 100;
+
+/// Records tracking events without waiting for the store. Clones share the buffer.
+#[derive(Clone)]
+pub struct Tracker(Arc<Shared>);
+
+struct Shared {
+    buffer: Mutex<Buffer>,
+    /// Signals the first event in an empty buffer.
+    filled: Notify,
+    dropped: Counter,
+}
+
+impl Tracker {
+    /// A tracker for a role. Its events reach the store only during [`save_during`](Self::save_during).
+    pub fn new(role: Role, registry: &Registry) -> Self {
+        let help = "Tracking events that were logged but not stored, because the buffer was full";
+        Self(Arc::new(Shared {
+            buffer: Mutex::default(),
+            filled: Notify::new(),
+            dropped: registry.register(role, "tracking_events_dropped", help, Counter::default()),
+        }))
+    }
+
+    /// Logs an event and buffers it. Sets its time, and its trace id unless it has one.
+    pub fn record(&self, mut event: TrackingEvent) {
+        line::prepare(&mut event);
+        self.record_prepared(event);
+    }
+
+    /// Records the acceptance of a message on `shard`, and its delivery to the `targets` on that shard,
+    /// which is part of the same commit.
+    pub fn record_accepted(
+        &self,
+        mut event: TrackingEvent,
+        shard: ShardId,
+        targets: &[Recipient],
+        mailbox: &str,
+    ) {
+        event.set_kind(TrackingKind::Accepted);
+        line::prepare(&mut event);
+        let is_here = |to: &&Recipient| to.local.as_ref().is_some_and(|it| it.shard == shard.get());
+        let delivered = targets.iter().filter(is_here).map(|target| {
+            let delivery = TrackingEvent {
+                kind: TrackingKind::Delivered.into(),
+                queue_id: event.queue_id.clone(),
+                trace_id: event.trace_id.clone(),
+                client: event.client.clone(),
+                sender: event.sender.clone(),
+                message_id: event.message_id.clone(),
+                reason: "250 2.1.5 filed in the mailbox".to_owned(),
+                mailbox: mailbox.to_owned(),
+                ..TrackingEvent::default()
+            };
+            delivery.with_recipient(target)
+        });
+        let delivered: Vec<TrackingEvent> = delivered.collect();
+        self.record_prepared(event);
+        delivered.into_iter().for_each(|event| self.record(event));
+    }
+
+    fn record_prepared(&self, mut event: TrackingEvent) {
+        line::log(&event);
+        if event.recipients.len() <= RECIPIENTS {
+            return self.push(event);
+        }
+        for recipients in std::mem::take(&mut event.recipients).chunks(RECIPIENTS) {
+            self.push(TrackingEvent {
+                recipients: recipients.to_vec(),
+                ..event.clone()
+            });
+        }
+    }
+
+    fn push(&self, event: TrackingEvent) {
+        let mut buffer = self.buffer();
+        if buffer.is_empty() {
+            self.0.filled.notify_one();
+        }
+        if !buffer.push(event) {
+            self.0.dropped.inc();
+        }
+    }
+
+    fn buffer(&self) -> MutexGuard<'_, Buffer> {
+        self.0.buffer.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Appends events to the history while `work` runs, and the remaining ones after it.
+    pub async fn save_during<T>(&self, store: &StoreClient, work: impl Future<Output = T>) -> T {
+        let mut request = AppendEventsRequest {
+            writer: getrandom::u64().unwrap_or_else(|_| fastrand::u64(..)),
+            ..AppendEventsRequest::default()
+        };
+        let saving = async {
+            loop {
+                if self.buffer().is_empty() {
+                    self.0.filled.notified().await;
+                }
+                if !self.buffer().has_backlog() {
+                    sleep(TRACKING_DELAY).await;
+                }
+                while let Err(wait) = self.save(store, &mut request).await {
+                    sleep(wait).await;
+                }
+            }
+        };
+        let result = tokio::select! {
+            result = work => result,
+            never = saving => never,
+        };
+        let last = async {
+            while !(request.events.is_empty() && self.buffer().is_empty()) {
+                self.save(store, &mut request).await?;
+            }
+            Ok::<(), Duration>(())
+        };
+        if tokio::time::timeout(LAST_SAVE, last).await != Ok(Ok(())) {
+            tracing::info!("the latest tracking events were not stored");
+        }
+        result
+    }
+
+    /// Sends `request` again if it has events, or else the next batch. The error is the time to wait.
+    async fn save(
+        &self,
+        store: &StoreClient,
+        request: &mut AppendEventsRequest,
+    ) -> Result<(), Duration> {
+        if request.events.is_empty() {
+            request.events = self.buffer().take();
+            request.number += 1;
+        }
+        if request.events.is_empty() {
+            return Ok(());
+        }
+        match store.append_events(request.clone()).await {
+            Ok(_) => {}
+            Err(error) if error.code() == Some(Code::InvalidArgument) => {
+                tracing::error!(%error, "the store refuses tracking events");
+            }
+            Err(error) => {
+                tracing::debug!(%error, "tracking events are not stored yet");
+                return Err(match error.code() {
+                    Some(_) => REFUSED,
+                    None => RETRY,
+                });
+            }
+        }
+        request.events = Vec::new();
+        Ok(())
+    }
+}
