@@ -23,13 +23,14 @@ from servers import Sender, Server, Sink
 
 ROUNDS = 3
 SIZE = 10 << 10
+FROM = ("--from", "bench@sender.example")
 ALL_CHECKS = [
     'ingress.spam.dns_lists=["list.test"]',
     "ingress.spam.no_reverse_dns=1",
     "ingress.spam.unknown_helo=1",
     f"ingress.rspamd.url=http://127.0.0.1:{servers.RSPAMD}",
     "ingress.rspamd.timeout=5m",
-    f'ingress.milters=[{{address="inet:127.0.0.1:{servers.VERIFIER}"}}]',
+    f'ingress.milters=[{{address="inet:127.0.0.1:{servers.VERIFIER}", timeout="5m"}}]',
 ]
 
 
@@ -120,7 +121,7 @@ def relay(lab: Lab, row: str, messages: int, peer: Server) -> None:
 
 
 def verify(lab: Lab, messages: int, peer: Server, sender: Sender) -> None:
-    ours, flags = servers.one_node(lab), ("--message", sender.signed(lab, SIZE))
+    ours, flags = servers.one_node(lab), (*FROM, "--message", sender.signed(lab, SIZE))
     sides = [lambda n, side=side: to_mailboxes(lab, side, side.public, n, *flags) for side in (ours, peer)]
     compare("verify", messages, *sides)
     expect_pass(ours)
@@ -141,7 +142,8 @@ def memory(lab: Lab, sender: Sender) -> None:
             # Resets the peak, which hashing the accounts' passwords has raised.
             Path(f"/proc/{pid}/clear_refs").write_text("5")
             before = mebibytes(pid, "VmRSS")
-            load(own, ours, ours.public if settings else ours.plain, 10, "--connections", "10", "--message", message)
+            address = ours.public if settings else ours.plain
+            load(own, ours, address, 10, *FROM, "--connections", "10", "--message", message)
             print(f"memory    {name}: {mebibytes(pid, 'VmHWM') - before} MiB above {before} MiB", flush=True)
             if settings:
                 expect_pass(ours)

@@ -37,21 +37,23 @@ class Server:
 
 
 class Sender:
-    """The domain sender.test: its key, and a name server with its records."""
+    """The domain sender.example: its key, and a name server with its records.
+
+    It is not below "test.", for which opendkim's resolver library answers by itself."""
 
     def __init__(self, lab: Lab) -> None:
         self.key = lab.directory / "dkim.pem"
         run("openssl", "genrsa", "-traditional", "-out", self.key, "2048")
         public = "".join(run("openssl", "rsa", "-in", self.key, "-pubout").splitlines()[1:-1])
         records = [
-            f"sender.test. A {PUBLIC}",
-            f'sender.test. TXT "v=spf1 ip4:{PUBLIC} -all"',
-            '_dmarc.sender.test. TXT "v=DMARC1; p=reject"',
-            f's._domainkey.sender.test. TXT "v=DKIM1; k=rsa; p={public[:200]}" "{public[200:]}"',
+            f"sender.example. A {PUBLIC}",
+            f'sender.example. TXT "v=spf1 ip4:{PUBLIC} -all"',
+            '_dmarc.sender.example. TXT "v=DMARC1; p=reject"',
+            f's._domainkey.sender.example. TXT "v=DKIM1; k=rsa; p={public[:200]}" "{public[200:]}"',
         ]
         settings = 'server:\ninterface: 127.0.0.1\nusername: ""\nchroot: ""\npidfile: ""\nuse-syslog: no\n'
         settings += 'module-config: "iterator"\nlocal-zone: "." static\nlocal-zone: "test." static\n'
-        for zone in (".", "test."):
+        for zone in (".", "test.", "example."):
             records.append(f"{zone} SOA ns.test. x.test. 1 3600 3600 3600 3600")
         settings += "".join(f"local-data: '{record}'\n" for record in records)
         lab.start("unbound", "/usr/sbin/unbound", "-d", "-c", lab.write("unbound.conf", settings))
@@ -59,11 +61,11 @@ class Sender:
 
     def signed(self, lab: Lab, size: int) -> Path:
         """A message of about this size that passes DMARC."""
-        message = b"From: bench@sender.test\r\nTo: u0@peer.test\r\nSubject: Benchmark\r\n"
-        message += b"Date: Thu, 1 Jan 2026 00:00:00 +0000\r\nMessage-ID: <1@sender.test>\r\n\r\n"
+        message = b"From: bench@sender.example\r\nTo: u0@peer.test\r\nSubject: Benchmark\r\n"
+        message += b"Date: Thu, 1 Jan 2026 00:00:00 +0000\r\nMessage-ID: <1@sender.example>\r\n\r\n"
         message += base64.encodebytes(os.urandom((size - 1000) * 57 // 78)).replace(b"\n", b"\r\n")
         path = lab.directory / f"signed-{size}.eml"
-        path.write_bytes(dkim.sign(message, b"s", b"sender.test", self.key.read_bytes()) + message)
+        path.write_bytes(dkim.sign(message, b"s", b"sender.example", self.key.read_bytes()) + message)
         return path
 
 
@@ -87,9 +89,7 @@ class Sink:
 def opendkim(lab: Lab, sender: Sender, mode: str, port: int) -> int:
     settings = f"Mode {mode}\nSocket inet:{port}@127.0.0.1\nNameservers 127.0.0.1\nRequireSafeKeys no\n"
     settings += f"Domain peer.test\nSelector s\nKeyFile {sender.key}\nCanonicalization relaxed/relaxed\n"
-    # Its resolver library would answer for "test." by itself.
-    resolver = lab.write("resolver.conf", 'server:\nlocal-zone: "test." nodefault\ndo-not-query-localhost: no\n')
-    settings += f"AuthservID peer.test\nOversignHeaders From\nResolverConfiguration {resolver}\n"
+    settings += "AuthservID peer.test\nOversignHeaders From\n"
     pid = lab.start(f"opendkim-{mode}", "/usr/sbin/opendkim", "-f", "-x", lab.write(f"opendkim-{mode}.conf", settings))
     until("opendkim listens", lambda: listens(port))
     return pid
