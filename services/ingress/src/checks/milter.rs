@@ -226,6 +226,7 @@ impl Stages for Session {
                     Vec::new()
                 },
                 verdict: check.verdict(observation, result),
+                ..Outcome::default()
             }
         })
     }

@@ -25,7 +25,7 @@ use postino_types::{AccountId, QueueId, ReversePath};
 
 pub(crate) use authentication::DmarcCounts;
 pub(crate) use edit::{Edit, NewField, edited};
-pub(crate) use outcome::{Outcome, Verdict, combine};
+pub(crate) use outcome::{DmarcFailure, Outcome, Verdict, combine};
 pub(crate) use run::SessionChecks;
 
 use crate::server::Port;

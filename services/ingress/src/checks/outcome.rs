@@ -1,6 +1,6 @@
 //! The result of a check, and how several results combine.
 
-use postino_types::Reply;
+use postino_types::{Domain, Reply};
 
 use super::Edit;
 
@@ -41,18 +41,28 @@ impl Verdict {
     }
 }
 
+/// A From domain for which an accepted message did not pass DMARC.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct DmarcFailure {
+    pub(crate) domain: Domain,
+    /// Whether the result was `temperror`.
+    pub(crate) is_temporary: bool,
+}
+
 /// A verdict, and the changes to the header if the message is accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Outcome {
     pub(crate) verdict: Verdict,
     pub(crate) edits: Vec<Edit>,
+    /// Empty unless DMARC is enforced.
+    pub(crate) dmarc_failures: Vec<DmarcFailure>,
 }
 
 impl From<Verdict> for Outcome {
     fn from(verdict: Verdict) -> Self {
         Self {
             verdict,
-            edits: Vec::new(),
+            ..Self::default()
         }
     }
 }
@@ -63,6 +73,7 @@ pub(crate) fn combine(mut earlier: Outcome, later: Outcome) -> Outcome {
         earlier.verdict = later.verdict;
     }
     earlier.edits.extend(later.edits);
+    earlier.dmarc_failures.extend(later.dmarc_failures);
     earlier
 }
 
@@ -92,6 +103,7 @@ mod tests {
         let outcome = |text, field| Outcome {
             verdict: Verdict::Refuse(Reply::plain(550, text)),
             edits: vec![Edit::Remove(field)],
+            ..Outcome::default()
         };
         let combined = combine(outcome("first", 2), outcome("second", 1));
         assert_eq!(combined.verdict.reply(), Some(&Reply::plain(550, "first")));

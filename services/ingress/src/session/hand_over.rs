@@ -73,7 +73,7 @@ impl Session {
         let mut structure = scanner.finish();
         self.check_from(transaction, &structure).await?;
         let spam = outcome.verdict == Verdict::Spam;
-        let forward_path = self.admit_remote(transaction, &structure, spam).await?;
+        let forward_path = self.admit_remote(transaction, &structure, &outcome).await?;
         let mut header = letter.header.block();
         let edited = edited(&header, &outcome.edits);
         let mut eight_bit =

@@ -26,8 +26,6 @@ pub(super) struct Transaction {
     pub(super) targets: Vec<Target>,
     /// Those places.
     pub(super) places: HashSet<Place>,
-    /// Whether some recipient has remote targets only.
-    pub(super) has_remote_only: bool,
     /// Recipients the client named and that were accepted.
     pub(super) accepted: Vec<String>,
     /// What was refused last.
@@ -119,7 +117,6 @@ impl Session {
                     announced: mail.size.unwrap_or(0),
                     reverse_path: mail.reverse_path,
                     targets: Vec::new(),
-                    has_remote_only: false,
                     places: HashSet::new(),
                     accepted: Vec::new(),
                     refusal: None,

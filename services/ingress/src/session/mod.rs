@@ -3,6 +3,7 @@
 //! What the machine asks for is answered in the file of the command it asks for: [`auth`],
 //! [`mail`], [`rcpt`], [`data`]; at the end of the data a letter is handed over ([`hand_over`]).
 
+mod alignment;
 mod auth;
 mod data;
 mod finish;

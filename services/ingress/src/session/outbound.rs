@@ -8,20 +8,19 @@ use postino_types::{Domain, EnhancedStatus, Reply};
 use super::from::from_addresses;
 use super::mail::Transaction;
 use super::{Session, unavailable};
+use crate::checks::{Outcome, Verdict};
 use crate::config::RecipientLimits;
 
 impl Session {
     /// Lets a message go to its remote recipients. Returns the reverse-path that they get, if that is
-    /// another than the message came with. Takes forwarding targets of spam out of the transaction.
+    /// another than the message came with. Takes the forwarding targets of spam and of forgeries out of
+    /// the transaction.
     pub(super) async fn admit_remote(
         &self,
         transaction: &mut Transaction,
         structure: &Structure,
-        is_spam: bool,
+        outcome: &Outcome,
     ) -> Result<String, Reply> {
-        if is_spam && self.user.is_none() {
-            transaction.drop_forwarding()?;
-        }
         let mut remote = transaction
             .targets
             .iter()
@@ -33,12 +32,40 @@ impl Session {
             self.count_recipients(1 + remote.count()).await?;
             return Ok(String::new());
         }
-        if transaction.reverse_path.is_null() || claims_domain_of(structure, &first.original) {
+        if outcome.verdict == Verdict::Spam {
+            transaction.drop_forwarding("is classed as spam")?;
+            return Ok(String::new());
+        }
+        let rewritten = self
+            .rewrite(transaction, structure, &first.original)
+            .await?;
+        let sender = match rewritten.is_empty() {
+            true => transaction.reverse_path.to_string(),
+            false => rewritten.clone(),
+        };
+        match self.find_aligned(&sender, &outcome.dmarc_failures).await? {
+            None => return Ok(rewritten),
+            Some(failure) if failure.is_temporary => return Err(unavailable()),
+            Some(failure) => {
+                transaction.drop_forwarding(&format!("fails DMARC for {}", failure.domain))?;
+            }
+        }
+        Ok(String::new())
+    }
+
+    /// The SRS address for a message that `recipient` forwards; empty if the sender stays as it is.
+    async fn rewrite(
+        &self,
+        transaction: &Transaction,
+        structure: &Structure,
+        recipient: &str,
+    ) -> Result<String, Reply> {
+        if transaction.reverse_path.is_null() || claims_domain_of(structure, recipient) {
             return Ok(String::new());
         }
         let request = RewriteRequest {
             sender: transaction.reverse_path.to_string(),
-            recipient: first.original.clone(),
+            recipient: recipient.to_owned(),
         };
         match self.server.clients.routing.rewrite(request).await {
             Ok(rewritten) => Ok(rewritten.reverse_path),
@@ -91,14 +118,17 @@ impl Session {
 }
 
 impl Transaction {
-    /// Spam is not forwarded. If a recipient would then get no copy at all, the message is refused, so
-    /// that the sender of a false positive learns of it and no bounce goes to a forged address.
-    pub(super) fn drop_forwarding(&mut self) -> Result<(), Reply> {
-        if self.has_remote_only {
-            let text = "This message is classed as spam, and is not forwarded";
+    /// Removes the remote targets, without a DSN: the sender may be forged. If no target is left, the
+    /// message is refused, so that the sender of a false positive learns of it.
+    pub(super) fn drop_forwarding(&mut self, reason: &str) -> Result<(), Reply> {
+        if self.targets.iter().all(|target| target.local.is_none()) {
+            let text = format!("This message {reason}, and is not forwarded");
             return Err(Reply::new(550, EnhancedStatus::permanent(7, 1), text));
         }
+        let before = self.targets.len();
         self.targets.retain(|target| target.local.is_some());
+        let dropped = before - self.targets.len();
+        tracing::info!(reason, dropped, "message not forwarded");
         Ok(())
     }
 }

@@ -99,7 +99,6 @@ fn verdict(answer: Result<ResolveResponse, CallError>) -> Result<Vec<Target>, Re
 impl Transaction {
     /// Adds where a recipient's mail goes; a mailbox that is reached twice gets one copy.
     fn add(&mut self, recipient: String, targets: Vec<Target>, limit: usize) -> Result<(), Reply> {
-        let is_remote_only = targets.iter().all(|target| target.local.is_none());
         let new: Vec<(Place, Target)> = targets
             .into_iter()
             .map(|target| (Place::of(&target), target))
@@ -115,7 +114,6 @@ impl Transaction {
                 self.targets.push(target);
             }
         }
-        self.has_remote_only |= is_remote_only;
         self.accepted.push(recipient);
         Ok(())
     }
@@ -173,7 +171,6 @@ mod tests {
             body: postino_smtp::BodyKind::SevenBit,
             announced: 0,
             targets: Vec::new(),
-            has_remote_only: false,
             places: HashSet::new(),
             accepted: Vec::new(),
             refusal: None,
@@ -212,17 +209,19 @@ mod tests {
     }
 
     #[test]
-    fn spam_reaches_local_members_only_and_is_never_dropped_silently() {
-        let bob = || local("bob@example.org", 8);
-        let with = |targets| {
+    fn spam_reaches_local_targets_and_is_refused_if_there_are_none() {
+        let (bob, far) = (|| local("bob@example.org", 8), || remote("x@example.net"));
+        let with = |recipients: Vec<Vec<Target>>| {
             let mut transaction = transaction();
-            transaction.add("bob".into(), vec![bob()], 9).expect("room");
-            transaction.add("alias".into(), targets, 9).expect("room");
-            transaction.drop_forwarding().map(|()| transaction.targets)
+            for targets in recipients {
+                transaction.add("alias".into(), targets, 9).expect("room");
+            }
+            let dropped = transaction.drop_forwarding("is classed as spam");
+            dropped.map(|()| transaction.targets)
         };
-        assert_eq!(with(vec![remote("x@example.net"), bob()]), Ok(vec![bob()]));
-        let refusal = with(vec![remote("x@example.net")]).expect_err("refused");
-        assert_eq!(refusal.code(), 550);
+        assert_eq!(with(vec![vec![far(), bob()]]), Ok(vec![bob()]));
+        assert_eq!(with(vec![vec![far()], vec![bob()]]), Ok(vec![bob()]));
+        assert_eq!(with(vec![vec![far()]]).expect_err("refused").code(), 550);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use postino_proto::routing::v1::{
 use postino_types::{Domain, EnhancedStatus, Reply};
 
 use super::parse::has_dmarc_pass;
-use crate::checks::Verdict;
+use crate::checks::{DmarcFailure, Verdict};
 
 /// What happens to a message, from the mildest to the strictest.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +64,26 @@ pub(super) fn decide(results: &VerifyResponse, trusted: &[Domain]) -> Action {
         .iter()
         .map(|dmarc| for_domain(dmarc, results, trusted));
     actions.fold(least, Action::max)
+}
+
+/// The author domains that did not pass, whatever their policy, and for which no trusted sealer vouches.
+pub(super) fn failures(results: &VerifyResponse, trusted: &[Domain]) -> Vec<DmarcFailure> {
+    let failure = |dmarc: &DmarcVerification| {
+        if !matches!(dmarc.result(), AuthResult::Fail | AuthResult::Temperror) {
+            return None;
+        }
+        let vouched = is_vouched_for(&dmarc.domain, results, trusted);
+        let is_temporary = match results.arc() {
+            AuthResult::Pass if vouched => return None,
+            AuthResult::Temperror if vouched => true,
+            _ => dmarc.result() == AuthResult::Temperror,
+        };
+        Some(DmarcFailure {
+            domain: dmarc.domain.parse().ok()?,
+            is_temporary,
+        })
+    };
+    results.dmarc.iter().filter_map(failure).collect()
 }
 
 fn for_domain(dmarc: &DmarcVerification, results: &VerifyResponse, trusted: &[Domain]) -> Action {
@@ -139,6 +159,19 @@ mod tests {
                 expected,
                 "{domains:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_failure_is_noted_under_every_policy() {
+        for (result, is_temporary) in [
+            (Pass, None),
+            (AuthResult::None, None),
+            (Fail, Some(false)),
+            (Temperror, Some(true)),
+        ] {
+            let found = failures(&results(&[(result, DmarcPolicy::None)]), &[]);
+            assert_eq!(found.first().map(|it| it.is_temporary), is_temporary);
         }
     }
 

@@ -3,6 +3,7 @@
 use postino_client::{CallError, StoreClient};
 
 use super::decision::Action;
+use crate::checks::DmarcFailure;
 use crate::cluster_age::ClusterAge;
 use crate::config::DmarcMode;
 
@@ -33,6 +34,20 @@ impl Enforcement {
                 Action::Defer
             }
         }
+    }
+
+    /// The failures that restrict forwarding: none while enforcement is off, and only temporary ones
+    /// while that is unknown.
+    pub(super) async fn filter(&self, mut failures: Vec<DmarcFailure>) -> Vec<DmarcFailure> {
+        if failures.is_empty() {
+            return failures;
+        }
+        match self.is_on().await {
+            Ok(true) => {}
+            Ok(false) => failures.clear(),
+            Err(_) => failures.iter_mut().for_each(|it| it.is_temporary = true),
+        }
+        failures
     }
 
     async fn is_on(&self) -> Result<bool, CallError> {

@@ -154,7 +154,9 @@ impl Shared {
             tracing::info!(%client, from_domain, action = action.name(), "message did not pass DMARC");
         }
         let field = field::write(&self.hostname, message.mail, &results, &action);
+        let failures = decision::failures(&results, &self.trusted_sealers);
         Outcome {
+            dmarc_failures: self.enforcement.filter(failures).await,
             verdict: action.verdict(),
             edits: field.into_iter().map(Edit::Prepend).collect(),
         }

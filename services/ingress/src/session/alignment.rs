@@ -1,0 +1,97 @@
+//! Whether forwarding would turn a DMARC failure into a pass.
+//!
+//! Our SPF records permit our address. The next server therefore gives DMARC an aligned SPF pass if the
+//! envelope sender and the From field are both in a domain of ours (RFC 7489 section 3.1.2).
+
+use postino_proto::routing::v1::ResolveRequest;
+use postino_proto::routing::v1::resolve_response::Verdict as Answer;
+use postino_types::{EnhancedStatus, Reply};
+
+use super::{Session, unavailable};
+use crate::checks::DmarcFailure;
+
+/// Limit of the lookups for one author, since the client chooses the names.
+const MAX_LOOKUPS: usize = 8;
+
+impl Session {
+    /// The first of `failures` that would pass if the message left with the reverse-path `sender`.
+    pub(super) async fn find_aligned<'a>(
+        &self,
+        sender: &str,
+        failures: &'a [DmarcFailure],
+    ) -> Result<Option<&'a DmarcFailure>, Reply> {
+        // RFC 7208 section 2.4: for the null sender, SPF checks the HELO name.
+        let hostname = self.server.surroundings.hostname.as_str();
+        let identity = sender.rsplit_once('@').map_or(hostname, |parts| parts.1);
+        for failure in failures {
+            for domain in linking_domains(identity, failure.domain.as_str()) {
+                if self.is_ours(domain).await? {
+                    return Ok(Some(failure));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether a domain is hosted here or is our hostname. Routing denies relaying to the postmaster
+    /// of every other domain (RFC 5321 section 4.5.1).
+    async fn is_ours(&self, domain: &str) -> Result<bool, Reply> {
+        let request = ResolveRequest {
+            recipient: format!("postmaster@{domain}"),
+            ..ResolveRequest::default()
+        };
+        let answer = self.server.clients.routing.resolve(request).await;
+        let answer = answer.map_err(|error| {
+            tracing::warn!(%error, "the domain of a forwarded message cannot be looked up");
+            unavailable()
+        })?;
+        match answer.verdict {
+            Some(Answer::Targets(_)) => Ok(true),
+            Some(Answer::Refusal(refusal)) => match Reply::try_from(refusal) {
+                Ok(reply) if reply.code() >= 500 => {
+                    Ok(reply.status() != Some(EnhancedStatus::permanent(7, 1)))
+                }
+                _ => Err(unavailable()),
+            },
+            None => Err(unavailable()),
+        }
+    }
+}
+
+/// The SPF identity and its parents that are also the author's domain, a parent or a subdomain of it,
+/// shortest first. If one of them is ours, the two align.
+fn linking_domains<'a>(identity: &'a str, author: &str) -> Vec<&'a str> {
+    let is_within = |name: &str, domain: &str| {
+        let rest = name.strip_suffix(domain);
+        rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+    };
+    let parents = std::iter::successors(Some(identity), |name| Some(name.split_once('.')?.1));
+    let mut linking: Vec<&str> = parents
+        .filter(|name| name.contains('.') && (is_within(name, author) || is_within(author, name)))
+        .collect();
+    linking.reverse();
+    linking.truncate(MAX_LOOKUPS);
+    linking
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parents_subdomains_and_siblings_are_linked() {
+        for (identity, author, expected) in [
+            ("a.test", "a.test", &["a.test"][..]),
+            ("a.test", "x.a.test", &["a.test"]),
+            ("mx.a.test", "a.test", &["a.test", "mx.a.test"]),
+            ("mx.a.test", "x.a.test", &["a.test"]),
+            ("a.test", "b.test", &[]),
+            ("a.test", "ba.test", &[]),
+        ] {
+            assert_eq!(linking_domains(identity, author), expected, "{author}");
+        }
+        let deep = "x.".repeat(100) + "a.test";
+        let linking = linking_domains(&deep, "a.test");
+        assert_eq!((linking.len(), linking[0]), (MAX_LOOKUPS, "a.test"));
+    }
+}
