@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
@@ -38,10 +38,30 @@ impl Dns {
         Ok(())
     }
 
+    /// A validating resolver at `address` that queries only `authority`, and caches nothing.
+    pub async fn validating(address: SocketAddr, authority: &Self, anchor: &Path) -> Result<Self> {
+        let directory = TempDir::with_prefix("postino-dns-")?;
+        let text = format!(
+            "{}  module-config: \"validator iterator\"\n  trust-anchor-file: \"{}\"\n  \
+             do-not-query-localhost: no\n  cache-max-ttl: 0\n  val-log-level: 2\n  \
+             local-zone: \"test.\" nodefault\n\
+             forward-zone:\n  name: \".\"\n  forward-addr: 127.0.0.1@{}\n",
+            server(directory.path(), address),
+            anchor.display(),
+            authority.address.port(),
+        );
+        Self::unbound(&text, address, directory).await
+    }
+
     async fn serve_at(address: SocketAddr, zones: &str) -> Result<Self> {
         let directory = TempDir::with_prefix("postino-dns-")?;
+        let text = text(directory.path(), address) + zones;
+        Self::unbound(&text, address, directory).await
+    }
+
+    async fn unbound(text: &str, address: SocketAddr, directory: TempDir) -> Result<Self> {
         let configuration = directory.path().join("unbound.conf");
-        fs::write(&configuration, text(directory.path(), address) + zones)?;
+        fs::write(&configuration, text)?;
         let mut command = Command::new("/usr/sbin/unbound");
         command.args(["-d", "-p", "-c"]).arg(&configuration);
         Self::run(command, address, directory).await
@@ -131,16 +151,20 @@ fn test_zone(records: &[&str]) -> String {
 }
 
 /// The server never queries another one, whatever it is asked.
-fn text(directory: &std::path::Path, address: SocketAddr) -> String {
-    let mut text = format!(
-        "server:\n  interface: 127.0.0.1\n  port: {}\n  do-daemonize: no\n  username: \"\"\n  \
+fn text(directory: &Path, address: SocketAddr) -> String {
+    server(directory, address)
+        + "  module-config: \"iterator\"\n  do-not-query-address: 0.0.0.0/0\n  \
+           do-not-query-address: ::/0\n  local-zone: \"example.org.\" static\n"
+}
+
+/// The start of every unbound.conf. It ends inside the `server` clause.
+fn server(directory: &Path, address: SocketAddr) -> String {
+    format!(
+        "remote-control:\n  control-enable: no\n\
+         server:\n  interface: 127.0.0.1\n  port: {}\n  do-daemonize: no\n  username: \"\"\n  \
          chroot: \"\"\n  directory: \"{dir}\"\n  pidfile: \"\"\n  logfile: \"\"\n  \
-         use-syslog: no\n  num-threads: 1\n  module-config: \"iterator\"\n  \
-         access-control: 127.0.0.0/8 allow\n  do-not-query-address: 0.0.0.0/0\n  \
-         do-not-query-address: ::/0\n  local-zone: \"example.org.\" static\n",
+         use-syslog: no\n  num-threads: 1\n  access-control: 127.0.0.0/8 allow\n",
         address.port(),
         dir = directory.display(),
-    );
-    text.push_str("remote-control:\n  control-enable: no\n");
-    text
+    )
 }

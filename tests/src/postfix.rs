@@ -48,7 +48,8 @@ impl Postfix {
         .await
     }
 
-    async fn launch(domain: &str, address: SocketAddr, settings: &str) -> Result<Self> {
+    /// Like [`start_at`](Self::start_at), with further lines of main.cf.
+    pub async fn launch(domain: &str, address: SocketAddr, settings: &str) -> Result<Self> {
         let directory = TempDir::with_prefix("postino-postfix-")?;
         let postfix = Self { directory, address };
         postfix.configure(domain, settings)?;

@@ -240,6 +240,20 @@ impl Postino {
         until("every shard is at the newest level", seconds(30), risen).await
     }
 
+    /// Waits until the first recipient of a message is deferred. An error if `reason` is not why.
+    pub async fn until_deferred(&self, id: &str, reason: &str) -> Result<()> {
+        let tried = async || {
+            let shown = self.done(&["queue", "show", id, "--json"]).await.ok()?;
+            let state = serde_json::from_str::<Value>(&shown).ok()?["recipients"][0].take();
+            state.to_string().contains("451 4.").then_some(state)
+        };
+        let state = until("a deferral", seconds(30), tried).await;
+        let state = state.with_context(|| self.output())?;
+        let is_as_expected = state["status"] == "pending" && state.to_string().contains(reason);
+        anyhow::ensure!(is_as_expected, "{state}");
+        Ok(())
+    }
+
     /// Waits until no letter is in the queue.
     pub async fn until_queue_is_empty(&self, limit: Duration) -> Result<()> {
         let empty = async || {

@@ -51,6 +51,13 @@ impl Smtp {
         Self::greeted(stream).await
     }
 
+    /// Connects from a given address of this machine, and reads the greeting.
+    pub async fn connect_from(source: IpAddr, address: SocketAddr) -> Result<Self> {
+        let socket = TcpSocket::new_v4()?;
+        socket.bind((source, 0).into())?;
+        Self::greeted(timeout(LIMIT, socket.connect(address)).await??).await
+    }
+
     /// Connects from 127.0.0.2 with a PROXY header that names `client`, and reads the greeting.
     pub async fn connect_by_proxy(address: SocketAddr, client: IpAddr) -> Result<Self> {
         let socket = TcpSocket::new_v4()?;

@@ -1,5 +1,6 @@
 //! A DNS tree of the tests' own, signed by ldns and served by Knot, which validates nothing.
 
+use std::collections::HashMap;
 use std::fs;
 use std::path::PathBuf;
 
@@ -15,6 +16,8 @@ pub struct Zones {
     delegations: Vec<String>,
     /// Each zone's name and file.
     files: Vec<(String, PathBuf)>,
+    /// The base name of each signed zone's key files.
+    keys: HashMap<String, String>,
 }
 
 impl Zones {
@@ -24,6 +27,7 @@ impl Zones {
             directory: TempDir::with_prefix("postino-zones-")?,
             delegations: vec!["ns.test. A 127.0.0.1".to_owned()],
             files: Vec::new(),
+            keys: HashMap::new(),
         })
     }
 
@@ -36,11 +40,13 @@ impl Zones {
     }
 
     /// Adds a zone that is signed with NSEC. Returns the signed file, which a test may damage.
+    /// A zone that was added before gets the new records and keeps its key.
     pub async fn signed(&mut self, zone: &str, records: &[String]) -> Result<PathBuf> {
         let (file, key) = self.sign(zone, records, &[]).await?;
-        self.delegations.push(format!("{zone} NS ns.test."));
         let ds = fs::read_to_string(self.directory.path().join(format!("{key}.ds")))?;
-        self.delegations.push(ds);
+        if !self.delegations.contains(&ds) {
+            self.delegations.extend([format!("{zone} NS ns.test."), ds]);
+        }
         Ok(file)
     }
 
@@ -63,12 +69,17 @@ impl Zones {
         let file = self.write(zone, records)?;
         let directory = self.directory.path().to_string_lossy();
         let generate = ["ldns-keygen", "-k", "-a", "ECDSAP256SHA256", zone];
-        let key = run("env", &[&["-C", &directory][..], &generate].concat()).await?;
-        let key = key.success()?.trim().to_owned();
+        if !self.keys.contains_key(zone) {
+            let key = run("env", &[&["-C", &directory][..], &generate].concat()).await?;
+            let key = key.success()?.trim().to_owned();
+            self.keys.insert(zone.to_owned(), key);
+        }
+        let key = self.keys[zone].clone();
         let (name, program) = (file.to_string_lossy(), ["-C", &directory, "ldns-signzone"]);
         let sign = [&program[..], flags, &[&name, &key]].concat();
         run("env", &sign).await?.success()?;
         let signed = PathBuf::from(format!("{name}.signed"));
+        self.files.retain(|(name, _)| name != zone);
         self.files.push((zone.to_owned(), signed.clone()));
         Ok((signed, key))
     }

@@ -5,6 +5,7 @@ use std::fs;
 use anyhow::Result;
 use postino_tests::dns::Dns;
 use postino_tests::pki::Ca;
+use postino_tests::policy_host::PolicyHost;
 use postino_tests::postfix::Postfix;
 use postino_tests::single::Builder;
 use postino_tests::wait::{seconds, until};
@@ -12,7 +13,6 @@ use postino_tests::zones::Zones;
 use postino_tests::{ALICE, PASSWORD, Postino, imap};
 use tonic::Code;
 
-use crate::mta_sts::PolicyHost;
 use crate::{deferred, delivered, has_metric, old_plan, submit, with_tls};
 
 /// A digest that matches no key.

@@ -14,7 +14,6 @@ use postino_tests::postfix::Postfix;
 use postino_tests::program::run;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, PASSWORD, Postino, smtp};
-use serde_json::Value;
 
 /// Postfix settings for STARTTLS with a certificate, and for mail to every domain.
 fn with_tls(certificate: &Issued) -> String {
@@ -62,15 +61,8 @@ async fn delivered(postino: &Postino, postfix: &Postfix, domain: &str) -> Result
 /// Sends a message that must be deferred with a reason. Returns its queue id.
 async fn deferred(postino: &Postino, domain: &str, reason: &str) -> Result<String> {
     let id = submit(postino, domain).await?;
-    let tried = async || {
-        let shown = postino.done(&["queue", "show", &id, "--json"]).await.ok()?;
-        let state = serde_json::from_str::<Value>(&shown).ok()?["recipients"][0].take();
-        state.to_string().contains("451 4.").then_some(state)
-    };
-    let state = until("a deferral", seconds(30), tried).await;
-    let state = state.with_context(|| format!("{domain}\n{}", postino.output()))?;
-    ensure!(state["status"] == "pending", "{domain}: {state}");
-    ensure!(state.to_string().contains(reason), "{domain}: {state}");
+    let deferral = postino.until_deferred(&id, reason).await;
+    deferral.with_context(|| domain.to_owned())?;
     Ok(id)
 }
 

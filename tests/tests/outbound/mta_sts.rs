@@ -1,68 +1,16 @@
 //! MTA-STS, with `openssl s_server` as the policy host.
 
-use std::fs;
-use std::net::{SocketAddr, TcpListener};
-use std::process::Command;
-
 use anyhow::{Result, bail};
 use postino_proto::routing::v1::TlsPolicy;
 use postino_proto::routing::v1::plan_response::Plan;
 use postino_tests::Postino;
 use postino_tests::dns::Dns;
-use postino_tests::pki::{Ca, Issued};
+use postino_tests::pki::Ca;
+use postino_tests::policy_host::{OK, PolicyHost, policy};
 use postino_tests::postfix::Postfix;
-use postino_tests::process::Process;
 use postino_tests::single::Builder;
-use postino_tests::wait::{seconds, until};
-use tempfile::TempDir;
-use tokio::net::TcpStream;
 
 use crate::{deferred, delivered, has_metric, old_plan, with_tls};
-
-const OK: &str = "200 OK\r\nContent-Type: text/plain; charset=utf-8";
-
-/// An HTTPS server with one response for every host name.
-pub(crate) struct PolicyHost {
-    process: Process,
-    pub(crate) address: SocketAddr,
-    directory: TempDir,
-}
-
-impl PolicyHost {
-    pub(crate) async fn start(certificate: &Issued) -> Result<Self> {
-        let directory = TempDir::with_prefix("postino-policy-")?;
-        fs::create_dir(directory.path().join(".well-known"))?;
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-        let mut command = Command::new("openssl");
-        command.args(["s_server", "-HTTP", "-accept", &address.to_string()]);
-        command.arg("-cert").arg(&certificate.chain);
-        command.arg("-key").arg(&certificate.key);
-        command.current_dir(directory.path());
-        let process = Process::start(&mut command, &directory.path().join("log"))?;
-        let listens = async || TcpStream::connect(address).await.ok();
-        until("the policy host listens", seconds(20), listens).await?;
-        Ok(Self {
-            process,
-            address,
-            directory,
-        })
-    }
-
-    pub(crate) fn publish(&self, mode: &str, mx: &str) -> Result<()> {
-        self.respond(OK, &policy(mode, mx))
-    }
-
-    fn respond(&self, head: &str, body: &str) -> Result<()> {
-        let length = body.len();
-        let response = format!("HTTP/1.1 {head}\r\nContent-Length: {length}\r\n\r\n{body}");
-        let file = self.directory.path().join(".well-known/mta-sts.txt");
-        Ok(fs::write(file, response)?)
-    }
-}
-
-fn policy(mode: &str, mx: &str) -> String {
-    format!("version: STSv1\r\nmode: {mode}\r\nmx: {mx}\r\nmax_age: 86400\r\n")
-}
 
 /// Domains that announce a policy, with their mail host and their policy host.
 struct World {

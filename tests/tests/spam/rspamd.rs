@@ -1,10 +1,10 @@
 //! Scanning with rspamd, and training it.
 
 use postino_tests::otlp::Receiver;
+use postino_tests::rspamd::Rspamd;
 use postino_tests::wait::{seconds, until};
 use rustix::process::Signal;
 
-use super::peers::Rspamd;
 use super::*;
 
 const GTUBE: &str = "XJS*C4JDBQADN1.NSBN3*2IDNEN*GTUBE-STANDARD-ANTI-UBE-TEST-EMAIL*C.34X\r\n";

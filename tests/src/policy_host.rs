@@ -1,0 +1,70 @@
+//! `openssl s_server` as the host of an MTA-STS policy.
+
+use std::fs;
+use std::net::{SocketAddr, TcpListener};
+use std::process::Command;
+
+use anyhow::Result;
+use tempfile::TempDir;
+use tokio::net::TcpStream;
+
+use crate::pki::Issued;
+use crate::process::Process;
+use crate::wait::{seconds, until};
+
+/// The status and fields of a valid response.
+pub const OK: &str = "200 OK\r\nContent-Type: text/plain; charset=utf-8";
+
+/// An HTTPS server with one response for every host name.
+pub struct PolicyHost {
+    /// The server.
+    pub process: Process,
+    /// Where it listens.
+    pub address: SocketAddr,
+    directory: TempDir,
+}
+
+impl PolicyHost {
+    /// Starts it at a free port of loopback.
+    pub async fn start(certificate: &Issued) -> Result<Self> {
+        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        Self::start_at(certificate, address).await
+    }
+
+    /// Starts it at a given address.
+    pub async fn start_at(certificate: &Issued, address: SocketAddr) -> Result<Self> {
+        let directory = TempDir::with_prefix("postino-policy-")?;
+        fs::create_dir(directory.path().join(".well-known"))?;
+        let mut command = Command::new("openssl");
+        command.args(["s_server", "-HTTP", "-accept", &address.to_string()]);
+        command.arg("-cert").arg(&certificate.chain);
+        command.arg("-key").arg(&certificate.key);
+        command.current_dir(directory.path());
+        let process = Process::start(&mut command, &directory.path().join("log"))?;
+        let listens = async || TcpStream::connect(address).await.ok();
+        until("the policy host listens", seconds(20), listens).await?;
+        Ok(Self {
+            process,
+            address,
+            directory,
+        })
+    }
+
+    /// Serves a policy with one MX pattern.
+    pub fn publish(&self, mode: &str, mx: &str) -> Result<()> {
+        self.respond(OK, &policy(mode, mx))
+    }
+
+    /// Serves any response. `head` is the status and the fields.
+    pub fn respond(&self, head: &str, body: &str) -> Result<()> {
+        let length = body.len();
+        let response = format!("HTTP/1.1 {head}\r\nContent-Length: {length}\r\n\r\n{body}");
+        let file = self.directory.path().join(".well-known/mta-sts.txt");
+        Ok(fs::write(file, response)?)
+    }
+}
+
+/// The text of a policy with one MX pattern.
+pub fn policy(mode: &str, mx: &str) -> String {
+    format!("version: STSv1\r\nmode: {mode}\r\nmx: {mx}\r\nmax_age: 86400\r\n")
+}
