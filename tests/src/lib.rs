@@ -16,6 +16,7 @@ pub mod letter;
 pub mod load;
 pub mod mta;
 pub mod otlp;
+pub mod pebble;
 pub mod pki;
 pub mod policy_host;
 pub mod postfix;

@@ -35,8 +35,9 @@ pub(crate) struct Remote {
 }
 
 impl Remote {
-    /// Postfix relays and signs for loopback. It verifies mail from every other address.
-    pub(crate) async fn start(certificate: &Issued, anchor: &Path) -> Result<Self> {
+    /// Postfix relays and signs for loopback. It verifies mail from every other address. It sends
+    /// only to an MX host whose certificate chains to `root`.
+    pub(crate) async fn start(certificate: &Issued, anchor: &Path, root: &Path) -> Result<Self> {
         let directory = TempDir::with_prefix("postino-remote-")?;
         let key = directory.path().join("dkim.key").display().to_string();
         let generate = ["genrsa", "-out", &key, "2048"];
@@ -63,9 +64,10 @@ impl Remote {
              smtpd_relay_restrictions = permit_mynetworks reject_unauth_destination\n\
              virtual_mailbox_domains = regexp:{{{{/\\.test$$/ hosted}}}}\n\
              smtpd_tls_security_level = may\nsmtpd_tls_cert_file = {}\nsmtpd_tls_key_file = {}\n\
-             smtp_tls_security_level = may\n",
+             smtp_tls_security_level = verify\nsmtp_tls_CAfile = {}\n",
             certificate.chain.display(),
             certificate.key.display(),
+            root.display(),
         );
         Ok(Self {
             postfix: Postfix::launch(DOMAIN, SocketAddr::new(REMOTE, 25), &main).await?,

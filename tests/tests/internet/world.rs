@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use anyhow::Result;
 use postino_tests::imap::Imap;
+use postino_tests::pebble::Pebble;
 use postino_tests::pki::Ca;
 use postino_tests::policy_host::PolicyHost;
 use postino_tests::process::tail;
@@ -25,6 +26,7 @@ pub(crate) const MALLORY: &str = "mallory@forger.test";
 pub(crate) struct World {
     pub(crate) postino: Postino,
     pub(crate) remote: Remote,
+    pub(crate) pebble: Pebble,
     _rspamd: Rspamd,
     _policy_host: PolicyHost,
     _names: Names,
@@ -35,13 +37,18 @@ impl World {
     pub(crate) async fn start() -> Result<Self> {
         let (mut names, ca) = (Names::start().await?, Ca::new().await?);
         let certificate = ca.issue(&[remote::HOST]).await?;
+        let web = SocketAddr::new(POSTINO, 443);
+        let pebble = Pebble::start_for(names.resolver()?, 86_400, web).await?;
         let (remote, rspamd) = tokio::try_join!(
-            Remote::start(&certificate, names.anchor()),
+            Remote::start(&certificate, names.anchor(), &pebble.root),
             Rspamd::start(names.resolver()?)
         )?;
         let policy_host = transport::policy_host(&ca, SocketAddr::new(REMOTE, 443)).await?;
         let postino = Postino::builder()
             .arguments(["--hostname", HOST, "--smtp", &format!("{POSTINO}:25")])
+            .arguments(pebble.flags())
+            .set("listen.web", web)
+            .set("web.mta_sts.mode", "enforce")
             .set("ingress.rspamd.url", rspamd.scanner())
             .set("outbound.trust_anchor_file", names.anchor().display())
             .set("outbound.ca_file", ca.file().display())
@@ -51,7 +58,11 @@ impl World {
 
         let address = POSTINO.to_string();
         let printed = ["domain", "dns", DOMAIN, "--address", &address];
-        let printed = postino.done(&printed).await?;
+        let complete = async || {
+            let records = postino.done(&printed).await.ok()?;
+            records.contains("_mta-sts").then_some(records)
+        };
+        let printed = until("the web listener is announced", seconds(30), complete).await?;
         let forger = format!("forger.test. TXT \"v=spf1 ip4:{FORGER} -all\"");
         let mut zones = vec![
             (DOMAIN, vec![printed]),
@@ -65,6 +76,7 @@ impl World {
         Ok(Self {
             postino,
             remote,
+            pebble,
             _rspamd: rspamd,
             _policy_host: policy_host,
             _names: names,

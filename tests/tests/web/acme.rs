@@ -7,11 +7,11 @@ use anyhow::{Context, Result};
 use postino_tests::Postino;
 use postino_tests::cluster::Cluster;
 use postino_tests::dns::Dns;
+use postino_tests::pebble::{BLOCKED, Pebble};
 use postino_tests::process::{Process, binary, read_ports};
 use postino_tests::wait::{seconds, until};
 
 use crate::metric;
-use crate::pebble::{BLOCKED, Pebble};
 
 const HOST: &str = "mail.example.org";
 const DAY: u64 = 86_400;

@@ -2,7 +2,6 @@
 
 mod acme;
 mod files;
-mod pebble;
 
 use std::net::SocketAddr;
 

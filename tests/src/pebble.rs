@@ -6,35 +6,41 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Result;
-use postino_tests::dns::Dns;
-use postino_tests::pki::Ca;
-use postino_tests::process::Process;
-use postino_tests::program::run;
-use postino_tests::wait::{seconds, until};
 use serde_json::json;
 
-use crate::curl;
+use crate::dns::Dns;
+use crate::pki::Ca;
+use crate::process::Process;
+use crate::program::run;
+use crate::wait::{seconds, until};
 
 /// A domain for which the CA refuses to issue.
-pub(crate) const BLOCKED: &str = "blocked.test";
+pub const BLOCKED: &str = "blocked.test";
 
-pub(crate) struct Pebble {
+/// A running CA.
+pub struct Pebble {
     process: Process,
     address: SocketAddr,
     /// Where the CA validates.
-    pub(crate) web: SocketAddr,
+    pub web: SocketAddr,
     /// The root of the certificates that it issues.
-    root: PathBuf,
+    pub root: PathBuf,
     https: Ca,
 }
 
 impl Pebble {
     /// Starts a CA whose certificates last `validity` seconds.
-    pub(crate) async fn start(dns: &Dns, validity: u64) -> Result<Self> {
+    pub async fn start(dns: &Dns, validity: u64) -> Result<Self> {
+        let web = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        Self::start_for(dns, validity, web).await
+    }
+
+    /// The same, validating at the port of `web`.
+    pub async fn start_for(dns: &Dns, validity: u64, web: SocketAddr) -> Result<Self> {
         let https = Ca::new().await?;
         let issued = https.issue(&["localhost"]).await?;
         let free = || TcpListener::bind("127.0.0.1:0")?.local_addr();
-        let (address, management, web) = (free()?, free()?, free()?);
+        let (address, management) = (free()?, free()?);
         let config = json!({ "pebble": {
             "listenAddress": address,
             "managementListenAddress": management,
@@ -54,8 +60,9 @@ impl Pebble {
         let process = Process::start(&mut command, &file("pebble.log"))?;
         let url = format!("https://localhost:{}/roots/0", management.port());
         let trusted = https.file().display().to_string();
-        let root = async || curl(&url, &["--cacert", &trusted]).await.ok();
-        let root = until("pebble answers", seconds(30), root).await?.1;
+        let fetch = ["-sf", "--noproxy", "*", "--cacert", &trusted, &url];
+        let root = async || run("curl", &fetch).await.ok()?.success().ok();
+        let root = until("pebble answers", seconds(30), root).await?;
         std::fs::write(file("root.pem"), root)?;
         Ok(Self {
             process,
@@ -67,7 +74,7 @@ impl Pebble {
     }
 
     /// The flags that make a process use this CA.
-    pub(crate) fn flags(&self) -> Vec<String> {
+    pub fn flags(&self) -> Vec<String> {
         let settings = [
             "hostname=mail.example.org".to_owned(),
             "acme.enabled=true".to_owned(),
@@ -87,7 +94,7 @@ impl Pebble {
     }
 
     /// How many certificates it has issued.
-    pub(crate) fn issued(&self) -> usize {
+    pub fn issued(&self) -> usize {
         self.process
             .output()
             .matches("Issued certificate serial")
@@ -95,7 +102,7 @@ impl Pebble {
     }
 
     /// The certificate at a TLS port, if it is this CA's and valid for the name.
-    pub(crate) async fn verify(&self, port: SocketAddr, name: &str) -> Option<String> {
+    pub async fn verify(&self, port: SocketAddr, name: &str) -> Option<String> {
         let (port, root) = (port.to_string(), self.root.display().to_string());
         let arguments = [
             "s_client",
@@ -112,9 +119,9 @@ impl Pebble {
     }
 
     /// Waits for such a certificate.
-    pub(crate) async fn certificate(&self, port: SocketAddr, name: &str) -> Result<String> {
+    pub async fn certificate(&self, port: SocketAddr, name: &str) -> Result<String> {
         let what = format!("{port} has a certificate for {name}");
         let found = until(&what, seconds(60), async || self.verify(port, name).await).await;
-        found.map_err(|error| error.context(postino_tests::process::tail(&self.process.output())))
+        found.map_err(|error| error.context(crate::process::tail(&self.process.output())))
     }
 }
