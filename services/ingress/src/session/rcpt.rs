@@ -216,16 +216,19 @@ mod tests {
 
     #[test]
     fn spam_reaches_local_members_only_and_is_never_dropped_silently() {
-        let bob = || local("bob@example.org", 8);
-        let with = |targets| {
+        let (bob, far) = (|| local("bob@example.org", 8), || remote("x@example.net"));
+        let with = |recipients: Vec<Vec<Target>>| {
             let mut transaction = transaction();
-            transaction.add("bob".into(), vec![bob()], 9).expect("room");
-            transaction.add("alias".into(), targets, 9).expect("room");
-            transaction.drop_forwarding().map(|()| transaction.targets)
+            for targets in recipients {
+                transaction.add("alias".into(), targets, 9).expect("room");
+            }
+            let dropped = transaction.drop_forwarding("is classed as spam");
+            dropped.map(|()| transaction.targets)
         };
-        assert_eq!(with(vec![remote("x@example.net"), bob()]), Ok(vec![bob()]));
-        let refusal = with(vec![remote("x@example.net")]).expect_err("refused");
-        assert_eq!(refusal.code(), 550);
+        assert_eq!(with(vec![vec![far(), bob()]]), Ok(vec![bob()]));
+        let beside_a_mailbox = with(vec![vec![far()], vec![bob()]]);
+        assert_eq!(beside_a_mailbox.expect_err("refused").code(), 550);
+        assert_eq!(with(vec![vec![far()]]).expect_err("refused").code(), 550);
     }
 
     #[test]
