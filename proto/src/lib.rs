@@ -8,6 +8,7 @@ mod destination;
 mod dkim;
 mod email;
 pub mod fault;
+mod options;
 mod route;
 mod secret;
 mod tracking;
@@ -63,3 +64,6 @@ pub const WEB_SITE: &str = "site";
 
 /// The key of the `RecordKind::Cluster` record that has the cluster's first feature level.
 pub const CREATED_AT_LEVEL: &str = "created-at-level";
+
+/// The key of the `RecordKind::Cluster` record that has the control group's current feature level.
+pub const FEATURE_LEVEL: &str = "feature-level";

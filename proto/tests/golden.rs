@@ -31,6 +31,7 @@ fn envelopes_are_golden() {
             shard: 2,
         }),
         orcpt: "o".into(),
+        notify: None,
     };
     let origin = Origin {
         client_address: "x".into(),
@@ -54,12 +55,35 @@ fn envelopes_are_golden() {
         spam: false,
         delivery_fields: Vec::new(),
         forward_path: String::new(),
+        tls: 0,
+        utf8_header: false,
     };
     check(
         envelope,
         "0a0361406212130a0363406412036540661a040801100222016f180120012a0169300238\
          0742130a01781201681a017020042a0367406832016e4a033c6d3e",
     );
+}
+
+#[test]
+fn extension_options_are_golden() {
+    use postino_proto::mail::v1::{Notify, TlsOption};
+    let recipient = |notify| Recipient {
+        notify: Some(notify),
+        ..Recipient::default()
+    };
+    let all = Notify {
+        success: true,
+        failure: true,
+        delay: true,
+    };
+    let envelope = Envelope {
+        recipients: vec![recipient(all), recipient(Notify::default())],
+        tls: TlsOption::Required.into(),
+        utf8_header: true,
+        ..Envelope::default()
+    };
+    check(envelope, "1209a201060801100118011203a20100a80101b00101");
 }
 
 #[test]

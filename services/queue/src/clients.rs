@@ -172,6 +172,7 @@ impl Routing for RoutingClient {
         sender: Option<&Domain>,
     ) -> Result<Option<Result<Route, Reply>>, CallError> {
         let request = FindRouteRequest {
+            tls: 0,
             domain: domain.to_string(),
             sender_domain: sender.map(Domain::to_string).unwrap_or_default(),
             ..FindRouteRequest::default()

@@ -179,6 +179,7 @@ mod tests {
             original: address.to_owned(),
             local: (shard > 0).then_some(LocalTarget { account: 1, shard }),
             orcpt: String::new(),
+            notify: None,
         };
         let state = |(index, &(status, next_attempt_ms)): (usize, &(RecipientStatus, u64))| {
             RecipientState {

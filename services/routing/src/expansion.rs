@@ -290,6 +290,7 @@ impl<'a> Expansion<'a> {
             original,
             local,
             orcpt: String::new(),
+            notify: None,
         });
     }
 

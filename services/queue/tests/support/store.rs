@@ -96,6 +96,7 @@ impl MemoryStore {
                 original,
                 local,
                 orcpt: String::new(),
+                notify: None,
             }
         };
         let envelope = Envelope {
@@ -533,6 +534,7 @@ impl Routing for MemoryRouting {
             original: address.to_owned(),
             local,
             orcpt: String::new(),
+            notify: None,
         };
         match address {
             "nobody@example.org" => Ok(Err(Reply::new(

@@ -98,7 +98,10 @@ pub(super) async fn show(context: &Context, queue_id: String) -> Result<Letter, 
             spool_of(context, &group)?.get_letter(request).await?
         }
     };
-    Ok(letter.into_inner())
+    let mut letter = letter.into_inner();
+    // `GetLetter` holds every REQUIRETLS message, which concerns only queues of older releases.
+    letter.remote_held &= !letter.envelope.as_ref().is_some_and(|it| it.requires_tls());
+    Ok(letter)
 }
 
 /// Makes one letter due now, or all.

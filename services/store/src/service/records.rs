@@ -81,6 +81,14 @@ impl SharedRecords {
         key: String,
     ) -> Result<Option<Record>, Status> {
         let group = self.0.replica(ShardId::CONTROL)?;
+        if kind == RecordKind::Cluster && key == postino_proto::FEATURE_LEVEL {
+            return Ok(Some(Record {
+                key,
+                value: self.0.level(ShardId::CONTROL).to_string().into(),
+                version: 1,
+                expires_ms: 0,
+            }));
+        }
         let found = self.0.read(&group, move |snapshot, space| {
             records::find(snapshot, space, (kind, &key), now_ms()).map_err(broken)
         });

@@ -164,7 +164,10 @@ impl Spool for Context {
         let letter = self.shards.read(&group, move |snapshot, space| {
             convert::letter(snapshot, space, &id).map_err(broken)
         });
-        Ok(Response::new(letter.await?.ok_or_else(no_letter)?))
+        let mut letter = letter.await?.ok_or_else(no_letter)?;
+        // A queue that reads due messages here is of a release that ignores REQUIRETLS.
+        letter.remote_held |= letter.envelope.as_ref().is_some_and(|it| it.requires_tls());
+        Ok(Response::new(letter))
     }
 
     type ReadBodyStream = Pages<BodyChunk>;
@@ -435,11 +438,13 @@ fn letter_command(
     let mut local = Vec::new();
     let mut any_local = false;
     for (recipient, target) in (0..).zip(&envelope.recipients) {
+        // The queue delivers it then, and makes the DSN.
+        let wants_success = target.notified().success;
         let Some(target) = &target.local else {
             continue;
         };
         any_local = true;
-        if target.shard == id.shard().get() {
+        if target.shard == id.shard().get() && !wants_success {
             local.push(DeliverTarget {
                 recipient,
                 account: target.account,

@@ -238,6 +238,7 @@ pub(crate) fn envelope(to: &[Option<Account>]) -> Envelope {
             shard: target.shard,
         }),
         orcpt: String::new(),
+        notify: None,
     };
     Envelope {
         reverse_path: "x@example.net".into(),

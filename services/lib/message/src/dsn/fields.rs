@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use postino_types::EmailAddress;
 
-use super::{Action, RecipientReport, Report, printable};
+use super::{Action, RecipientReport, Report, Success, printable};
 use crate::date::{DateTime, format_date};
 
 /// Columns after which a field is folded, where it has a blank.
@@ -14,7 +14,7 @@ const MAX_VALUE: usize = 4000;
 /// Octets without a blank that are written on one line.
 const MAX_WORD: usize = 900;
 
-pub(super) fn write(report: &Report<'_>, out: &mut Vec<u8>) {
+pub(super) fn write(report: &Report<'_>, successes: &[Success<'_>], out: &mut Vec<u8>) {
     out.extend_from_slice(b"Content-Type: message/delivery-status\r\n\r\n");
     field(
         "Reporting-MTA",
@@ -29,6 +29,23 @@ pub(super) fn write(report: &Report<'_>, out: &mut Vec<u8>) {
     for recipient in report.recipients {
         out.extend_from_slice(b"\r\n");
         write_recipient(recipient, out);
+    }
+    for success in successes {
+        out.extend_from_slice(b"\r\n");
+        write_success(success, out);
+    }
+}
+
+fn write_success(success: &Success<'_>, out: &mut Vec<u8>) {
+    if let Some(original) = success.original {
+        field("Original-Recipient", original, out);
+    }
+    field("Final-Recipient", &typed_address(success.address), out);
+    field("Action", success.handed.action(), out);
+    field("Status", "2.0.0", out);
+    if let Some((mta, reply)) = success.remote {
+        field("Remote-MTA", &format!("dns; {}", mta_name(mta)), out);
+        field("Diagnostic-Code", &format!("smtp; {reply}"), out);
     }
 }
 

@@ -8,6 +8,7 @@
 mod fields;
 mod original;
 pub(crate) mod quoted_printable;
+mod success;
 mod text;
 
 use postino_types::{Domain, EmailAddress, EnhancedStatus};
@@ -15,6 +16,17 @@ use postino_types::{Domain, EmailAddress, EnhancedStatus};
 use crate::compose::{date_field, message_id};
 use crate::header::first_field;
 use crate::message_id::message_ids;
+
+pub use success::{Handed, Success};
+
+/// What a notification may have beside its [`Report`].
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Extras<'a> {
+    /// Recipients whose success is reported.
+    pub successes: &'a [Success<'a>],
+    /// The message came with SMTPUTF8: its addresses and header are shown as UTF-8 (RFC 6533).
+    pub global: bool,
+}
 
 /// A notification to be made. Times are Unix seconds.
 #[derive(Debug, Clone)]
@@ -94,15 +106,20 @@ pub fn compose(report: &Report<'_>) -> Vec<u8> {
 
 /// The same from `MAILER-DAEMON` at another domain than the reporting host.
 pub fn compose_from(report: &Report<'_>, author: &Domain) -> Vec<u8> {
+    compose_with(report, author, Extras::default())
+}
+
+/// The same with successes, or about an internationalized message.
+pub fn compose_with(report: &Report<'_>, author: &Domain, extras: Extras<'_>) -> Vec<u8> {
     let boundary = boundary(report);
     let mut out = Vec::with_capacity(4096 + report.original.octets().len());
     write_header(report, author, &boundary, &mut out);
     delimiter(&boundary, &mut out);
-    text::write(report, &mut out);
+    text::write(report, extras, &mut out);
     delimiter(&boundary, &mut out);
-    fields::write(report, &mut out);
+    fields::write(report, extras.successes, &mut out);
     delimiter(&boundary, &mut out);
-    original::write(report.original, &mut out);
+    original::write(report.original, extras, &mut out);
     out.extend_from_slice(format!("\r\n--{boundary}--\r\n").as_bytes());
     out
 }
@@ -112,6 +129,8 @@ fn write_header(report: &Report<'_>, author: &Domain, boundary: &str, out: &mut 
     let failed = report.recipients.iter().any(|r| r.action == Action::Failed);
     let subject = if failed {
         "Undelivered mail returned to sender"
+    } else if report.recipients.is_empty() {
+        "Successful mail delivery report"
     } else {
         "Delayed mail"
     };

@@ -1,13 +1,12 @@
 //! The part that sends the letter, or its header, back (RFC 6522 sections 3 and 4).
 
-use super::Original;
-use super::quoted_printable;
+use super::{Extras, Original, quoted_printable};
 use crate::header::is_empty_line;
 
 /// RFC 5322 section 2.1.1: the longest line, without its end.
 const MAX_LINE: usize = 998;
 
-pub(super) fn write(original: Original<'_>, out: &mut Vec<u8>) {
+pub(super) fn write(original: Original<'_>, extras: Extras<'_>, out: &mut Vec<u8>) {
     match original {
         // A message/rfc822 must not be encoded (RFC 2046 section 5.2.1).
         Original::Message(message) if fits_seven_bit(message) => {
@@ -15,13 +14,18 @@ pub(super) fn write(original: Original<'_>, out: &mut Vec<u8>) {
             out.extend_from_slice(message);
         }
         Original::Message(octets) | Original::Header(octets) => {
-            write_header(header_of(octets), out)
+            write_header(header_of(octets), extras, out)
         }
     }
 }
 
-fn write_header(header: &[u8], out: &mut Vec<u8>) {
-    out.extend_from_slice(b"Content-Type: text/rfc822-headers\r\n");
+fn write_header(header: &[u8], extras: Extras<'_>, out: &mut Vec<u8>) {
+    // RFC 6533 section 4.3.
+    let kind = match extras.global && !header.is_ascii() && str::from_utf8(header).is_ok() {
+        true => "message/global-headers",
+        false => "text/rfc822-headers",
+    };
+    out.extend_from_slice(format!("Content-Type: {kind}\r\n").as_bytes());
     if fits_seven_bit(header) {
         out.extend_from_slice(b"\r\n");
         out.extend_from_slice(header);

@@ -240,3 +240,51 @@ proptest! {
         prop_assert_eq!(structure.root().children.len(), 3);
     }
 }
+
+#[test]
+fn python_reads_successes() {
+    let host: Domain = "mx.example.org".parse().expect("valid");
+    let (to, local, remote) = (
+        address("a@example.org"),
+        address("jörg@example.org"),
+        address("c@example.com"),
+    );
+    let successes = [
+        Success {
+            original: Some("rfc822;info@example.org"),
+            address: &local,
+            handed: Handed::Delivered,
+            remote: None,
+        },
+        Success {
+            original: None,
+            address: &remote,
+            handed: Handed::Relayed,
+            remote: Some(("mx.example.com", "250 taken")),
+        },
+    ];
+    let extras = Extras {
+        successes: &successes,
+        global: true,
+    };
+    let about = report(&to, &host, &[], Original::Header(LETTER));
+    let message = compose_with(&about, &host, extras);
+    assert!(message.is_ascii());
+    assert!(String::from_utf8_lossy(&message).contains("Subject: Successful mail delivery"));
+    let seen = python(&message);
+    for expected in [
+        "<jörg@example.org>:|delivered|to|the|mailbox",
+        "Original-Recipient = rfc822;info@example.org\n\
+         Final-Recipient = utf-8; j\\x{F6}rg@example.org\nAction = delivered\nStatus = 2.0.0\n--",
+        "Action = relayed\nStatus = 2.0.0\nRemote-MTA = dns; mx.example.com\n\
+         Diagnostic-Code = smtp; 250 taken\n--",
+        "defects []",
+    ] {
+        assert!(seen.contains(expected), "{expected} in {seen}");
+    }
+    let header = Original::Header("Subject: Grüße\r\n".as_bytes());
+    let message = compose_with(&report(&to, &host, &[], header), &host, extras);
+    let returned = "Content-Type: message/global-headers\r\n\
+                    Content-Transfer-Encoding: quoted-printable\r\n\r\nSubject: Gr=C3=BC=C3=9Fe\r\n";
+    assert!(String::from_utf8_lossy(&message).contains(returned));
+}

@@ -1,7 +1,7 @@
 //! The part that a person reads.
 
 use super::fields::mta_name;
-use super::{Action, RecipientReport, Report, printable};
+use super::{Action, Extras, RecipientReport, Report, printable, quoted_printable};
 use crate::date::{DateTime, format_date};
 
 /// Columns of the text.
@@ -10,14 +10,14 @@ const WIDTH: usize = 72;
 const MAX_WORD: usize = 500;
 const MAX_REASON: usize = 2000;
 
-pub(super) fn write(report: &Report<'_>, out: &mut Vec<u8>) {
+pub(super) fn write(report: &Report<'_>, extras: Extras<'_>, out: &mut Vec<u8>) {
     let is_failed = |r: &&RecipientReport<'_>| r.action == Action::Failed;
     let (failed, delayed): (Vec<_>, Vec<_>) = report.recipients.iter().partition(is_failed);
     let arrival = format_date(DateTime {
         seconds: report.arrival,
         offset_minutes: 0,
     });
-    let mut text = Text(String::new());
+    let mut text = Text(String::new(), extras.global);
     text.paragraph(
         "",
         &format!("This is the mail system at {}.", report.reporting_mta),
@@ -42,16 +42,34 @@ pub(super) fn write(report: &Report<'_>, out: &mut Vec<u8>) {
         );
         delayed.iter().for_each(|r| text.recipient(r));
     }
+    if !extras.successes.is_empty() {
+        text.paragraph(
+            "",
+            &format!("You asked for a delivery report on your message of {arrival}."),
+        );
+    }
+    for success in extras.successes {
+        let about = format!("<{}>: {}", success.address, success.handed.sentence());
+        text.paragraph("    ", &about);
+    }
     text.paragraph(
         "",
         &format!("The message is known here as {}.", report.queue_id),
     );
-    out.extend_from_slice(b"Content-Type: text/plain; charset=us-ascii\r\n\r\n");
-    out.extend_from_slice(text.0.trim_end().as_bytes());
+    let text = text.0.trim_end();
+    if text.is_ascii() {
+        out.extend_from_slice(b"Content-Type: text/plain; charset=us-ascii\r\n\r\n");
+        out.extend_from_slice(text.as_bytes());
+    } else {
+        out.extend_from_slice(b"Content-Type: text/plain; charset=utf-8\r\n");
+        out.extend_from_slice(b"Content-Transfer-Encoding: quoted-printable\r\n\r\n");
+        quoted_printable::encode(text.as_bytes(), out);
+    }
     out.extend_from_slice(b"\r\n");
 }
 
-struct Text(String);
+/// The text so far, and whether it keeps characters beyond ASCII.
+struct Text(String, bool);
 
 impl Text {
     fn recipient(&mut self, recipient: &RecipientReport<'_>) {
@@ -77,11 +95,14 @@ impl Text {
 
     /// Adds words in lines of the text's width, and an empty line.
     fn paragraph(&mut self, indent: &str, words: &str) {
-        let words = printable(words);
+        let words = match self.1 {
+            true => words.replace(char::is_control, " "),
+            false => printable(words),
+        };
         let mut column = 0;
         for word in words.split(' ').filter(|word| !word.is_empty()) {
-            // Printable text is ASCII: any cut is between characters.
-            let word = &word[..word.len().min(MAX_WORD)];
+            let end = word.char_indices().nth(MAX_WORD);
+            let word = end.map_or(word, |(end, _)| &word[..end]);
             if column > 0 && column + 1 + word.len() > WIDTH {
                 self.0.push_str("\r\n");
                 column = 0;
