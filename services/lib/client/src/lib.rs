@@ -34,6 +34,6 @@ pub use queue::QueueClient;
 pub use routing::{RoutingClient, RoutingClientConfig};
 pub use store::reports::REPORT_COUNTS_LIFETIME;
 pub use store::{BodyStream, StoreClient, StoreClientConfig};
-pub use tracker::{TRACKING_DELAY, Tracker};
+pub use tracker::{EventJson, TRACKING_DELAY, Tracker};
 pub use upload::{AcceptError, AcceptUpload, AppendUpload, UploadError};
 pub use within::InProcessListener;

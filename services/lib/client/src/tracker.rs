@@ -1,6 +1,7 @@
 //! Tracking events: each is one log line at once, and goes to the store's history in a batch.
 
 mod buffer;
+mod json;
 mod line;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,6 +18,7 @@ use tonic::Code;
 
 use crate::StoreClient;
 use buffer::Buffer;
+pub use json::EventJson;
 
 /// How long an event waits for others to share its commit.
 pub const TRACKING_DELAY: Duration = Duration::from_millis(200);

@@ -1,0 +1,80 @@
+//! A tracking event as commands print it and as the webhook sends it.
+
+use postino_proto::store::v1::TrackingEvent;
+use serde::Serialize;
+
+/// An event in JSON. Keys that do not apply are left out; deploy/tracking.md describes them.
+#[derive(Debug, Serialize)]
+pub struct EventJson<'a> {
+    cursor: u64,
+    at: String,
+    event: &'static str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    queue_id: &'a str,
+    trace_id: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    client: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    helo: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    user: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sender: Option<&'a str>,
+    recipients: &'a [String],
+    #[serde(skip_serializing_if = "str::is_empty")]
+    original_recipient: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    message_id: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    stage: &'a str,
+    reason: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    authentication: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    spam: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    remote: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    attempt: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_attempt: Option<String>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    mailbox: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    size: Option<u64>,
+}
+
+/// RFC 3339 with milliseconds.
+fn time(unix_ms: u64) -> String {
+    let at = i64::try_from(unix_ms).ok();
+    let at = at.and_then(|at| jiff::Timestamp::from_millisecond(at).ok());
+    at.map_or_else(String::new, |at| format!("{at:.3}"))
+}
+
+impl<'a> From<&'a TrackingEvent> for EventJson<'a> {
+    fn from(event: &'a TrackingEvent) -> Self {
+        Self {
+            cursor: event.cursor,
+            at: time(event.at_ms),
+            event: event.kind().name(),
+            queue_id: &event.queue_id,
+            trace_id: &event.trace_id,
+            client: &event.client,
+            helo: &event.helo,
+            user: &event.user,
+            sender: event.sender.as_deref(),
+            recipients: &event.recipients,
+            original_recipient: &event.original_recipient,
+            message_id: &event.message_id,
+            stage: &event.stage,
+            reason: &event.reason,
+            authentication: &event.authentication,
+            spam: &event.spam,
+            remote: &event.remote,
+            attempt: (event.attempt > 0).then_some(event.attempt),
+            next_attempt: (event.next_attempt_ms > 0).then(|| time(event.next_attempt_ms)),
+            mailbox: &event.mailbox,
+            size: (event.size > 0).then_some(event.size),
+        }
+    }
+}
