@@ -23,6 +23,12 @@ impl Envelope {
 }
 
 impl Recipient {
+    /// Whether the message goes on to the remote address that the client named, and not to the target
+    /// of an alias or of forwarding.
+    pub fn is_relayed(&self) -> bool {
+        self.local.is_none() && self.address == self.original
+    }
+
     /// The `X-Original-To` and `Delivered-To` (RFC 9228) fields of this recipient's copy; empty
     /// unless it is local. `also` lists further RCPT addresses that led to the same mailbox.
     pub fn delivery_fields(&self, also: &[String]) -> Bytes {

@@ -17,6 +17,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::app_password::AppPasswordAction;
+use super::forward::{self, ForwardAction};
 use super::next_step::{ACCOUNTS, ADDRESSES, APP_PASSWORDS, DOMAINS};
 use super::pages::{self, PAGE};
 use super::target::Target;
@@ -76,6 +77,11 @@ pub enum AccountAction {
     AppPassword {
         #[command(subcommand)]
         action: AppPasswordAction,
+    },
+    /// Forward an account's mail to other addresses.
+    Forward {
+        #[command(subcommand)]
+        action: ForwardAction,
     },
     /// Add accounts from a CSV file with lines of address,password.
     Import { file: PathBuf },
@@ -182,6 +188,7 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
             size,
             messages,
         } => set_quota(admin, address, size, messages, json).await?,
+        AccountAction::Forward { action } => forward::run(admin, action, json).await?,
         AccountAction::AppPassword { action } => app_password::run(admin, action, json).await?,
         AccountAction::Move {
             address,

@@ -5,6 +5,7 @@ use postino_client::AdminClient;
 use postino_proto::admin::v1::{AddDomainRequest, ListDomainsRequest, RemoveDomainRequest};
 use serde::Serialize;
 
+use super::domain_alias::{self, DOMAIN_ALIASES, DomainAliasAction};
 use super::next_step::DOMAINS;
 use super::pages::{self, PAGE};
 use super::setup::records::{self, CheckArgs, DnsArgs};
@@ -22,6 +23,11 @@ pub enum DomainCommand {
     Dns(Box<DnsArgs>),
     /// Compare those records with DNS, and say what to change. Exits with 1 unless all are good.
     Check(Box<CheckArgs>),
+    /// Domains whose addresses are those of another domain.
+    Alias {
+        #[command(subcommand)]
+        action: DomainAliasAction,
+    },
     /// The keys that sign a domain's mail.
     Dkim {
         #[command(subcommand)]
@@ -51,6 +57,10 @@ pub async fn run_command(command: DomainCommand, target: Target) -> Result<(), A
     let done = match command {
         DomainCommand::Directory(action) => return run(action, target).await,
         DomainCommand::Dkim { action } => return dkim::run(action, &target).await,
+        DomainCommand::Alias { action } => {
+            let done = domain_alias::run(action, &target).await;
+            return done.map_err(|error| error.or_see(DOMAIN_ALIASES, DOMAIN_ALIASES));
+        }
         DomainCommand::Dns(arguments) => records::print(*arguments, &target).await,
         DomainCommand::Check(arguments) => records::check(*arguments, &target).await,
     };

@@ -14,6 +14,8 @@ mod cluster_verify;
 mod cluster_wait;
 pub mod dkim;
 pub mod domain;
+pub mod domain_alias;
+pub mod forward;
 mod import;
 mod knock;
 pub mod lock;

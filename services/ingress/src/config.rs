@@ -8,6 +8,7 @@ use postino_smtp::{DataLimits, Syntax};
 use postino_types::Domain;
 use serde::{Deserialize, Serialize};
 
+use crate::private::{LmtpConfig, RelayConfig};
 use crate::spam::config::{MilterConfig, RspamdConfig, SpamConfig};
 
 /// Section `[ingress]`: SMTP in.
@@ -77,6 +78,10 @@ pub struct IngressConfig {
     pub rates: RatesConfig,
     /// SPF, DKIM, DMARC and ARC verification.
     pub authentication: AuthenticationConfig,
+    /// The relay listener.
+    pub relay: RelayConfig,
+    /// The LMTP listener.
+    pub lmtp: LmtpConfig,
 }
 
 /// Section `[ingress.authentication]`: SPF, DKIM, DMARC and ARC verification of incoming mail.
@@ -244,6 +249,8 @@ impl Default for IngressConfig {
             rspamd: RspamdConfig::default(),
             rates: RatesConfig::default(),
             authentication: AuthenticationConfig::default(),
+            relay: RelayConfig::default(),
+            lmtp: LmtpConfig::default(),
         }
     }
 }

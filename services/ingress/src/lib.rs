@@ -9,6 +9,7 @@ mod checks;
 mod cluster_age;
 mod config;
 mod metrics;
+mod private;
 mod rates;
 mod received;
 mod server;
@@ -31,6 +32,7 @@ pub use config::{
     AuthenticationConfig, DmarcMode, FromCheck, IngressConfig, RatesConfig, RecipientLimits,
     SyntaxMode,
 };
+pub use private::{LmtpConfig, RelayConfig};
 pub use spam::config::{MilterAddress, MilterConfig, OnFailure, RspamdConfig, SpamConfig};
 pub use spam::dns_list::DnsList;
 pub use spam::sender::SenderPattern;
@@ -50,15 +52,21 @@ pub struct IngressListeners {
     pub submission: Option<TcpListener>,
     /// SMTP for users, with TLS from the start (RFC 8314 section 3.3).
     pub submissions: Option<TcpListener>,
+    /// SMTP without AUTH for applications in listed networks.
+    pub relay: Option<TcpListener>,
+    /// LMTP for mail servers in listed networks.
+    pub lmtp: Option<TcpListener>,
 }
 
 impl IngressListeners {
-    /// Takes the ports named "smtp", "submission" and "submissions".
+    /// Takes the ports named "smtp", "submission", "submissions", "relay" and "lmtp".
     pub fn take(listeners: &mut Listeners) -> Self {
         Self {
             smtp: listeners.take("smtp"),
             submission: listeners.take("submission"),
             submissions: listeners.take("submissions"),
+            relay: listeners.take("relay"),
+            lmtp: listeners.take("lmtp"),
         }
     }
 }
@@ -119,6 +127,8 @@ pub async fn run_with_reports(
         (listeners.smtp, Port::Exchange),
         (listeners.submission, Port::Submission),
         (listeners.submissions.filter(|_| tls), Port::Submissions),
+        (listeners.relay, Port::Relay),
+        (listeners.lmtp, Port::Lmtp),
     ] {
         if let Some(listener) = listener {
             tasks.spawn(role(

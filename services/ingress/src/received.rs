@@ -14,6 +14,7 @@ pub(crate) struct Client<'a> {
     pub(crate) hello: &'a Hello,
     pub(crate) tls: Option<&'a TlsInfo>,
     pub(crate) login: Login,
+    pub(crate) lmtp: bool,
 }
 
 /// Whether the client had logged in.
@@ -29,6 +30,8 @@ impl Client<'_> {
     /// How it spoke (RFC 3848).
     pub(crate) fn protocol(&self) -> &'static str {
         match (self.hello, self.tls.is_some(), self.login) {
+            (_, false, _) if self.lmtp => "LMTP",
+            (_, true, _) if self.lmtp => "LMTPS",
             (Hello::Helo(_), ..) => "SMTP",
             (_, false, Login::None) => "ESMTP",
             (_, true, Login::None) => "ESMTPS",
@@ -94,6 +97,7 @@ mod tests {
             hello: &hello,
             tls: Some(&tls),
             login: Login::User,
+            lmtp: false,
         };
         let hostname = "mx.example.org".parse().expect("valid");
         let id = QueueId::mint(ShardId::new(1), 0, 0).expect("fits");

@@ -25,6 +25,10 @@ pub(crate) enum Port {
     Submission,
     /// From users, with TLS from the start.
     Submissions,
+    /// From applications in listed networks, without AUTH.
+    Relay,
+    /// From a mail server in a listed network, by LMTP.
+    Lmtp,
 }
 
 /// What all sessions of the process share.
@@ -44,15 +48,17 @@ pub(crate) struct Server {
 impl Port {
     /// Whether messages come here from their authors, and are completed (RFC 6409 section 8).
     pub(crate) fn is_submission(self) -> bool {
-        matches!(self, Self::Submission | Self::Submissions)
+        matches!(self, Self::Submission | Self::Submissions | Self::Relay)
     }
 
     /// As it is named in settings.
-    fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Exchange => "smtp",
             Self::Submission => "submission",
             Self::Submissions => "submissions",
+            Self::Relay => "relay",
+            Self::Lmtp => "lmtp",
         }
     }
 }
@@ -82,11 +88,16 @@ impl Server {
     /// Serves one port until the process stops.
     pub(crate) async fn serve(self: Arc<Self>, listener: TcpListener, port: Port) {
         let hostname = &self.surroundings.hostname;
+        let mut net = self.surroundings.net.clone();
+        if matches!(port, Port::Relay | Port::Lmtp) {
+            // These trust the client's address, so no PROXY header may state it.
+            net.proxy_protocol_from.clear();
+        }
         let acceptor = Acceptor {
-            config: self.surroundings.net.clone(),
+            config: net,
             implicit_tls: match port {
                 Port::Submissions => self.surroundings.tls.clone(),
-                Port::Exchange | Port::Submission => None,
+                Port::Exchange | Port::Submission | Port::Relay | Port::Lmtp => None,
             },
             rate: self.rates.connections.clone(),
             busy: Bytes::from(format!("421 4.3.2 {hostname} Too many connections\r\n")),
@@ -112,7 +123,7 @@ impl Server {
         Settings {
             hostname: self.surroundings.hostname.to_string(),
             role: match port {
-                Port::Exchange => Role::Exchange,
+                Port::Exchange | Port::Relay | Port::Lmtp => Role::Exchange,
                 Port::Submission | Port::Submissions => Role::Submission,
             },
             tls: match self.surroundings.tls {
@@ -120,7 +131,7 @@ impl Server {
                 None => TlsOffer::Unavailable,
             },
             auth: match port {
-                Port::Exchange => AuthOffer::Unavailable,
+                Port::Exchange | Port::Relay | Port::Lmtp => AuthOffer::Unavailable,
                 Port::Submission | Port::Submissions => AuthOffer::Offered,
             },
             plaintext_auth: match plaintext_allowed(policy, peer, None) {

@@ -139,6 +139,12 @@ pub(crate) struct RunArgs {
     /// SMTP for users, with TLS from the start.
     #[arg(long, value_name = "ADDR:PORT")]
     pub(crate) submissions: Option<SocketAddr>,
+    /// SMTP without AUTH, for applications in ingress.relay.networks.
+    #[arg(long, value_name = "ADDR:PORT")]
+    pub(crate) relay: Option<SocketAddr>,
+    /// LMTP, for mail servers in ingress.lmtp.networks.
+    #[arg(long, value_name = "ADDR:PORT")]
+    pub(crate) lmtp: Option<SocketAddr>,
     /// IMAP with STARTTLS.
     #[arg(long, value_name = "ADDR:PORT")]
     pub(crate) imap: Option<SocketAddr>,

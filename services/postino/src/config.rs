@@ -17,7 +17,7 @@ use postino_client::{RoutingClientConfig, StoreClientConfig};
 use postino_config::outbound::OutboundConfig;
 use postino_config::reports::ReportsConfig;
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
-use postino_ingress::IngressConfig;
+use postino_ingress::{IngressConfig, RelayConfig};
 use postino_net::NetConfig;
 use postino_queue::QueueConfig;
 use postino_routing::RoutingConfig;
@@ -71,6 +71,26 @@ impl Config {
         Ok(config)
     }
 
+    /// The same for `dev`, where the relay and LMTP listeners serve loopback unless the settings name
+    /// other networks.
+    pub(crate) fn load_for_dev(arguments: &RunArgs) -> Result<Self> {
+        let mut config = layered(arguments.config.as_deref(), &arguments.set)?;
+        config.take_flags(arguments);
+        let IngressConfig { relay, lmtp, .. } = &mut config.ingress;
+        for networks in [&mut relay.networks, &mut lmtp.networks] {
+            if networks.is_empty() {
+                *networks = postino_config::loopback();
+            }
+        }
+        if relay.sender_domains.is_empty() {
+            relay.sender_domains.push(RelayConfig::HOSTED.to_owned());
+        }
+        relay.check()?;
+        lmtp.check()?;
+        config.check()?;
+        Ok(config)
+    }
+
     fn take_flags(&mut self, arguments: &RunArgs) {
         let listen = &mut self.listen;
         for (flag, setting) in [
@@ -92,6 +112,8 @@ impl Config {
         if let Some(address) = arguments.web {
             listen.web = Some(Listen::At(address));
         }
+        listen.relay = arguments.relay.map(Listen::At).or(listen.relay);
+        listen.lmtp = arguments.lmtp.map(Listen::At).or(listen.lmtp);
         if let Some(data) = &arguments.data {
             self.data.clone_from(data);
         }
@@ -115,6 +137,12 @@ impl Config {
         self.outbound.check()?;
         self.reports.check()?;
         self.ingress.check()?;
+        if let Some(Listen::At(_)) = self.listen.relay {
+            self.ingress.relay.check()?;
+        }
+        if let Some(Listen::At(_)) = self.listen.lmtp {
+            self.ingress.lmtp.check()?;
+        }
         self.access.check()?;
         self.auth.check()?;
         self.tls.check()?;

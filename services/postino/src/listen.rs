@@ -64,6 +64,14 @@ pub(crate) struct ListenConfig {
     pub(crate) submission: Listen,
     /// SMTP for users, with TLS from the start.
     pub(crate) submissions: Listen,
+    /// SMTP without AUTH, for applications; see `[ingress.relay]`. Unset: off, but `postino dev` takes
+    /// 127.0.0.1:2526 or a free port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) relay: Option<Listen>,
+    /// LMTP, for a mail server in front; see `[ingress.lmtp]`. Unset: off, but `postino dev` takes
+    /// 127.0.0.1:2024 or a free port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lmtp: Option<Listen>,
     /// IMAP with STARTTLS.
     pub(crate) imap: Listen,
     /// IMAP with TLS from the start.
@@ -91,6 +99,8 @@ impl Default for ListenConfig {
             smtp: loopback(2525),
             submission: loopback(2587),
             submissions: loopback(2465),
+            relay: None,
+            lmtp: None,
             imap: loopback(2143),
             imaps: loopback(2993),
             pop3: loopback(2110),
@@ -111,6 +121,8 @@ impl ListenConfig {
             wanted.push(("smtp", self.smtp));
             wanted.push(("submission", self.submission));
             wanted.push(("submissions", self.submissions));
+            wanted.push(("relay", self.relay.unwrap_or(Listen::Off)));
+            wanted.push(("lmtp", self.lmtp.unwrap_or(Listen::Off)));
         }
         if roles.contains(&Role::Access) {
             wanted.push(("imap", self.imap));

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use postino_config::outbound::DomainPattern;
 use postino_config::{Duration, SettingError};
 use postino_types::EmailAddress;
 use serde::{Deserialize, Serialize};
@@ -14,7 +15,14 @@ use crate::transport::{TransportError, Transports};
 pub struct RoutingConfig {
     /// The transport map: "DOMAIN=HOST:PORT" for one domain, ".DOMAIN=HOST:PORT" for all below it,
     /// "*=HOST:PORT" for all other domains (a smart host). HOST is looked up by address, not by MX.
+    /// "DOMAIN=lmtp://HOST:PORT" delivers by LMTP.
     pub routes: Vec<String>,
+    /// Domains that are not hosted here, but whose mail is accepted from any client and passed on, as a
+    /// gateway or backup MX: "DOMAIN", or ".DOMAIN" for its subdomains. See deploy/routing.md.
+    pub relay_domains: Vec<String>,
+    /// Whether the next hop is asked about a recipient in a relay domain. While it does not answer,
+    /// "if-reachable" accepts the recipient and "required" defers it. "off" accepts every recipient.
+    pub verify_recipients: VerifyRecipients,
     /// Name server, ADDR:PORT; without it those of the system, or this machine if it names none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dns: Option<SocketAddr>,
@@ -60,6 +68,19 @@ pub struct RoutingConfig {
     pub max_lookups: usize,
 }
 
+/// Whether recipients in relay domains are verified.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum VerifyRecipients {
+    /// Never.
+    Off,
+    /// Yes, but recipients are accepted while the next hop does not answer.
+    #[default]
+    IfReachable,
+    /// Yes, and recipients are deferred while the next hop does not answer.
+    Required,
+}
+
 /// Which addresses of hosts are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -77,6 +98,8 @@ impl Default for RoutingConfig {
     fn default() -> Self {
         Self {
             routes: Vec::new(),
+            relay_domains: Vec::new(),
+            verify_recipients: VerifyRecipients::default(),
             dns: None,
             postmaster: None,
             own_addresses: Vec::new(),
@@ -125,7 +148,14 @@ pub struct Checked {
 impl RoutingConfig {
     /// Checks every setting; to be called before anything starts.
     pub fn check(&self) -> Result<Checked, RoutingConfigError> {
+        let names_domains = |entry: &String| {
+            DomainPattern::parse(entry).is_some_and(|pattern| pattern != DomainPattern::Any)
+        };
         let rules = [
+            (
+                self.relay_domains.iter().all(names_domains),
+                "relay_domains takes DOMAIN and .DOMAIN",
+            ),
             (self.alias_targets > 0, "alias_targets must not be 0"),
             (self.max_hosts > 0, "max_hosts must not be 0"),
             (self.max_addresses > 0, "max_addresses must not be 0"),
@@ -174,6 +204,7 @@ mod tests {
         };
         assert!(bad(|c| c.routes.push("x".into())).starts_with("routing.routes: "));
         assert!(bad(|c| c.postmaster = Some("x".into())).starts_with("routing.postmaster: "));
+        assert!(bad(|c| c.relay_domains.push("*".into())).starts_with("routing.relay_domains "));
         assert!(bad(|c| c.max_hosts = 0).starts_with("routing.max_hosts "));
         assert!(bad(|c| c.min_ttl = Duration::days(2)).starts_with("routing.min_ttl "));
     }

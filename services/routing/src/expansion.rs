@@ -85,6 +85,9 @@ pub struct Expansion<'a> {
     refusal: Option<Reply>,
     /// The postmaster of ours that the letter is for, or that an alias leads to.
     postmaster: Option<Open>,
+    follows_forwarding: bool,
+    /// The first account that keeps no copy. It gets the message if nobody else does.
+    bypassed: Option<(String, LocalTarget)>,
 }
 
 impl<'a> Expansion<'a> {
@@ -102,12 +105,21 @@ impl<'a> Expansion<'a> {
             limited: false,
             refusal: None,
             postmaster: None,
+            follows_forwarding: true,
+            bypassed: None,
         };
         match rules.starting_point(recipient) {
             Some(address) => expansion.push(address, 0),
             None => expansion.refuse(unknown_user()),
         }
         expansion
+    }
+
+    /// Stops at accounts. To receive an account's forwarded mail is no right to send from its address.
+    #[must_use]
+    pub(crate) fn without_forwarding(mut self) -> Self {
+        self.follows_forwarding = false;
+        self
     }
 
     /// What to do next. Calling it again without an answer gives the same step.
@@ -157,7 +169,10 @@ impl<'a> Expansion<'a> {
             self.refuse(too_many());
         }
         if self.open.is_empty() && self.targets.is_empty() && self.refusal.is_none() {
-            self.last_resort();
+            match self.bypassed.take() {
+                Some((address, local)) => self.target(address, Some(local)),
+                None => self.last_resort(),
+            }
         }
     }
 
@@ -168,9 +183,19 @@ impl<'a> Expansion<'a> {
                     account: entry.account,
                     shard: entry.shard,
                 };
-                if self.accounts.insert(entry.account) {
-                    self.limited |= entry.quota_octets > 0 || entry.quota_messages > 0;
-                    self.target(open.address.to_string(), Some(local));
+                if !self.accounts.insert(entry.account) {
+                    return;
+                }
+                let forward = entry.forward.as_ref().filter(|_| self.follows_forwarding);
+                let address = open.address.to_string();
+                self.limited |= entry.quota_octets > 0 || entry.quota_messages > 0;
+                if forward.is_some_and(|forward| forward.no_copy) {
+                    self.bypassed.get_or_insert((address, local));
+                } else {
+                    self.target(address, Some(local));
+                }
+                if let Some(forward) = forward.filter(|_| self.refusal.is_none()) {
+                    self.alias(&open, &forward.targets);
                 }
             }
             AccountState::Creating => self.refuse(Reply::new(

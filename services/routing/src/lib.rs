@@ -14,6 +14,7 @@ mod outbound;
 pub mod plan;
 pub mod planner;
 pub mod records;
+mod relay;
 mod reporting;
 mod reputation;
 mod routing;

@@ -1,6 +1,7 @@
 //! The `Routing` gRPC service.
 
 mod outbound;
+mod relay;
 
 use postino_proto::mail::v1::LocalTarget;
 use postino_proto::routing::v1::routing_server::{Routing, RoutingServer};
@@ -21,6 +22,7 @@ use crate::metrics::Metrics;
 use crate::outbound::Policies;
 use crate::plan::Planned;
 use crate::planner::{Planner, TimedPlan};
+use crate::relay::RelayDomains;
 use crate::transport::NextHop;
 
 /// Answers for routing.
@@ -31,6 +33,7 @@ pub struct RoutingService<R, D> {
     metrics: Metrics,
     policies: Option<Policies>,
     forwarding: Option<Forwarding>,
+    relay_domains: Option<RelayDomains>,
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {
@@ -43,6 +46,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             metrics,
             policies: None,
             forwarding: None,
+            relay_domains: None,
         }
     }
 
@@ -96,7 +100,8 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         address: &EmailAddress,
     ) -> Result<bool, DirectoryUnavailable> {
         let recipient = Recipient::Address(address.clone());
-        let (step, _) = self.expand(&recipient, Relay::Denied).await?;
+        let expansion = Expansion::new(&self.rules, &recipient, Relay::Denied);
+        let (step, _) = self.finish(expansion.without_forwarding()).await?;
         let leads_there = match step {
             Step::Targets(targets) => targets
                 .iter()
@@ -118,7 +123,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             _ => Ok(None),
         };
         match reversed.map_err(|error| DirectoryUnavailable(error.to_string()))? {
-            None => self.expand(recipient, relay).await,
+            None => self.expand_or_relay(recipient, relay).await,
             Some(Err(refusal)) => Ok((Step::Refused(refusal), None)),
             Some(Ok(sender)) => {
                 let (mut step, limited) = self
@@ -140,7 +145,14 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         recipient: &Recipient,
         relay: Relay,
     ) -> Result<(Step, Option<LocalTarget>), DirectoryUnavailable> {
-        let mut expansion = Expansion::new(&self.rules, recipient, relay);
+        self.finish(Expansion::new(&self.rules, recipient, relay))
+            .await
+    }
+
+    async fn finish(
+        &self,
+        mut expansion: Expansion<'_>,
+    ) -> Result<(Step, Option<LocalTarget>), DirectoryUnavailable> {
         loop {
             match expansion.step() {
                 Step::Lookup(address) => expansion.answer(self.directory.lookup(&address).await?),

@@ -100,24 +100,45 @@ enum Pattern {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Transports {
     routes: HashMap<Pattern, NextHop>,
+    /// The next hops that speak LMTP.
+    lmtp: Vec<NextHop>,
 }
 
 impl Transports {
     /// Reads entries `DOMAIN=HOST:PORT`, `.DOMAIN=HOST:PORT` (all below it) and `*=HOST:PORT`; a
-    /// later entry for the same pattern replaces an earlier one.
+    /// later entry for the same pattern replaces an earlier one. `lmtp://HOST:PORT` names an LMTP server.
     pub fn parse<S: AsRef<str>>(
         entries: impl IntoIterator<Item = S>,
     ) -> Result<Self, TransportError> {
+        let mut lmtp = Vec::new();
         let parse = |entry: S| {
             let entry = entry.as_ref();
             let (pattern, hop) = entry
                 .split_once('=')
                 .ok_or_else(|| TransportError::Form(entry.to_owned()))?;
-            Ok((parse_pattern(pattern.trim())?, hop.trim().parse()?))
+            let pattern = parse_pattern(pattern.trim())?;
+            let Some(server) = hop.trim().strip_prefix("lmtp://") else {
+                return Ok((pattern, hop.trim().parse()?));
+            };
+            let server: NextHop = server.parse()?;
+            // Also if the port is missing: LMTP has none of its own, and must not use SMTP's (RFC 2033
+            // section 5).
+            if server.port == crate::site::SMTP_PORT {
+                return Err(TransportError::NextHop(hop.trim().to_owned()));
+            }
+            lmtp.push(server.clone());
+            Ok((pattern, server))
         };
-        Ok(Self {
-            routes: entries.into_iter().map(parse).collect::<Result<_, _>>()?,
-        })
+        let routes = entries
+            .into_iter()
+            .map(parse)
+            .collect::<Result<_, TransportError>>()?;
+        Ok(Self { routes, lmtp })
+    }
+
+    /// Whether the map sends a domain's mail to an LMTP server.
+    pub(crate) fn is_lmtp(&self, domain: &Domain) -> bool {
+        self.find(domain).is_some_and(|hop| self.lmtp.contains(hop))
     }
 
     /// Where the map sends a domain's mail; `None` leaves it to the DNS. Address literals are
@@ -215,6 +236,17 @@ mod tests {
         ] {
             assert!(bad.parse::<NextHop>().is_err(), "{bad:?}");
         }
+    }
+
+    #[test]
+    fn lmtp_needs_its_scheme_and_a_port() {
+        let map = Transports::parse(["a.test=lmtp://store:24", "b.test=lmtp:24"]).expect("valid");
+        let is_lmtp = |name: &str| map.is_lmtp(&name.parse().expect("domain"));
+        assert_eq!(
+            ["a.test", "b.test", "c.test"].map(is_lmtp),
+            [true, false, false]
+        );
+        assert!(Transports::parse(["a.test=lmtp://store"]).is_err());
     }
 
     #[test]

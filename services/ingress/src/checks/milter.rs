@@ -88,6 +88,8 @@ impl Session {
             Port::Exchange => "smtp",
             Port::Submission => "submission",
             Port::Submissions => "submissions",
+            Port::Relay => "relay",
+            Port::Lmtp => "lmtp",
         };
         let connect = [
             ("j", self.check.hostname.as_str()),
@@ -248,11 +250,11 @@ fn verdict(decision: Decision) -> Verdict {
 
 /// Junk would not stop a user's message to other servers, so that is rejected instead.
 fn quarantine(client: &Client) -> Verdict {
-    match client.user {
-        Some(_) => {
+    match client.is_submitter() {
+        true => {
             let status = EnhancedStatus::permanent(7, 1);
             Verdict::Refuse(Reply::new(550, status, "Rejected by a filter"))
         }
-        None => Verdict::Spam,
+        false => Verdict::Spam,
     }
 }

@@ -139,6 +139,18 @@ pub(crate) struct Client {
     pub(crate) user: Option<(AccountId, String)>,
 }
 
+impl Client {
+    /// Whether it is a user, or an application on the relay listener.
+    pub(crate) fn is_submitter(&self) -> bool {
+        self.user.is_some() || self.port == Port::Relay
+    }
+
+    /// Whether its address says nothing about the message: it submits it, or is a server in front.
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.is_submitter() || self.port == Port::Lmtp
+    }
+}
+
 /// A transaction.
 #[derive(Debug, Clone)]
 pub(crate) struct Mail {

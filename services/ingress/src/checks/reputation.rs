@@ -171,7 +171,7 @@ struct Session {
 impl Stages for Session {
     fn mail<'a>(&'a mut self, mail: &'a Mail) -> Pending<'a> {
         Box::pin(async move {
-            if mail.client.user.is_none() {
+            if !mail.client.is_trusted() {
                 self.assessment = Some(self.check.assess(mail).await);
             }
             Outcome::default()

@@ -174,7 +174,7 @@ impl Stages for Session {
                     observation.span.record("spam.score", report.score);
                     let client = &message.mail.client;
                     outcome.verdict = observation.decided(verdict(&report, client));
-                    if client.user.is_none() {
+                    if !client.is_submitter() {
                         outcome
                             .edits
                             .extend(status_fields(&report, &outcome.verdict));
@@ -213,7 +213,7 @@ fn verdict(report: &Report, client: &Client) -> Verdict {
         let text = report.smtp_message.as_deref().unwrap_or(default);
         text.chars().filter(char::is_ascii).take(400).collect()
     };
-    match (report.action, client.user.is_some()) {
+    match (report.action, client.is_submitter()) {
         (Action::SoftReject, _) => {
             let status = EnhancedStatus::temporary(7, 1);
             Verdict::Defer(Reply::new(451, status, text("Try again later")))

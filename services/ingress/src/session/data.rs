@@ -21,6 +21,7 @@ use super::{Session, unavailable};
 use crate::checks::SessionChecks;
 use crate::config::SyntaxMode;
 use crate::received::{Client, Login};
+use crate::server::Port;
 
 /// A letter that comes in.
 pub(super) struct Letter {
@@ -44,6 +45,7 @@ pub(super) struct Trace {
     hello: postino_smtp::server::Hello,
     tls: Option<postino_net::TlsInfo>,
     login: Login,
+    lmtp: bool,
 }
 
 impl Letter {
@@ -119,6 +121,7 @@ impl Session {
         let trace = Trace {
             hello: hello.clone(),
             tls: connection.tls().cloned(),
+            lmtp: self.port == Port::Lmtp,
             login: match self.user {
                 Some(_) if self.server.config.hide_client => Login::HiddenUser,
                 Some(_) => Login::User,
@@ -133,7 +136,7 @@ impl Session {
             authenticated_account: user.map_or(0, |user| user.account.get()),
             authenticated_address: user.map(|u| u.address.to_string()).unwrap_or_default(),
             ingress: self.server.surroundings.hostname.to_string(),
-            relay_listener: false,
+            relay_listener: self.port == Port::Relay,
         };
         Ok(Letter {
             upload: store.accept(id, transaction.announced),
@@ -247,6 +250,7 @@ impl Trace {
             hello: &self.hello,
             tls: self.tls.as_ref(),
             login: self.login,
+            lmtp: self.lmtp,
         }
     }
 }

@@ -6,6 +6,7 @@ use postino_types::{EmailAddress, EnhancedStatus, Reply, ReversePath};
 use super::Session;
 use super::mail::Transaction;
 use crate::config::FromCheck;
+use crate::server::Port;
 
 impl Session {
     /// Whether the `From:` of a submitted letter is the user's, unless any may be there
@@ -15,6 +16,11 @@ impl Session {
         transaction: &Transaction,
         structure: &Structure,
     ) -> Result<(), Reply> {
+        if self.port == Port::Relay {
+            return self
+                .check_relay_from(&transaction.reverse_path, structure)
+                .await;
+        }
         let (Some(user), FromCheck::Owned) = (&self.user, self.server.config.from_check) else {
             return Ok(());
         };
@@ -43,7 +49,7 @@ fn is_sender(reverse_path: &ReversePath, address: &EmailAddress) -> bool {
 }
 
 /// Whether the header is too long to be kept whole; the empty line behind it never is.
-fn is_cut(structure: &Structure) -> bool {
+pub(super) fn is_cut(structure: &Structure) -> bool {
     let kept = structure.header.len() as u64 + 2;
     structure.root().header.len() > kept
 }

@@ -15,6 +15,7 @@ use super::originals::Originals;
 use super::rcpt::Place;
 use super::{Session, unavailable};
 use crate::checks::{Client, Mail};
+use crate::server::Port;
 
 /// A letter's envelope as it comes to be, and the span that is the root of its trace.
 pub(super) struct Transaction {
@@ -97,6 +98,12 @@ impl Session {
                 let of = account.map_or("network", |_| "user");
                 self.server.metrics.letter_limited(of);
                 Verdict::Refuse(too_many_letters())
+            }
+            (None, ReversePath::Address(address)) if self.port == Port::Relay => {
+                let checked = self.check_relay_sender(address).instrument(span.clone());
+                checked
+                    .await
+                    .map_or_else(Verdict::Refuse, |()| Verdict::Accept)
             }
             // Notifications of the user's program, such as of having read something.
             (None, _) | (Some(_), ReversePath::Null) => Verdict::Accept,

@@ -13,6 +13,7 @@ mod header;
 mod mail;
 mod originals;
 mod outbound;
+mod private;
 mod rcpt;
 mod replace;
 mod separator;
@@ -25,6 +26,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use postino_client::credential::Authenticated;
 use postino_net::{Connection, Wire};
+use postino_smtp::client::Protocol;
 use postino_smtp::server::{self as machine, Action, Channel, Event};
 use postino_types::{EnhancedStatus, Reply};
 use tokio::task::{JoinError, JoinSet};
@@ -90,6 +92,9 @@ enum Next {
 impl Session {
     /// Serves a connection until it ends.
     pub(crate) async fn run(server: Arc<Server>, connection: Connection, port: Port) {
+        if !server.admits(&connection, port) {
+            return Box::pin(server.turn_away(connection, port)).await;
+        }
         let peer = connection.peer_address();
         let channel = match connection.tls() {
             Some(_) => Channel::Tls,
@@ -99,11 +104,17 @@ impl Session {
         let span = tracing::info_span!(parent: None, "smtp.session", client.address = %peer.ip());
         let accepted_by = Instant::now() + server.config.session_timeout.get();
         let syntax = server.config.syntax.into();
+        let protocol = match port {
+            Port::Lmtp => Protocol::Lmtp,
+            _ => Protocol::Smtp,
+        };
         let mut session = Self {
             server,
             peer,
             port,
-            machine: machine::Session::new(settings, channel).with_syntax(syntax),
+            machine: machine::Session::new(settings, channel)
+                .with_syntax(syntax)
+                .with_protocol(protocol),
             user: None,
             transaction: None,
             letter: None,

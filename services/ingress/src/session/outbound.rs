@@ -10,6 +10,7 @@ use super::mail::Transaction;
 use super::{Session, unavailable};
 use crate::checks::{Outcome, Verdict};
 use crate::config::RecipientLimits;
+use crate::server::Port;
 
 impl Session {
     /// Lets a message go to its remote recipients. Returns the reverse-path that they get, if that is
@@ -21,10 +22,13 @@ impl Session {
         structure: &Structure,
         outcome: &Outcome,
     ) -> Result<String, Reply> {
-        let mut remote = transaction
-            .targets
-            .iter()
-            .filter(|target| target.local.is_none());
+        if self.port == Port::Relay {
+            return Ok(String::new());
+        }
+        // Mail for a relay domain keeps its sender, and that domain's server decides about spam.
+        let mut remote = transaction.targets.iter().filter(|target| {
+            target.local.is_none() && (self.user.is_some() || !target.is_relayed())
+        });
         let Some(first) = remote.next() else {
             return Ok(String::new());
         };
@@ -118,7 +122,7 @@ impl Session {
 }
 
 impl Transaction {
-    /// Removes the remote targets, without a DSN: the sender may be forged. If a recipient would then get no
+    /// Removes forwarding targets, without a DSN: the sender may be forged. If a recipient would then get no
     /// copy at all, the message is refused, so that the sender of a false positive learns of it.
     pub(super) fn drop_forwarding(&mut self, reason: &str) -> Result<(), Reply> {
         if self.has_remote_only {
@@ -126,7 +130,8 @@ impl Transaction {
             return Err(Reply::new(550, EnhancedStatus::permanent(7, 1), text));
         }
         let before = self.targets.len();
-        self.targets.retain(|target| target.local.is_some());
+        self.targets
+            .retain(|target| target.local.is_some() || target.is_relayed());
         let dropped = before - self.targets.len();
         tracing::info!(reason, dropped, "message not forwarded");
         Ok(())

@@ -13,7 +13,9 @@ use postino_types::{EmailAddress, EnhancedStatus, Reply};
 use tracing::Instrument;
 
 use super::mail::Transaction;
+use super::private::not_hosted;
 use super::{Session, unavailable};
+use crate::server::Port;
 
 /// What routing said of a recipient.
 pub(super) struct Resolved {
@@ -30,7 +32,7 @@ impl Session {
         let recipient = rcpt.recipient.to_string();
         let request = ResolveRequest {
             recipient: recipient.clone(),
-            authenticated_account: self.user.as_ref().map_or(0, |user| user.account.get()),
+            authenticated_account: self.relaying_account(),
             announced: Some(self.transaction.as_ref().map_or(0, |mail| mail.announced)),
         };
         let resolving = async move {
@@ -58,6 +60,9 @@ impl Session {
             return;
         };
         let refusal = match verdict(answer) {
+            Ok(targets) if self.port == Port::Lmtp && targets.iter().any(Target::is_relayed) => {
+                Err(not_hosted())
+            }
             Ok(targets) => {
                 let checked = checks.rcpt(&recipient).instrument(transaction.span.clone());
                 let checked = checked.await;
@@ -109,6 +114,8 @@ impl Transaction {
             let text = "Too many recipients after aliases";
             return Err(Reply::new(452, EnhancedStatus::temporary(5, 3), text));
         }
+        // Spam for a relay domain is passed on.
+        let is_relayed = new.iter().any(|(_, target)| target.is_relayed());
         for (place, target) in new {
             if self.places.insert(place) {
                 self.targets.push(target);
@@ -117,7 +124,7 @@ impl Transaction {
         for (_, target) in known {
             self.originals.add(target);
         }
-        self.has_remote_only |= is_remote_only;
+        self.has_remote_only |= is_remote_only && !is_relayed;
         self.accepted.push(recipient);
         Ok(())
     }
@@ -229,6 +236,20 @@ mod tests {
         let beside_a_mailbox = with(vec![vec![far()], vec![bob()]]);
         assert_eq!(beside_a_mailbox.expect_err("refused").code(), 550);
         assert_eq!(with(vec![vec![far()]]).expect_err("refused").code(), 550);
+    }
+
+    #[test]
+    fn spam_for_a_relay_domain_is_passed_on() {
+        let address = "x@relayed.test";
+        let relayed = Target {
+            original: address.into(),
+            ..remote(address)
+        };
+        let mut transaction = transaction();
+        let added = transaction.add(address.into(), vec![relayed.clone()], 9);
+        added.expect("room");
+        assert_eq!(transaction.drop_forwarding("is classed as spam"), Ok(()));
+        assert_eq!(transaction.targets, [relayed]);
     }
 
     #[test]

@@ -44,7 +44,7 @@ impl ClientDns {
     /// The name of a client. Users and local programs do not wait for a lookup.
     pub(crate) async fn name(&self, client: &Client) -> ClientName {
         let address = client.address.ip().to_canonical();
-        if client.user.is_some() || address.is_loopback() {
+        if client.is_trusted() || address.is_loopback() {
             return ClientName::Unchecked;
         }
         let request = LookUpClientRequest {

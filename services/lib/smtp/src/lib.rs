@@ -5,7 +5,7 @@
 //! bytes and events and say what is to be done; `postino-net` and the services do it.
 //!
 //! Covered: RFC 5321 with SIZE (1870), PIPELINING (2920), ENHANCEDSTATUSCODES (2034), STARTTLS
-//! (3207), AUTH PLAIN and LOGIN (4954, 4616), 8BITMIME (6152), and the client side of LMTP (2033).
+//! (3207), AUTH PLAIN and LOGIN (4954, 4616), 8BITMIME (6152), and LMTP (2033).
 
 pub mod client;
 mod command;

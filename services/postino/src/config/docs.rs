@@ -4,13 +4,14 @@
 use std::collections::BTreeMap;
 
 /// Where the structs are that make up [`super::Config`].
-const SOURCES: [&str; 23] = [
+const SOURCES: [&str; 24] = [
     include_str!("../config.rs"),
     include_str!("../listen.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
     include_str!("../../../routing/src/config.rs"),
     include_str!("../../../queue/src/config.rs"),
     include_str!("../../../ingress/src/config.rs"),
+    include_str!("../../../ingress/src/private.rs"),
     include_str!("../../../access/src/config.rs"),
     include_str!("../../../access/src/imap/config.rs"),
     include_str!("../../../access/src/pop3/config.rs"),

@@ -37,10 +37,11 @@ const ADMIN: Duration = Duration::from_secs(30);
 
 /// Everything in one process, with demo accounts.
 pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
-    let config = Config::load(&arguments)?;
+    let config = Config::load_for_dev(&arguments)?;
     let auth = config.auth.clone();
     let mut process = Process::prepare(config, Role::ALL.to_vec()).await?;
     web::bind_for_dev(&mut process)?;
+    ingress::bind_for_dev(&mut process)?;
     process.start().await?;
     let endpoint = process
         .endpoint

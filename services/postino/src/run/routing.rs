@@ -31,6 +31,11 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         process.store.clone(),
         &process.registry,
     )?;
+    let routing = routing.with_relay_domains(
+        &process.config.routing,
+        &process.config.outbound,
+        &process.registry,
+    )?;
     let (routing, outbound) = routing.servers(process.channels.max_message());
     grpc.add(routing);
     grpc.add(outbound);

@@ -11,6 +11,8 @@ pub(crate) enum Sender {
     Unauthenticated,
     /// A user, and the domain of the address that they logged in with.
     Account { id: u64, domain: Option<Domain> },
+    /// A client of the relay listener. Ingress has checked the domain of its From field.
+    Application,
     /// The queue, which made a DSN.
     System,
 }
@@ -26,6 +28,9 @@ impl Sender {
                 id: origin.authenticated_account,
                 domain: address.ok().map(|address| address.domain().clone()),
             };
+        }
+        if origin.relay_listener {
+            return Self::Application;
         }
         let had_client = !origin.client_address.is_empty() || !origin.protocol.is_empty();
         match had_client || !envelope.reverse_path.is_empty() {

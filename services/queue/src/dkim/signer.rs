@@ -62,6 +62,7 @@ impl Signer {
         };
         match sender {
             Sender::Unauthenticated => Ok(None),
+            Sender::Application => self.keyring.of(from.domain().as_str()).await,
             Sender::System => self.keyring.enclosing(from.domain()).await,
             Sender::Account { id, domain } => {
                 let Some(keys) = self.keyring.of(from.domain().as_str()).await? else {

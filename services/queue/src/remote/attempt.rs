@@ -31,6 +31,7 @@ pub(super) struct Target {
     pub(super) host: String,
     pub(super) address: SocketAddr,
     pub(super) security: Security,
+    pub(super) lmtp: bool,
 }
 
 impl std::fmt::Display for Target {
@@ -225,6 +226,7 @@ fn targets(
             host: host.name.clone(),
             address: SocketAddr::new(address, port),
             security: security.clone(),
+            lmtp: hop.lmtp,
         };
         addresses.map(target).collect()
     };

@@ -183,6 +183,7 @@ mod tests {
             host: format!("mx{number}"),
             address: ([192, 0, 2, number], 25).into(),
             security: crate::remote::security::Security::May,
+            lmtp: false,
         }
     }
 

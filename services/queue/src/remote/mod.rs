@@ -115,11 +115,17 @@ impl Parcel {
             let address = envelope.recipient(index)?.parsed_address().ok()?;
             Some((index, address))
         };
+        // A relay domain gets the original sender, even if the message is also forwarded.
+        let mut named = recipients
+            .iter()
+            .filter_map(|&index| envelope.recipient(index));
+        let reverse_path = match named.any(|recipient| recipient.is_relayed()) {
+            true => envelope.parsed_reverse_path(),
+            false => envelope.remote_reverse_path(),
+        };
         Ok(Self {
             id,
-            reverse_path: envelope
-                .remote_reverse_path()
-                .map_err(|_| broken("the reverse-path is no address"))?,
+            reverse_path: reverse_path.map_err(|_| broken("the reverse-path is no address"))?,
             recipients: recipients.iter().filter_map(address).collect(),
             size: letter.size,
             eight_bit: envelope.eight_bit,

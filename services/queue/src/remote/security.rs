@@ -102,7 +102,11 @@ impl Security {
 
 /// Whether a route needs more than a queue of an older release would do.
 pub(super) fn is_secured(route: &Route) -> bool {
-    !route.smart_host.is_empty() || route.hops.iter().any(|hop| hop.tls() != TlsLevel::May)
+    !route.smart_host.is_empty()
+        || route
+            .hops
+            .iter()
+            .any(|hop| hop.lmtp || hop.tls() != TlsLevel::May)
 }
 
 /// The smart host of a route, with the password as its file has it now. An error defers the message.

@@ -434,7 +434,7 @@ impl Session {
 }
 
 fn machine_settings(tls: TlsUse, target: &Target, settings: &SessionSettings) -> Settings {
-    use postino_smtp::client::TlsUse as MachineTls;
+    use postino_smtp::client::{Protocol, TlsUse as MachineTls};
     let tls = match tls {
         TlsUse::Never => MachineTls::Never,
         TlsUse::IfOffered => MachineTls::Opportunistic,
@@ -443,6 +443,10 @@ fn machine_settings(tls: TlsUse, target: &Target, settings: &SessionSettings) ->
     let relay = target.security.relay();
     Settings {
         tls,
+        protocol: match target.lmtp {
+            true => Protocol::Lmtp,
+            false => Protocol::Smtp,
+        },
         credentials: relay.and_then(|relay| relay.credentials.clone()),
         ..Settings::new(settings.hello.clone())
     }

@@ -339,6 +339,7 @@ mod tests {
             host: "mx.example".into(),
             address: ([192, 0, 2, 1], 25).into(),
             security: crate::remote::security::Security::May,
+            lmtp: false,
         }
     }
 

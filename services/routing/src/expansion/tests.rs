@@ -1,6 +1,6 @@
 use std::collections::HashMap;
 
-use postino_proto::store::v1::AliasEntry;
+use postino_proto::store::v1::{AliasEntry, Forward};
 use proptest::prelude::*;
 
 use super::*;
@@ -25,6 +25,14 @@ impl Directory {
     fn limited(mut self, address: &str) -> Self {
         if let Some(Entry::Account(entry)) = self.0.get_mut(address) {
             entry.quota_octets = 1000;
+        }
+        self
+    }
+
+    fn forward(mut self, address: &str, targets: &[&str], no_copy: bool) -> Self {
+        let targets = targets.iter().map(|&target| target.to_owned()).collect();
+        if let Some(Entry::Account(entry)) = self.0.get_mut(address) {
+            entry.forward = Some(Forward { targets, no_copy });
         }
         self
     }
@@ -122,6 +130,26 @@ fn resolve_with(rules: &Rules, directory: &Directory, to: &str, relay: Relay) ->
 
 fn resolve(to: &str) -> String {
     resolve_with(&rules(), &directory(), to, Relay::Denied)
+}
+
+#[test]
+fn forwarding_ends_and_loses_no_message() {
+    let (alice, bob) = ("alice@example.org", "bob@example.org");
+    for (target, no_copy, expected) in [
+        ("x@far.test", false, "alice@example.org>1 x@far.test>0"),
+        ("x@far.test", true, "x@far.test>0"),
+        ("al@example.org", false, "alice@example.org>1"),
+        // Bob forwards to Alice, and keeps no copy.
+        (bob, false, "alice@example.org>1"),
+        (bob, true, "alice@example.org>1"),
+        ("gone@example.org", true, "alice@example.org>1"),
+    ] {
+        let directory = directory()
+            .forward(alice, &[target], no_copy)
+            .forward(bob, &[alice], true);
+        let found = resolve_with(&rules(), &directory, alice, Relay::Denied);
+        assert_eq!(found, expected, "{target} {no_copy}");
+    }
 }
 
 #[test]

@@ -47,7 +47,23 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         (routing, outbound)
     }
 
-    async fn route(&self, domain: &Domain, sender: Option<&Domain>) -> Result<Route, Reply> {
+    pub(super) async fn route(
+        &self,
+        domain: &Domain,
+        sender: Option<&Domain>,
+    ) -> Result<Route, Reply> {
+        let mut route = self.route_by_settings(domain, sender).await?;
+        if route.smart_host.is_empty() && self.planner.transports().is_lmtp(domain) {
+            route.hops.iter_mut().for_each(|hop| hop.lmtp = true);
+        }
+        Ok(route)
+    }
+
+    async fn route_by_settings(
+        &self,
+        domain: &Domain,
+        sender: Option<&Domain>,
+    ) -> Result<Route, Reply> {
         let Some(policies) = &self.policies else {
             let plan = self.traced_plan(domain, None).await;
             return Requirement::fixed(TlsLevel::May).apply(domain, plan);
@@ -101,10 +117,13 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
     /// The answer to `Routing.Plan`. If `Hosts` cannot express the route, the call fails: the older
     /// queue then postpones the message without counting an attempt, so it cannot bounce.
     pub(super) async fn plain_plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, Status> {
+        let too_old = || Status::failed_precondition("this route needs Outbound.FindRoute");
+        if self.planner.transports().is_lmtp(domain) {
+            return Err(too_old());
+        }
         let Some(policies) = &self.policies else {
             return Ok(self.traced_plan(domain, None).await);
         };
-        let too_old = || Status::failed_precondition("this route needs Outbound.FindRoute");
         let routes = self.planner.transports();
         // The request does not name the sender.
         let rank = routes.rank(domain);

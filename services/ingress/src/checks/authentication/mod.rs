@@ -76,7 +76,7 @@ impl Authentication {
 impl Check for Authentication {
     fn open(&self, client: &Client) -> Option<Box<dyn Stages>> {
         let ip = client.address.ip().to_canonical();
-        if client.user.is_some() || self.0.config.exempt.iter().any(|net| net.contains(&ip)) {
+        if client.is_trusted() || self.0.config.exempt.iter().any(|net| net.contains(&ip)) {
             return None;
         }
         Some(Box::new(Verifier {

@@ -5,6 +5,7 @@ use postino_types::Reply;
 use super::action::{Action, HandOver, Verdict};
 use super::replies;
 use super::session::{Counts, Session, State};
+use crate::client::Protocol;
 use crate::{DataEvent, DataReceiver};
 
 /// A letter that comes in.
@@ -83,6 +84,7 @@ impl Session {
         self.state = State::Commands;
         match outcome {
             HandOver::Accepted(id) => {
+                self.repeat_for_lmtp(&replies::queued(id));
                 self.transaction = None;
                 self.counts = Counts {
                     failed_logins: self.counts.failed_logins,
@@ -94,7 +96,19 @@ impl Session {
         }
     }
 
+    /// LMTP answers the final dot once for each accepted recipient (RFC 2033 section 4.2). A message is
+    /// stored for all of them or for none, so the replies are equal. Sends all but the last.
+    fn repeat_for_lmtp(&mut self, reply: &Reply) {
+        let accepted = self.transaction.as_ref().map_or(0, |mail| mail.accepted);
+        if self.protocol == Protocol::Lmtp && reply.code() != 421 {
+            for _ in 1..accepted {
+                self.reply(reply.clone());
+            }
+        }
+    }
+
     fn letter_refused(&mut self, reply: Reply) {
+        self.repeat_for_lmtp(&reply);
         self.reset();
         self.error(reply);
     }

@@ -7,6 +7,7 @@ use super::action::{Action, Verdict};
 use super::replies;
 use super::session::{Channel, Hello, Login, Session, State, Transaction};
 use super::settings::{AuthOffer, PlaintextAuth, TlsOffer};
+use crate::client::Protocol;
 use crate::{
     BodyKind, Command, CommandError, Internationalized, LineError, MailCommand, RcptCommand,
 };
@@ -59,6 +60,14 @@ impl Session {
     }
 
     fn on_command(&mut self, command: Command) {
+        // RFC 2033 section 4.1.
+        let command = match (command, self.protocol) {
+            (Command::Lhlo(name), Protocol::Lmtp) => Command::Ehlo(name),
+            (Command::Helo(_) | Command::Ehlo(_), Protocol::Lmtp) => {
+                return self.error(Reply::plain(500, "This is an LMTP server, use LHLO"));
+            }
+            (command, _) => command,
+        };
         let stage = match (&self.hello, &self.transaction) {
             (_, Some(_)) => Stage::Transaction,
             (Some(_), None) => Stage::Greeted,

@@ -10,6 +10,7 @@ use super::action::{Action, Event, Ticket, Verdict};
 use super::body::Body;
 use super::replies;
 use super::settings::{Role, Settings};
+use crate::client::Protocol;
 use crate::sasl::Exchange;
 use crate::{ClientName, LineReader, Syntax, encode_reply, sasl};
 
@@ -52,6 +53,7 @@ pub struct Session {
     pub(super) actions: VecDeque<Action>,
     pub(super) counts: Counts,
     pub(super) syntax: Syntax,
+    pub(super) protocol: Protocol,
     input: BytesMut,
     lines: LineReader,
     output: BytesMut,
@@ -123,6 +125,7 @@ impl Session {
             actions: VecDeque::new(),
             counts: Counts::default(),
             syntax: Syntax::Strict,
+            protocol: Protocol::Smtp,
             input: BytesMut::new(),
             output: BytesMut::new(),
             slots: VecDeque::new(),
@@ -139,6 +142,13 @@ impl Session {
     pub fn with_syntax(mut self, syntax: Syntax) -> Self {
         self.lines = self.lines.with_syntax(syntax);
         self.syntax = syntax;
+        self
+    }
+
+    /// Sets the protocol; a new session speaks SMTP. In LMTP, `LHLO` counts as [`Hello::Ehlo`].
+    #[must_use]
+    pub fn with_protocol(mut self, protocol: Protocol) -> Self {
+        self.protocol = protocol;
         self
     }
 

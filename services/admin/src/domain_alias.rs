@@ -1,0 +1,78 @@
+//! `postino domain alias`.
+
+use clap::Subcommand;
+use postino_proto::admin::v1::{
+    AddDomainAliasRequest, ListDomainAliasesRequest, RemoveDomainAliasRequest,
+};
+use serde::Serialize;
+use serde_json::json;
+
+use super::target::Target;
+use super::{AdminError, output, pages};
+
+/// The next step if a domain alias is missing.
+pub(super) const DOMAIN_ALIASES: &str = "postino domain alias list shows the domain aliases";
+
+/// The subcommands of `postino domain alias`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum DomainAliasAction {
+    /// Deliver mail for NAME@DOMAIN to NAME@TARGET. Both domains must have been added.
+    Add {
+        domain: String,
+        #[arg(value_name = "TARGET")]
+        target_domain: String,
+    },
+    /// List the domain aliases.
+    List,
+    /// End a domain alias; the domain stays hosted.
+    Remove { domain: String },
+}
+
+#[derive(Serialize)]
+struct Row {
+    domain: String,
+    target: String,
+}
+
+pub(super) async fn run(action: DomainAliasAction, target: &Target) -> Result<(), AdminError> {
+    let (admin, json) = (target.admin()?, target.json);
+    match action {
+        DomainAliasAction::Add {
+            domain,
+            target_domain: target,
+        } => {
+            let request = AddDomainAliasRequest {
+                domain: domain.clone(),
+                target: target.clone(),
+            };
+            admin.add_domain_alias(request).await?;
+            let sentence = format!("{domain} is an alias of {target}");
+            output::done(json, &sentence, &Row { domain, target });
+        }
+        DomainAliasAction::List => {
+            let rows = pages::all(
+                |row: &Row| &row.domain,
+                async |after_domain| {
+                    let request = ListDomainAliasesRequest { after_domain };
+                    let page = admin.list_domain_aliases(request).await?;
+                    let rows = page.aliases.into_iter().map(|alias| Row {
+                        domain: alias.domain,
+                        target: alias.target,
+                    });
+                    Ok((rows.collect(), page.more))
+                },
+            );
+            output::rows(json, &["domain", "target"], &rows.await?);
+        }
+        DomainAliasAction::Remove { domain } => {
+            let request = RemoveDomainAliasRequest {
+                domain: domain.clone(),
+            };
+            admin.remove_domain_alias(request).await?;
+            let sentence = format!("{domain} is no longer an alias");
+            output::done(json, &sentence, &json!({ "domain": domain }));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,76 @@
+//! `postino account forward`.
+
+use clap::Subcommand;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{GetForwardRequest, SetForwardRequest};
+use serde::Serialize;
+
+use super::{AdminError, output};
+
+/// The subcommands of `postino account forward`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum ForwardAction {
+    /// Forward an account's mail to these addresses, in place of any earlier ones.
+    Set {
+        address: String,
+        #[arg(required = true)]
+        targets: Vec<String>,
+        /// Keep no copy in the account's mailbox.
+        #[arg(long)]
+        no_copy: bool,
+    },
+    /// Show where an account's mail is forwarded.
+    Show { address: String },
+    /// Stop forwarding an account's mail.
+    Clear { address: String },
+}
+
+#[derive(Serialize)]
+struct Row {
+    address: String,
+    targets: Vec<String>,
+    keeps_copy: bool,
+}
+
+pub(super) async fn run(
+    admin: &AdminClient,
+    action: ForwardAction,
+    json: bool,
+) -> Result<(), AdminError> {
+    let set = async |address: String, targets: Vec<String>, no_copy: bool| {
+        let request = SetForwardRequest {
+            address: address.clone(),
+            targets,
+            no_copy,
+        };
+        admin.set_forward(request).await.map(|_| address)
+    };
+    let address = match action {
+        ForwardAction::Set {
+            address,
+            targets,
+            no_copy,
+        } => set(address, targets, no_copy).await?,
+        ForwardAction::Clear { address } => set(address, Vec::new(), false).await?,
+        ForwardAction::Show { address } => address,
+    };
+    let request = GetForwardRequest {
+        address: address.clone(),
+    };
+    let forward = admin.get_forward(request).await?.forward;
+    let forward = forward.unwrap_or_default();
+    let targets = forward.targets.join(", ");
+    let sentence = match (targets.is_empty(), forward.no_copy) {
+        (true, _) => format!("{address} does not forward"),
+        (false, false) => format!("{address} forwards to {targets} and keeps a copy"),
+        (false, true) => format!("{address} forwards to {targets} and keeps no copy"),
+    };
+    let row = Row {
+        address,
+        targets: forward.targets,
+        keeps_copy: !forward.no_copy,
+    };
+    output::done(json, &sentence, &row);
+    Ok(())
+}

@@ -1,0 +1,51 @@
+//! Recipients in relay domains.
+
+use postino_config::outbound::OutboundConfig;
+use postino_proto::mail::v1::LocalTarget;
+use postino_telemetry::Registry;
+use postino_types::Recipient;
+
+use super::RoutingService;
+use crate::config::RoutingConfig;
+use crate::directory::{Directory, DirectoryUnavailable};
+use crate::dns::Dns;
+use crate::expansion::{Relay, Step};
+use crate::outbound::OutboundError;
+use crate::relay::RelayDomains;
+
+impl<R: Directory, D: Dns> RoutingService<R, D> {
+    /// Accepts recipients in `routing.relay_domains` from any client.
+    pub fn with_relay_domains(
+        mut self,
+        routing: &RoutingConfig,
+        outbound: &OutboundConfig,
+        registry: &Registry,
+    ) -> Result<Self, OutboundError> {
+        self.relay_domains = RelayDomains::new(routing, outbound, &self.rules.hostname, registry)?;
+        Ok(self)
+    }
+
+    /// The expansion of a recipient. A hosted domain is never relayed, even if it is listed.
+    pub(super) async fn expand_or_relay(
+        &self,
+        recipient: &Recipient,
+        relay: Relay,
+    ) -> Result<(Step, Option<LocalTarget>), DirectoryUnavailable> {
+        let (domains, address) = match (&self.relay_domains, recipient, relay) {
+            (Some(domains), Recipient::Address(address), Relay::Denied)
+                if domains.covers(address) =>
+            {
+                (domains, address)
+            }
+            _ => return self.expand(recipient, relay).await,
+        };
+        let (step, limited) = self.expand(recipient, Relay::Allowed).await?;
+        if matches!(&step, Step::Targets(targets) if targets.iter().any(|t| t.is_relayed())) {
+            let route = self.route(address.domain(), None);
+            if let Some(reply) = Box::pin(domains.refusal(address, route)).await {
+                return Ok((Step::Refused(reply), None));
+            }
+        }
+        Ok((step, limited))
+    }
+}
