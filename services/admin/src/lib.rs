@@ -15,6 +15,7 @@ mod cluster_wait;
 pub mod dkim;
 pub mod domain;
 pub mod domain_alias;
+pub mod events;
 pub mod forward;
 mod import;
 mod knock;

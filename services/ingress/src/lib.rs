@@ -137,12 +137,15 @@ pub async fn run_with_reports(
             ));
         }
     }
+    let sessions = tasks.join_all();
+    let serving = server.tracker.save_during(&server.clients.store, sessions);
+    let serving = role(Role::Ingress, serving);
     let Some(counts) = counts else {
-        tasks.join_all().await;
+        serving.await;
         return;
     };
     tokio::select! {
-        _ = tasks.join_all() => {}
+        _ = serving => {}
         () = role(Role::Ingress, counts.keep_saving()) => {}
     }
     let saved = tokio::time::timeout(LAST_SAVE, role(Role::Ingress, counts.save()));

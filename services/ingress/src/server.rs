@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use postino_client::Tracker;
 use postino_net::{
-    Acceptor, Connection, LetterMemory, Shutdown, TlsAcceptor, plaintext_allowed, serve_sessions,
+    Acceptor, Connection, LetterMemory, Shutdown, TlsAcceptor, plaintext_allowed,
+    serve_observed_sessions,
 };
 use postino_smtp::server::{AuthOffer, PlaintextAuth, Role, Settings, TlsOffer};
 use tokio::net::TcpListener;
@@ -13,7 +15,7 @@ use crate::checks::{Checks, DmarcCounts};
 use crate::cluster_age::ClusterAge;
 use crate::metrics::Metrics;
 use crate::rates::Rates;
-use crate::session::Session;
+use crate::session::{Session, unserved};
 use crate::{Clients, IngressConfig, Surroundings};
 
 /// Which port a connection came in by.
@@ -38,6 +40,7 @@ pub(crate) struct Server {
     pub(crate) surroundings: Surroundings,
     pub(crate) shutdown: Shutdown,
     pub(crate) metrics: Metrics,
+    pub(crate) tracker: Tracker,
     pub(crate) rates: Rates,
     pub(crate) checks: Checks,
     pub(crate) cluster_age: ClusterAge,
@@ -75,6 +78,7 @@ impl Server {
         Arc::new(Self {
             cluster_age: ClusterAge::new(clients.store.clone()),
             checks: Checks::new(&config, &clients, &surroundings, counts),
+            tracker: Tracker::new(postino_telemetry::Role::Ingress, &surroundings.registry),
             rates: Rates::new(&config.rates),
             memory: LetterMemory::new(config.letter_memory, &config.rates.exempt),
             config,
@@ -107,8 +111,10 @@ impl Server {
             metrics: self.metrics.listeners.of(port.as_str()),
         };
         let shutdown = self.shutdown.clone();
+        let tracker = self.tracker.clone();
+        let observer = move |peer, why| unserved(&tracker, peer, &why);
         let session = move |connection| Session::run(Arc::clone(&self), connection, port);
-        serve_sessions(listener, acceptor, shutdown, session).await;
+        serve_observed_sessions(listener, acceptor, shutdown, observer, session).await;
     }
 
     /// The certificate, for STARTTLS.

@@ -14,6 +14,7 @@ use postino_admin::backup::{BackupAction, RestoreArgs};
 use postino_admin::certificates::CertificatesArgs;
 use postino_admin::cluster::ClusterAction;
 use postino_admin::domain::DomainCommand;
+use postino_admin::events::EventsArgs;
 use postino_admin::queue::QueueAction;
 use postino_admin::reports::ReportsArgs;
 use postino_admin::setup::SetupArgs;
@@ -83,8 +84,10 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
-    /// Tell the story of a letter: where it came from, each attempt, and where it is now.
+    /// Show the delivery history of a message, or search for messages and refusals.
     Trace(TraceArgs),
+    /// Print tracking events as they happen: acceptances, refusals, deliveries, deferrals and bounces.
+    Events(EventsArgs),
     /// Show the DMARC and TLS reports that other mail systems have sent about the hosted domains.
     Reports(ReportsArgs),
     /// Write an account's mail to files that other programs read.

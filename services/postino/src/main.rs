@@ -70,9 +70,15 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         }
         Command::Alias { action, target } => (target.json, admin::alias::run(action, target).await),
         Command::Queue { action, target } => (target.json, admin::queue::run(action, target).await),
-        Command::Trace(TraceArgs { queue_id, target }) => {
-            (target.json, admin::trace::run(&queue_id, target).await)
-        }
+        Command::Trace(TraceArgs {
+            queue_id,
+            search,
+            target,
+        }) => match queue_id {
+            Some(queue_id) => (target.json, admin::trace::run(&queue_id, target).await),
+            None => (target.json, admin::trace::search(search, target).await),
+        },
+        Command::Events(arguments) => (arguments.target.json, admin::events::run(arguments).await),
         Command::Reports(arguments) => {
             (arguments.target.json, admin::reports::run(arguments).await)
         }

@@ -1,11 +1,15 @@
 //! Section `[queue]`.
 
+use std::path::PathBuf;
+
 use postino_config::{ByteSize, Duration, SettingError};
+use postino_proto::store::v1::TrackingKind;
 use serde::{Deserialize, Serialize};
 
 use crate::feedback::Limits;
 use crate::lease::Terms;
 use crate::schedule::Schedule;
+use crate::webhook::Url;
 
 /// Section `[queue]`: the delivery queue.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -57,6 +61,8 @@ pub struct QueueConfig {
 
     /// Settings of delivery to other servers.
     pub remote: RemoteConfig,
+    /// Sending tracking events to an HTTP endpoint.
+    pub webhook: WebhookConfig,
 
     /// Letters settled in one commit.
     pub settle_letters: usize,
@@ -162,6 +168,7 @@ impl Default for QueueConfig {
             internal_retry: Duration::secs(1),
             one_trace: Duration::mins(15),
             remote: RemoteConfig::default(),
+            webhook: WebhookConfig::default(),
             settle_letters: 256,
             settle_size: ByteSize::mib(1),
             settle_delay: Duration::default(),
@@ -258,6 +265,7 @@ impl QueueConfig {
                 "remote.connection_letters must not be 0",
             ),
         ];
+        self.webhook.check()?;
         postino_config::check("queue", &rules)
     }
 
@@ -291,6 +299,40 @@ impl QueueConfig {
             min_pause: remote.site_min_pause.min(self.min_backoff).get(),
             max_pause: remote.site_max_pause.min(self.max_backoff).get(),
         }
+    }
+}
+
+/// Section `[queue.webhook]`: sends tracking events to an HTTP endpoint, in signed requests.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct WebhookConfig {
+    /// The endpoint, an http or https URL; empty: no webhook. `outbound.ca_file` adds CAs for it.
+    pub url: String,
+    /// The file with the secret that requests are signed with. It is read for each request.
+    pub secret_file: PathBuf,
+    /// The events to send, such as ["deferred", "bounced"]; empty: all.
+    pub events: Vec<String>,
+}
+
+impl WebhookConfig {
+    pub(crate) fn check(&self) -> Result<(), SettingError> {
+        let is_event = |name: &String| TrackingKind::ALL.iter().any(|kind| kind.name() == name);
+        let rules = [
+            (
+                self.url.is_empty() || Url::parse(&self.url).is_some(),
+                "url must be an http or https URL without credentials",
+            ),
+            (
+                self.url.is_empty() || !self.secret_file.as_os_str().is_empty(),
+                "secret_file must be set to send to url",
+            ),
+            (
+                self.events.iter().all(is_event),
+                "events must be among accepted, refused, deferred, delivered, bounced, tls_failed \
+                 and discarded",
+            ),
+        ];
+        postino_config::check("queue.webhook", &rules)
     }
 }
 

@@ -44,11 +44,14 @@ mod site_outcomes;
 mod sites;
 mod spans;
 pub mod state;
+mod tracking;
 mod untried;
+mod webhook;
 mod work;
 
-pub use config::{QueueConfig, RemoteConfig, Starttls};
+pub use config::{QueueConfig, RemoteConfig, Starttls, WebhookConfig};
 pub use dkim::rotate_dkim_keys;
 pub use reports::Reporter;
 pub use run::{Clients, DeliveryQueue, QueueError};
 pub use service::QueueService;
+pub use webhook::Webhook;

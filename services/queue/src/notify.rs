@@ -232,7 +232,7 @@ impl Notifier {
             let return_path = return_path_field(&ReversePath::Null);
             deliver(&structure, b"", return_path.as_bytes()).into()
         });
-        tracing::info!(queue_id = %id, about = %about, "notification made");
+        tracing::debug!(queue_id = %id, about = %about, "notification made");
         Some(NewLetter {
             queue_id: id.to_string(),
             envelope: Some(Envelope {

@@ -1,11 +1,9 @@
-//! What a letter's record says of its recipients, and what an attempt adds to it, to its span and to the
-//! log.
+//! What a letter's record says of its recipients, and what an attempt adds to it and to its span.
 
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{
     Bounced, Deferred, Delivered, Letter, RecipientOutcome, RecipientState,
 };
-use postino_types::QueueId;
 
 use crate::outcome::{Attempted, Decision};
 use crate::schedule::{History, Notice};
@@ -97,19 +95,6 @@ pub(crate) fn worst(decisions: &[Decision]) -> &'static str {
         .iter()
         .max_by_key(weight)
         .map_or("postponed", name)
-}
-
-/// One line per recipient, with domains only.
-pub(crate) fn log_outcomes(id: QueueId, results: &[Attempted], decisions: &[Decision]) {
-    for (result, decision) in results.iter().zip(decisions) {
-        tracing::info!(
-            queue_id = %id,
-            recipient = result.recipient,
-            outcome = name(decision),
-            remote = result.remote,
-            reply = result.reply,
-        );
-    }
 }
 
 #[cfg(test)]

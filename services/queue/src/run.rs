@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
-use postino_client::{Channels, QueueClient};
+use postino_client::{Channels, QueueClient, Tracker};
 use postino_config::SettingError;
 use postino_config::outbound::OutboundConfig;
 use postino_net::{ClientTls, ClientTlsError, Shutdown};
@@ -110,6 +110,7 @@ impl DeliveryQueue {
             ClientTls::with_extra_ca(outbound.ca_file.as_deref(), config.remote.tls_timeout.get())?;
         let keyring = Keyring::new(Arc::clone(&store));
         let remote = Arc::new(Remote {
+            tracker: Tracker::new(Role::Queue, registry),
             signer: Signer::new(keyring.clone(), Arc::clone(&routing), registry),
             store: Arc::clone(&store),
             routing: Arc::clone(&routing),
@@ -175,6 +176,11 @@ impl DeliveryQueue {
         if let Some(counts) = &reporter.tls {
             self.remote.tls_counts.get_or_init(|| Arc::clone(counts));
         }
+    }
+
+    /// The queue's tracking events. They are logged in any case; the caller has them stored.
+    pub fn tracker(&self) -> Tracker {
+        self.remote.tracker.clone()
     }
 
     /// The gRPC service that other queue processes call.

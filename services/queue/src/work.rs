@@ -21,11 +21,12 @@ use crate::metrics::Metrics;
 use crate::notify::{NotNow, Notifier, Reported};
 use crate::outcome::{Attempted, Decision, decide};
 use crate::ports::Store;
-use crate::record::{all_legal, history, log_outcomes, outcome_of, worst};
+use crate::record::{all_legal, history, outcome_of, worst};
 use crate::remote::{Prefetched, Remote};
 use crate::schedule::{Notice, Schedule, millis};
 use crate::settle::{NotSettled, Settler};
 use crate::spans::attempt_span;
+use crate::tracking;
 use crate::untried::{expired, suspended, unanswered};
 
 /// When a letter comes up again.
@@ -209,7 +210,12 @@ impl Desk {
             "see the table in state.rs"
         );
         Span::current().record("mail.outcome", worst(&decisions));
-        log_outcomes(job.id, &results, &decisions);
+        let tracker = &self.remote.tracker;
+        tracking::attempted(tracker, job.letter, &results, &decisions);
+        let notices = notifications.iter();
+        let notices: Vec<_> = notices
+            .filter_map(|dsn| tracking::Notice::new(job.id, dsn))
+            .collect();
         let outcome = LetterOutcome {
             queue_id: job.id.to_string(),
             recipients: results
@@ -222,6 +228,7 @@ impl Desk {
         let span = tracing::info_span!("settle mail.queue", mail.queue_id = %job.id);
         match job.settler.settle(outcome).instrument(span).await {
             Ok(()) => {
+                notices.into_iter().for_each(|dsn| dsn.record(tracker));
                 self.observe(job.letter, &decisions, now);
                 next_of(&decisions)
             }

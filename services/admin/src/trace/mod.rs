@@ -1,6 +1,7 @@
 //! `postino trace`: the story of a letter from the store's own records.
 
 mod event;
+mod search;
 
 use std::collections::HashSet;
 
@@ -14,13 +15,17 @@ use super::queue::{HELD, trace_id};
 use super::target::Target;
 use super::{AdminError, output};
 use event::Event;
+pub use search::{SearchArgs, search};
 
 /// The arguments of `postino trace`.
 #[derive(Debug, Args)]
 #[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
 pub struct TraceArgs {
     /// As in the reply to whoever sent it, in its Received field, and in logs.
-    pub queue_id: String,
+    #[arg(required_unless_present = "search", conflicts_with = "search")]
+    pub queue_id: Option<String>,
+    #[command(flatten)]
+    pub search: SearchArgs,
     #[command(flatten)]
     pub target: Target,
 }

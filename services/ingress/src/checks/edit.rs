@@ -26,6 +26,10 @@ pub(crate) enum Edit {
 pub(crate) struct NewField(Vec<u8>);
 
 impl NewField {
+    pub(super) fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
     /// Builds `name: value`, or `None` if the name is invalid (RFC 5322 section 3.6.8). Line breaks
     /// in the value become folds and NUL is dropped, so a value cannot start another field.
     pub(crate) fn new(name: &str, value: impl AsRef<[u8]>) -> Option<Self> {

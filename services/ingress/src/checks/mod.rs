@@ -7,6 +7,7 @@
 mod authentication;
 mod edit;
 mod filters;
+mod findings;
 mod greylist;
 mod milter;
 mod outcome;
@@ -26,6 +27,7 @@ use postino_types::{AccountId, QueueId, ReversePath};
 
 pub(crate) use authentication::DmarcCounts;
 pub(crate) use edit::{Edit, NewField, edited};
+pub(crate) use findings::Findings;
 pub(crate) use outcome::{DmarcFailure, Outcome, Verdict, combine};
 pub(crate) use run::SessionChecks;
 

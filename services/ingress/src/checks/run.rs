@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use postino_types::{QueueId, Reply, ReversePath};
 
-use super::{Client, Mail, Message, Outcome, Stages, Verdict, combine};
+use super::{Client, Findings, Mail, Message, Outcome, Stages, Verdict, combine};
 
 /// The checks of one session. An `Err` is the reply to the current command.
 pub(crate) struct SessionChecks {
@@ -14,6 +14,8 @@ pub(crate) struct SessionChecks {
     mail: Mail,
     /// The outcome of the transaction so far.
     outcome: Outcome,
+    /// Of the latest message that reached its end.
+    findings: Findings,
 }
 
 /// Calls one stage of each check until one refuses, and combines the outcomes.
@@ -40,6 +42,7 @@ impl SessionChecks {
                 reverse_path: ReversePath::Null,
             },
             outcome: Outcome::default(),
+            findings: Findings::default(),
         }
     }
 
@@ -89,10 +92,16 @@ impl SessionChecks {
                 break;
             }
         }
+        self.findings = Findings::of(&outcome);
         match outcome.verdict.reply() {
             Some(reply) => Err(reply.clone()),
             None => Ok(outcome),
         }
+    }
+
+    /// What [`end`](Self::end) has found.
+    pub(crate) fn take_findings(&mut self) -> Findings {
+        std::mem::take(&mut self.findings)
     }
 
     /// Drops the state of the transaction.

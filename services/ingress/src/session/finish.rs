@@ -124,7 +124,7 @@ impl Finish<'_> {
     }
 
     /// The letter's id, its own or the one it gets.
-    fn message_id(&self, id: QueueId) -> Option<String> {
+    pub(super) fn message_id(&self, id: QueueId) -> Option<String> {
         let added = || message_ids(self.added_message_id(id)?.as_bytes(), 1).pop();
         self.structure.message_id().or_else(added)
     }

@@ -32,7 +32,9 @@ impl Session {
         mut transaction: Transaction,
         summary: DataSummary,
     ) -> HandOver {
-        let handed = match self.run_final_checks(&mut letter).await {
+        let checked = self.run_final_checks(&mut letter).await;
+        self.track_message(&letter.header.block());
+        let handed = match checked {
             Ok(outcome) => self.store(letter, &mut transaction, summary, outcome).await,
             Err(reply) => Err(reply),
         };
@@ -61,7 +63,7 @@ impl Session {
     ) -> Result<QueueId, Reply> {
         let first = letter.upload.queue_id();
         if outcome.verdict == Verdict::Discard {
-            tracing::info!(mail.queue_id = %first, "message discarded by a filter");
+            self.track_discarded(first);
             return Ok(first);
         }
         let chunk = self.server.config.chunk.as_usize();
@@ -112,6 +114,9 @@ impl Session {
             eight_bit,
         };
         let handed = self.submit(letter.upload, finish, kept.as_deref()).await;
+        if let Ok(id) = handed {
+            self.track_accepted(id, &finish);
+        }
         finish.describe(*handed.as_ref().unwrap_or(&first));
         handed
     }
@@ -207,15 +212,7 @@ async fn send(upload: AcceptUpload, finish: Finish<'_>, id: QueueId) -> Result<(
     if let Some(envelope) = &step.envelope {
         span.record("email.message_id", envelope.message_id.as_str());
     }
-    let recipients = finish.transaction.targets.len();
-    let accepted = upload.finish(step).instrument(span).await?;
-    tracing::info!(
-        mail.queue_id = %id,
-        mail.size = finish.summary.size,
-        mail.recipients = recipients,
-        filed = accepted.filed,
-        "letter accepted"
-    );
+    upload.finish(step).instrument(span).await?;
     Ok(())
 }
 

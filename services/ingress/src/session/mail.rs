@@ -90,11 +90,11 @@ impl Session {
             span.record("mail.sender_domain", address.domain().as_str());
             mark::addresses(&span, "mail.sender", [address]);
         }
+        self.track_transaction(&span, &mail.reverse_path);
         let began = Instant::now();
         let account = self.user.as_ref().map(|user| user.account);
         let verdict = match (&self.user, &mail.reverse_path) {
             _ if !self.server.rates.takes_letter(self.peer.ip(), account) => {
-                tracing::info!(parent: &span, "too many letters lately");
                 let of = account.map_or("network", |_| "user");
                 self.server.metrics.letter_limited(of);
                 Verdict::Refuse(too_many_letters())

@@ -17,6 +17,7 @@ mod private;
 mod rcpt;
 mod replace;
 mod separator;
+mod tracking;
 
 use std::io;
 use std::net::SocketAddr;
@@ -39,6 +40,8 @@ use crate::server::{Port, Server};
 use data::Letter;
 use mail::Transaction;
 use rcpt::Resolved;
+use tracking::Tracked;
+pub(crate) use tracking::unserved;
 
 /// What one session knows beside its machine.
 pub(crate) struct Session {
@@ -48,6 +51,7 @@ pub(crate) struct Session {
     machine: machine::Session,
     user: Option<Authenticated>,
     transaction: Option<Transaction>,
+    tracked: Option<Box<Tracked>>,
     letter: Option<Letter>,
     /// Opened at the first `MAIL`.
     checks: Option<Box<SessionChecks>>,
@@ -114,9 +118,11 @@ impl Session {
             port,
             machine: machine::Session::new(settings, channel)
                 .with_syntax(syntax)
+                .with_refusals()
                 .with_protocol(protocol),
             user: None,
             transaction: None,
+            tracked: None,
             letter: None,
             checks: None,
             resolving: JoinSet::new(),
@@ -147,7 +153,8 @@ impl Session {
                     let Some(tls) = self.server.tls().cloned() else {
                         return Ok(());
                     };
-                    wire = Box::pin(wire.accept_tls(&tls)).await?;
+                    let secured = Box::pin(wire.accept_tls(&tls)).await;
+                    wire = secured.inspect_err(|error| self.track_tls_failure(error))?;
                     self.user = None;
                     self.machine.handle(Event::TlsEstablished);
                     deadline = self.idle_deadline();
@@ -167,7 +174,7 @@ impl Session {
     /// Does all that is to be done now. What takes much room is boxed: a session that waits has none for it.
     async fn act(&mut self, wire: &mut Wire) -> Result<(Acted, Next), SessionError> {
         let mut acted = Acted::No;
-        while let Some(action) = self.machine.next_action() {
+        while let Some(action) = self.next_action() {
             acted = Acted::Yes;
             match action {
                 Action::Send(bytes) => self.send(wire, &bytes).await?,

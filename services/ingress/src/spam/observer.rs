@@ -94,7 +94,7 @@ impl Observation<'_> {
             Verdict::Refuse(_) => "reject",
         };
         if verdict != Verdict::Pass {
-            tracing::info!(parent: &self.span, "{} check: {result}", self.check);
+            tracing::debug!(parent: &self.span, "{} check: {result}", self.check);
         }
         self.finish(result);
         verdict

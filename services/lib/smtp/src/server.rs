@@ -23,10 +23,12 @@ mod auth;
 mod body;
 mod dispatch;
 mod lenient;
+mod refusals;
 mod replies;
 mod session;
 mod settings;
 
 pub use action::{Action, Authentication, Event, HandOver, Ticket, Verdict};
+pub use refusals::Subject;
 pub use session::{Channel, Hello, Session};
 pub use settings::{AuthOffer, Limits, PlaintextAuth, Role, Settings, TlsOffer};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Result;
-use postino_queue::{Clients, DeliveryQueue, Reporter};
+use postino_queue::{Clients, DeliveryQueue, Reporter, Webhook};
 
 use super::grpc::Grpc;
 use super::process::Process;
@@ -43,9 +43,23 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
             anyhow::Ok(())
         });
     }
+    let webhook = Webhook::new(
+        &process.config.queue.webhook,
+        &process.config.outbound,
+        process.store.clone(),
+        &process.registry,
+    )?;
+    if let Some(webhook) = webhook {
+        let shutdown = process.tiers.shutdown(Place::Queue);
+        process.tiers.spawn(Place::Queue, "webhook", async move {
+            webhook.run(shutdown).await;
+            anyhow::Ok(())
+        });
+    }
     let shutdown = process.tiers.shutdown(Place::Queue);
+    let (tracker, store) = (queue.tracker(), process.store.clone());
     process.tiers.spawn(Place::Queue, "queue", async move {
-        queue.run(shutdown).await;
+        tracker.save_during(&store, queue.run(shutdown)).await;
         anyhow::Ok(())
     });
     let rotation = postino_queue::rotate_dkim_keys(

@@ -21,6 +21,7 @@ use crate::feedback::Signal;
 use crate::group::GroupEnd;
 use crate::lease::Tenure;
 use crate::sites::Slot;
+use crate::tracking;
 
 /// So many addresses of a host are tried before the next host is: one with many must not hide the rest.
 const FIRST: usize = 2;
@@ -194,10 +195,16 @@ impl Remote {
                 .map_or_else(SessionError::label, |_| "ready");
             self.metrics.secured(policy, outcome);
         }
+        if let Err(SessionError::Tls(why)) = &opened {
+            let reason = match tls {
+                TlsUse::IfOffered => format!("{why}; plain text is used"),
+                _ => why.clone(),
+            };
+            tracking::tls_failed(&self.tracker, parcel, &target.host, reason);
+        }
         match opened {
             Ok(session) => Ok(session),
-            Err(SessionError::Tls(why)) if tls == TlsUse::IfOffered => {
-                tracing::info!(host = target.host, why, "TLS failed, plain text is used");
+            Err(SessionError::Tls(_)) if tls == TlsUse::IfOffered => {
                 let again = Session::open(target, TlsUse::Never, &self.session).await;
                 self.metrics.connected(&again);
                 again.map_err(|error| error.failure(target))

@@ -45,6 +45,8 @@ use crate::sites::{Postponed, Sites};
 
 /// Sends letters to other servers.
 pub(crate) struct Remote {
+    /// Records tracking events.
+    pub(crate) tracker: postino_client::Tracker,
     /// Makes DKIM signatures.
     pub(crate) signer: Signer,
     /// Where letters are read from.

@@ -151,7 +151,7 @@ impl Shared {
         if action != Action::Accept {
             let client = message.mail.client.address.ip();
             let from_domain = results.dmarc.first().map(|dmarc| dmarc.domain.as_str());
-            tracing::info!(%client, from_domain, action = action.name(), "message did not pass DMARC");
+            tracing::debug!(%client, from_domain, action = action.name(), "message did not pass DMARC");
         }
         let field = field::write(&self.hostname, message.mail, &results, &action);
         let failures = decision::failures(&results, &self.trusted_sealers);

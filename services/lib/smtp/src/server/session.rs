@@ -8,6 +8,7 @@ use postino_types::{Permanence, Reply};
 
 use super::action::{Action, Event, Ticket, Verdict};
 use super::body::Body;
+use super::refusals::{Refusals, Subject};
 use super::replies;
 use super::settings::{Role, Settings};
 use crate::client::Protocol;
@@ -61,6 +62,8 @@ pub struct Session {
     slots: VecDeque<Slot>,
     next_ticket: u64,
     draining: Draining,
+    /// `None` unless the driver takes them.
+    refusals: Option<Refusals>,
 }
 
 /// What the session waits for; see the table on the module's page.
@@ -131,6 +134,7 @@ impl Session {
             slots: VecDeque::new(),
             next_ticket: 0,
             draining: Draining::No,
+            refusals: None,
             settings,
         };
         session.reply(replies::greeting(&session.settings.hostname));
@@ -150,6 +154,24 @@ impl Session {
     pub fn with_protocol(mut self, protocol: Protocol) -> Self {
         self.protocol = protocol;
         self
+    }
+
+    /// Keeps each 4xx and 5xx reply until [`take_refusals`](Self::take_refusals) is called.
+    #[must_use]
+    pub fn with_refusals(mut self) -> Self {
+        self.refusals = Some(Refusals::default());
+        self
+    }
+
+    /// The 4xx and 5xx replies since the last call, and what each answers.
+    pub fn take_refusals(&mut self) -> Vec<(Subject, Reply)> {
+        self.refusals.as_mut().map_or_else(Vec::new, Refusals::take)
+    }
+
+    fn note(&mut self, note: impl FnOnce(&mut Refusals)) {
+        if let Some(refusals) = &mut self.refusals {
+            note(refusals);
+        }
     }
 
     /// Takes bytes that were read from the connection.
@@ -241,6 +263,9 @@ impl Session {
             State::Commands | State::Sasl(_) => match self.lines.next_line(&mut self.input) {
                 None => false,
                 Some(line) => {
+                    if matches!(self.state, State::Commands) {
+                        self.note(|it| it.command(line.as_deref().unwrap_or_default()));
+                    }
                     self.on_line(line);
                     true
                 }
@@ -279,6 +304,7 @@ impl Session {
 
     /// Sends a reply, behind those that are still pending.
     pub(super) fn reply(&mut self, reply: Reply) {
+        self.note(|it| it.reply(&reply));
         match self.slots.is_empty() {
             true => encode_reply(&reply, &mut self.output),
             false => self.slots.push_back(Slot::Ready(reply)),
@@ -305,6 +331,7 @@ impl Session {
     /// Ends the session with a last reply. Replies that wait for a recipient are dropped: 421 may
     /// answer anything.
     pub(super) fn close_with(&mut self, reply: Reply) {
+        self.note(|it| it.reply(&reply));
         self.slots.clear();
         encode_reply(&reply, &mut self.output);
         self.reset();
@@ -329,10 +356,12 @@ impl Session {
         let ticket = Ticket(self.next_ticket);
         self.next_ticket += 1;
         self.slots.push_back(Slot::Waiting(ticket));
+        self.note(|it| it.postpone(ticket));
         ticket
     }
 
     fn on_recipient(&mut self, ticket: Ticket, verdict: Verdict) {
+        self.note(|it| it.resume(ticket));
         let waiting = |slot: &Slot| matches!(slot, Slot::Waiting(t) if *t == ticket);
         let Some(place) = self.slots.iter().position(waiting) else {
             return;
@@ -359,6 +388,7 @@ impl Session {
                 reply
             }
         };
+        self.note(|it| it.reply(&reply));
         self.slots[place] = Slot::Ready(reply);
         while let Some(Slot::Ready(_)) = self.slots.front() {
             if let Some(Slot::Ready(reply)) = self.slots.pop_front() {

@@ -1,0 +1,121 @@
+//! `postino events`: follows the tracking history.
+
+use std::time::Duration;
+
+use clap::Args;
+use futures::StreamExt;
+use jiff::Timestamp;
+use postino_client::{AdminClient, CallError, EventJson};
+use postino_proto::store::v1::{ReadEventsRequest, TrackingEvent};
+
+use crate::audit::since;
+use crate::target::Target;
+use crate::{AdminError, output};
+
+/// The wait before a stream that broke is opened again.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The arguments of `postino events`.
+#[derive(Debug, Args)]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub struct EventsArgs {
+    /// Start after this cursor; 0 starts at the oldest event [default: new events only].
+    #[arg(long, value_name = "CURSOR")]
+    after: Option<u64>,
+    /// Start at this time: a duration such as 2h or 7d, a date, or a time such as 2026-01-31T08:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = since)]
+    since: Option<Timestamp>,
+    /// Exit at the end of the history instead of waiting for new events.
+    #[arg(long)]
+    no_follow: bool,
+    #[command(flatten)]
+    pub target: Target,
+}
+
+pub(crate) fn unix_ms(time: Timestamp) -> u64 {
+    u64::try_from(time.as_millisecond()).unwrap_or(0)
+}
+
+/// Runs `postino events`.
+pub async fn run(arguments: EventsArgs) -> Result<(), AdminError> {
+    let admin = arguments.target.admin()?;
+    let is_from_start = arguments.since.is_some() || arguments.no_follow;
+    let mut request = ReadEventsRequest {
+        after: arguments.after.or(is_from_start.then_some(0)),
+        since_ms: arguments.since.map_or(0, unix_ms),
+    };
+    let mut has_begun = false;
+    loop {
+        match follow(&admin, &arguments, &mut request, &mut has_begun).await {
+            Err(error) if has_begun && error.is_temporary() => {
+                output::aside(&format_args!("postino: {error}; reconnecting"));
+                tokio::time::sleep(PAUSE).await;
+            }
+            ended => return Ok(ended?),
+        }
+    }
+}
+
+/// Prints the events of one stream, and keeps the cursor in `request`.
+async fn follow(
+    admin: &AdminClient,
+    arguments: &EventsArgs,
+    request: &mut ReadEventsRequest,
+    has_begun: &mut bool,
+) -> Result<(), CallError> {
+    let mut pages = admin.follow_events(*request).await?;
+    while let Some(page) = pages.next().await {
+        let page = page?;
+        if page.gap {
+            output::aside(&"postino: some events expired before they were read");
+        }
+        for event in &page.events {
+            match arguments.target.json {
+                true => output::line(&serde_json::json!(EventJson::from(event))),
+                false => output::line(&output::harmless(&line(event))),
+            }
+        }
+        (request.after, *has_begun) = (Some(page.cursor), true);
+        if arguments.no_follow && !page.more {
+            return Ok(());
+        }
+    }
+    Err(CallError::Unavailable("the stream ended".to_owned()))
+}
+
+fn line(event: &TrackingEvent) -> String {
+    let sender = event.sender.as_ref().map(|it| format!("from <{it}>"));
+    joined([
+        event.cursor.to_string(),
+        output::time(event.at_ms),
+        event.queue_id.clone(),
+        event.client.clone(),
+        sender.unwrap_or_default(),
+        summary(event),
+    ])
+}
+
+/// What happened, without the time, the client and the sender.
+pub(crate) fn summary(event: &TrackingEvent) -> String {
+    let part = |before: &str, text: &str, after: &str| match text {
+        "" => String::new(),
+        text => format!("{before}{text}{after}"),
+    };
+    let attempt = (event.attempt > 0).then(|| event.attempt.to_string());
+    let what = joined([
+        event.kind().name().to_owned(),
+        part("at ", &event.stage, ""),
+        part("to <", &event.recipients.join(">, <"), ">"),
+        part("(was <", &event.original_recipient, ">)"),
+        part("in ", &event.mailbox, ""),
+        part("via ", &event.remote, ""),
+        part("(attempt ", &attempt.unwrap_or_default(), ")"),
+    ]);
+    let next = part("; next retry ", &output::time(event.next_attempt_ms), "");
+    format!("{what}: {}{next}", event.reason)
+}
+
+fn joined<const N: usize>(parts: [String; N]) -> String {
+    let parts = parts.into_iter().filter(|part| !part.is_empty());
+    parts.collect::<Vec<_>>().join(" ")
+}

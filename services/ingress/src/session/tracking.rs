@@ -1,0 +1,177 @@
+//! Tracking events of a session. The machine reports every refusal, whoever decided it; this file adds
+//! what is known of the client and the message.
+
+use std::net::SocketAddr;
+
+use postino_client::Tracker;
+use postino_message::{first_field, message_ids};
+use postino_net::{TlsError, Unserved};
+use postino_proto::store::v1::{TrackingEvent, TrackingKind};
+use postino_smtp::server::{Action, Subject};
+use postino_types::{QueueId, Reply, ReversePath};
+use tracing::Span;
+
+use super::Session;
+use super::finish::Finish;
+use crate::checks::Findings;
+
+/// What is known of a transaction. It lasts until the last reply, which the transaction does not.
+pub(super) struct Tracked {
+    span: Span,
+    sender: String,
+    /// The accepted recipients, from the start of the message.
+    recipients: Vec<String>,
+    message_id: String,
+    findings: Findings,
+}
+
+/// Records a connection that got no session.
+pub(crate) fn unserved(tracker: &Tracker, peer: SocketAddr, why: &Unserved) {
+    let (kind, reason) = match why {
+        Unserved::Refused(refusal) => (TrackingKind::Refused, refusal.to_string()),
+        Unserved::Tls(error) => (TrackingKind::TlsFailed, error.to_string()),
+    };
+    tracker.record(TrackingEvent {
+        kind: kind.into(),
+        client: peer.ip().to_canonical().to_string(),
+        stage: "connect".to_owned(),
+        reason,
+        ..TrackingEvent::default()
+    });
+}
+
+impl Session {
+    /// The machine's next action, after the refusals up to it are recorded.
+    pub(super) fn next_action(&mut self) -> Option<Action> {
+        self.track_refusals();
+        let action = self.machine.next_action();
+        self.track_refusals();
+        if let (Some(Action::OpenBody), Some(tracked), Some(transaction)) =
+            (&action, &mut self.tracked, &self.transaction)
+        {
+            tracked.recipients.clone_from(&transaction.accepted);
+        }
+        if let (Some(Action::BodyRefused(_)), Some(letter)) = (&action, &self.letter) {
+            self.track_message(&letter.header.block());
+        }
+        action
+    }
+
+    /// Starts to track a transaction, whose root span is `span`.
+    pub(super) fn track_transaction(&mut self, span: &Span, sender: &ReversePath) {
+        self.tracked = Some(Box::new(Tracked {
+            span: span.clone(),
+            sender: sender.to_string(),
+            recipients: Vec::new(),
+            message_id: String::new(),
+            findings: Findings::default(),
+        }));
+    }
+
+    /// Notes the Message-ID in a header block, and what the checks have found.
+    pub(super) fn track_message(&mut self, header: &[u8]) {
+        let (Some(tracked), Some(checks)) = (&mut self.tracked, &mut self.checks) else {
+            return;
+        };
+        let field = first_field(header, "Message-ID");
+        let id = field.and_then(|field| message_ids(&field.unfolded(), 1).pop());
+        tracked.message_id = id.unwrap_or_default();
+        tracked.findings = checks.take_findings();
+    }
+
+    pub(super) fn track_accepted(&self, id: QueueId, finish: &Finish<'_>) {
+        let event = TrackingEvent {
+            queue_id: id.to_string(),
+            message_id: finish.message_id(id).unwrap_or_default(),
+            size: finish.summary.size,
+            reason: "250 2.0.0 queued".to_owned(),
+            ..self.event(TrackingKind::Accepted)
+        };
+        let mailbox = if finish.spam { "Junk" } else { "INBOX" };
+        let (tracker, targets) = (&self.server.tracker, &finish.transaction.targets);
+        tracker.record_accepted(event, id.shard(), targets, mailbox);
+    }
+
+    pub(super) fn track_discarded(&self, id: QueueId) {
+        self.server.tracker.record(TrackingEvent {
+            queue_id: id.to_string(),
+            reason: "discarded by a filter".to_owned(),
+            ..self.event(TrackingKind::Discarded)
+        });
+    }
+
+    pub(super) fn track_tls_failure(&self, error: &TlsError) {
+        self.server.tracker.record(TrackingEvent {
+            stage: "starttls".to_owned(),
+            reason: error.to_string(),
+            ..self.event(TrackingKind::TlsFailed)
+        });
+    }
+
+    /// Records the machine's refusals, and forgets a transaction that has had its last reply.
+    fn track_refusals(&mut self) {
+        for (subject, reply) in self.machine.take_refusals() {
+            // The authenticator logs a wrong password.
+            if subject == Subject::Auth && reply.code() == 535 {
+                continue;
+            }
+            let event = self.refusal(subject, &reply);
+            let record = || self.server.tracker.record(event);
+            match &self.tracked {
+                Some(tracked) => tracked.span.in_scope(record),
+                None => record(),
+            }
+        }
+        if self.transaction.is_none() && !self.machine.is_receiving_letter() {
+            self.tracked = None;
+        }
+    }
+
+    fn refusal(&self, subject: Subject, reply: &Reply) -> TrackingEvent {
+        let mut event = self.event(TrackingKind::Refused);
+        let stage = match subject {
+            Subject::Hello(name) => {
+                event.helo = name;
+                "helo"
+            }
+            Subject::StartTls => "starttls",
+            Subject::Auth => "auth",
+            Subject::Mail(sender) => {
+                event.sender = Some(sender);
+                "mail"
+            }
+            Subject::Rcpt(recipient) => {
+                event.recipients = vec![recipient];
+                "rcpt"
+            }
+            Subject::Data => "data",
+            _ => "session",
+        };
+        TrackingEvent {
+            stage: stage.to_owned(),
+            reason: reply.to_string(),
+            ..event
+        }
+    }
+
+    /// An event with all that is known of the client and the transaction.
+    fn event(&self, kind: TrackingKind) -> TrackingEvent {
+        let helo = self.machine.hello().map(|hello| hello.name().as_str());
+        let user = self.user.as_ref().map(|user| user.address.to_string());
+        let mut event = TrackingEvent {
+            kind: kind.into(),
+            client: self.peer.ip().to_canonical().to_string(),
+            helo: helo.unwrap_or_default().to_owned(),
+            user: user.unwrap_or_default(),
+            ..TrackingEvent::default()
+        };
+        if let Some(tracked) = &self.tracked {
+            event.sender = Some(tracked.sender.clone());
+            event.recipients.clone_from(&tracked.recipients);
+            event.message_id.clone_from(&tracked.message_id);
+            event.authentication = tracked.findings.authentication.clone();
+            event.spam.clone_from(&tracked.findings.spam);
+        }
+        event
+    }
+}

@@ -1,0 +1,113 @@
+//! The tracking events of attempts and of DSNs.
+
+use std::net::SocketAddr;
+
+use postino_client::Tracker;
+use postino_proto::mail::v1::{Envelope, Recipient};
+use postino_proto::store::v1::{Letter, NewLetter, TrackingEvent, TrackingKind};
+use postino_types::QueueId;
+
+use crate::outcome::{Attempted, Decision};
+use crate::record::history;
+use crate::remote::Parcel;
+
+/// An event with what the envelope says of a message.
+fn about(queue_id: &str, envelope: &Envelope) -> TrackingEvent {
+    let origin = envelope.origin.as_ref();
+    let client = origin.and_then(|origin| origin.client_address.parse::<SocketAddr>().ok());
+    let client = client.map(|client| client.ip().to_canonical().to_string());
+    TrackingEvent {
+        queue_id: queue_id.to_owned(),
+        client: client.unwrap_or_default(),
+        sender: Some(envelope.reverse_path.clone()),
+        message_id: envelope.message_id.clone(),
+        ..TrackingEvent::default()
+    }
+}
+
+fn mailbox(envelope: &Envelope) -> &'static str {
+    if envelope.spam { "Junk" } else { "INBOX" }
+}
+
+/// Records one event for each recipient of an attempt.
+pub(crate) fn attempted(
+    tracker: &Tracker,
+    letter: &Letter,
+    results: &[Attempted],
+    decisions: &[Decision],
+) {
+    let (no_envelope, unknown) = (Envelope::default(), Recipient::default());
+    let envelope = letter.envelope.as_ref().unwrap_or(&no_envelope);
+    for (result, decision) in results.iter().zip(decisions) {
+        let recipient = envelope.recipient(result.recipient).unwrap_or(&unknown);
+        let mut event = TrackingEvent {
+            reason: result.reply.clone(),
+            remote: result.remote.clone(),
+            attempt: history(letter, result.recipient).attempts,
+            ..about(&letter.queue_id, envelope).with_recipient(recipient)
+        };
+        match decision {
+            Decision::Delivered => {
+                event.set_kind(TrackingKind::Delivered);
+                if recipient.local.is_some() {
+                    mailbox(envelope).clone_into(&mut event.mailbox);
+                }
+            }
+            Decision::Deferred {
+                next_attempt_ms, ..
+            } => {
+                event.set_kind(TrackingKind::Deferred);
+                event.next_attempt_ms = *next_attempt_ms;
+            }
+            Decision::Bounced(_) => event.set_kind(TrackingKind::Bounced),
+        }
+        tracker.record(event);
+    }
+}
+
+/// Records a failed TLS handshake with a remote host.
+pub(crate) fn tls_failed(tracker: &Tracker, parcel: &Parcel, host: &str, reason: String) {
+    let recipients = parcel.recipients.iter().map(|(_, to)| to.to_string());
+    tracker.record(TrackingEvent {
+        kind: TrackingKind::TlsFailed.into(),
+        queue_id: parcel.id.to_string(),
+        sender: Some(parcel.reverse_path.to_string()),
+        recipients: recipients.collect(),
+        message_id: parcel.message_id.clone(),
+        remote: host.to_owned(),
+        reason,
+        ..TrackingEvent::default()
+    });
+}
+
+/// A DSN, to be recorded once it is spooled.
+pub(crate) struct Notice {
+    id: QueueId,
+    event: TrackingEvent,
+    targets: Vec<Recipient>,
+}
+
+impl Notice {
+    /// The DSN `notification`, about the message `about_id`.
+    pub(crate) fn new(about_id: QueueId, notification: &NewLetter) -> Option<Self> {
+        let envelope = notification.envelope.as_ref()?;
+        let trace = notification.trace.as_ref();
+        let trace_id = trace.and_then(|trace| trace.traceparent.split('-').nth(1));
+        let addresses = envelope.recipients.iter().map(|to| to.address.clone());
+        Some(Self {
+            id: notification.queue_id.parse().ok()?,
+            event: TrackingEvent {
+                trace_id: trace_id.unwrap_or_default().to_owned(),
+                recipients: addresses.collect(),
+                size: notification.message.len() as u64,
+                reason: format!("DSN about {about_id}"),
+                ..about(&notification.queue_id, envelope)
+            },
+            targets: envelope.recipients.clone(),
+        })
+    }
+
+    pub(crate) fn record(self, tracker: &Tracker) {
+        tracker.record_accepted(self.event, self.id.shard(), &self.targets, "INBOX");
+    }
+}

@@ -1,0 +1,218 @@
+//! The webhook: sends the tracking history to an HTTP endpoint, in order and at least once.
+//!
+//! It reads from the store, so it shares nothing with deliveries. A shared record has the cursor, and
+//! is the lock: a process sends only after it has written a new version with a hold.
+
+mod endpoint;
+
+use std::time::Duration;
+
+use postino_client::{CallError, EventJson, StoreClient};
+use postino_config::outbound::OutboundConfig;
+use postino_net::{ClientTls, Shutdown};
+use postino_proto::store::v1::{
+    EventPage, PutRecordRequest, ReadEventsRequest, RecordKind, WebhookProgress,
+};
+use postino_telemetry::metric::{Counter, Family, Labels};
+use postino_telemetry::{Registry, Role, role};
+use prost::Message as _;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::config::WebhookConfig;
+use crate::run::QueueError;
+pub(crate) use endpoint::Url;
+use endpoint::{Endpoint, SendError};
+
+const KEY: &str = "progress";
+/// How often the history is checked for new events.
+const POLL: Duration = Duration::from_secs(1);
+/// Time for one request, from before the hold is written.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// How long other processes wait for one that may be sending.
+const HOLD_MS: u64 = 20_000;
+/// The longest wait between attempts.
+const MAX_BACKOFF_MS: u64 = 300_000;
+
+/// The wait after this many failures in a row: one second, doubled each time.
+fn backoff_ms(failures: u32) -> u64 {
+    (1000 << failures.saturating_sub(1).min(16)).min(MAX_BACKOFF_MS)
+}
+
+/// Sends tracking events to `queue.webhook.url`.
+pub struct Webhook {
+    store: StoreClient,
+    endpoint: Endpoint,
+    events: Vec<String>,
+    requests: Family<Labels<1>, Counter>,
+    started_ms: u64,
+    /// The latest version of the record, and when this process first saw it.
+    seen: (u64, Instant),
+}
+
+/// A page that this process may send.
+struct Claim {
+    page: EventPage,
+    progress: WebhookProgress,
+    version: u64,
+    deadline: Instant,
+}
+
+impl Webhook {
+    /// The webhook; `None` if no URL is set.
+    pub fn new(
+        config: &WebhookConfig,
+        outbound: &OutboundConfig,
+        store: StoreClient,
+        registry: &Registry,
+    ) -> Result<Option<Self>, QueueError> {
+        config.check()?;
+        let Some(url) = Url::parse(&config.url) else {
+            return Ok(None);
+        };
+        let help = "Requests to the webhook's endpoint, by outcome";
+        let requests = registry.register(Role::Queue, "webhook_requests", help, Family::default());
+        Ok(Some(Self {
+            store,
+            endpoint: Endpoint {
+                url,
+                secret_file: config.secret_file.clone(),
+                tls: ClientTls::with_extra_ca(outbound.ca_file.as_deref(), TIMEOUT)?,
+            },
+            events: config.events.clone(),
+            requests,
+            started_ms: postino_clock::now_ms(),
+            seen: (0, Instant::now()),
+        }))
+    }
+
+    /// Sends until `shutdown` begins.
+    pub async fn run(self, shutdown: Shutdown) {
+        role(Role::Queue, self.keep_sending(shutdown)).await;
+    }
+
+    async fn keep_sending(mut self, shutdown: Shutdown) {
+        while let Some(claim) = shutdown.until_begun(self.claim()).await {
+            let more = match claim {
+                Ok(Some(claim)) => self.send(claim, &shutdown).await,
+                Ok(None) => false,
+                Err(error) => {
+                    tracing::debug!(%error, "the webhook cannot read the history");
+                    false
+                }
+            };
+            if !more {
+                shutdown.until_begun(sleep(POLL)).await;
+            }
+        }
+    }
+
+    /// The next page, if there is one and no process holds the record.
+    async fn claim(&mut self) -> Result<Option<Claim>, CallError> {
+        let record = self.store.record(RecordKind::Webhook, KEY).await?;
+        let Some(record) = record else {
+            let first = WebhookProgress {
+                since_ms: self.started_ms,
+                ..WebhookProgress::default()
+            };
+            return self.write(first, 0).await.map(|_| None);
+        };
+        if self.seen.0 != record.version {
+            self.seen = (record.version, Instant::now());
+        }
+        let progress = WebhookProgress::decode(record.value);
+        let progress = progress.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        if self.seen.1.elapsed() < Duration::from_millis(progress.hold_ms) {
+            return Ok(None);
+        }
+        let request = ReadEventsRequest {
+            after: Some(progress.cursor),
+            since_ms: progress.since_ms,
+        };
+        let page = self.store.read_events(request).await?;
+        if page.cursor == progress.cursor {
+            return Ok(None);
+        }
+        let deadline = Instant::now() + TIMEOUT;
+        let held = WebhookProgress {
+            hold_ms: HOLD_MS,
+            ..progress
+        };
+        let version = self.write(held, record.version).await?;
+        Ok(version.map(|version| Claim {
+            page,
+            progress,
+            version,
+            deadline,
+        }))
+    }
+
+    /// Sends a page and records the outcome. True if the next page is ready.
+    async fn send(&mut self, claim: Claim, shutdown: &Shutdown) -> bool {
+        let mut progress = WebhookProgress {
+            hold_ms: 0,
+            ..claim.progress
+        };
+        let sent = shutdown.until_begun(self.post(&claim)).await;
+        match &sent {
+            Some(Ok(())) => (progress.cursor, progress.failures) = (claim.page.cursor, 0),
+            Some(Err(error)) => {
+                progress.failures = progress.failures.saturating_add(1);
+                progress.hold_ms = backoff_ms(progress.failures);
+                let retry_in_s = progress.hold_ms / 1000;
+                tracing::warn!(%error, retry_in_s, "the webhook request failed");
+            }
+            None => {}
+        }
+        // If this fails, the hold runs out and the page is sent again.
+        let written = timeout(2 * POLL, self.write(progress, claim.version)).await;
+        if let Ok(Ok(Some(version))) = written {
+            self.seen = (version, Instant::now());
+        }
+        claim.page.more && matches!(sent, Some(Ok(())))
+    }
+
+    async fn post(&self, claim: &Claim) -> Result<(), SendError> {
+        let is_wanted = |name| self.events.is_empty() || self.events.iter().any(|it| it == name);
+        let events = claim.page.events.iter();
+        let events = events.filter(|event| is_wanted(event.kind().name()));
+        let events: Vec<EventJson<'_>> = events.map(EventJson::from).collect();
+        if events.is_empty() && !claim.page.gap {
+            return Ok(());
+        }
+        let body = serde_json::json!({ "events": events, "gap": claim.page.gap });
+        let sent = timeout_at(claim.deadline, self.endpoint.post(body.to_string())).await;
+        let sent = sent.unwrap_or_else(|_| Err("timeout".into()));
+        let outcome = if sent.is_ok() { "sent" } else { "failed" };
+        self.requests.get_or_create(&[("outcome", outcome)]).inc();
+        sent
+    }
+
+    /// Replaces this version of the record. Gives the new version; `None` if another process was first.
+    async fn write(
+        &self,
+        progress: WebhookProgress,
+        version: u64,
+    ) -> Result<Option<u64>, CallError> {
+        let request = PutRecordRequest {
+            kind: RecordKind::Webhook.into(),
+            key: KEY.to_owned(),
+            value: progress.encode_to_vec().into(),
+            if_version: Some(version),
+            ttl_ms: 0,
+        };
+        let answer = self.store.put_record(request).await?;
+        let record = answer.record.filter(|_| answer.written);
+        Ok(record.map(|record| record.version))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_backoff_doubles_up_to_five_minutes() {
+        let waits = [1, 2, 3, 9, 10, u32::MAX].map(backoff_ms);
+        assert_eq!(waits, [1_000, 2_000, 4_000, 256_000, 300_000, 300_000]);
+    }
+}
