@@ -27,6 +27,8 @@ mod password;
 pub mod ports;
 mod progress;
 pub mod queue;
+mod queue_control;
+mod queue_survey;
 mod removal;
 pub mod reports;
 pub mod setup;

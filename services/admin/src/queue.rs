@@ -2,7 +2,6 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use futures::StreamExt;
 use postino_client::AdminClient;
 use postino_proto::admin::v1::{
     ListQueueRequest, ReleaseQueueRequest, RetryQueueRequest, ShowLetterRequest,
@@ -13,6 +12,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::next_step::LETTERS;
+use super::queue_control::{self, Control, Scope, Selection};
+use super::queue_survey::{self, Conditions, Survey};
 use super::removal::{Removal, unconfirmed};
 use super::target::Target;
 use super::{AdminError, output};
@@ -29,7 +30,9 @@ const NAMED: usize = 3;
 #[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
 pub enum QueueAction {
     /// List the letters.
-    List(LetterFilter),
+    List(Conditions),
+    /// Count the waiting recipients by domain and by age in minutes, and list the suspensions.
+    Stats(Conditions),
     /// Show one letter with the state of each recipient.
     Show { queue_id: String },
     /// Try letters now instead of when they are due: one, or all.
@@ -56,8 +59,32 @@ pub enum QueueAction {
         #[arg(long)]
         yes: bool,
     },
-    /// After a restore: let letters for other servers leave.
-    Release,
+    /// Keep messages in the queue, without attempts and without expiry, until they are released.
+    #[command(arg_required_else_help = true)]
+    Hold(Selection),
+    /// End the hold of the selected messages. Without a selection: after a restore, let messages for other
+    /// servers leave.
+    Release(Selection),
+    /// Deliver queued messages to another next hop, and try them now.
+    Reroute {
+        #[command(flatten)]
+        selection: Selection,
+        /// HOST:PORT, or the name of a smart host in outbound.smart_hosts.
+        #[arg(
+            long,
+            value_name = "NEXT_HOP",
+            value_parser = NonEmptyStringValueParser::new(),
+            required_unless_present = "undo"
+        )]
+        to: Option<String>,
+        /// Use the normal route again.
+        #[arg(long, conflicts_with = "to")]
+        undo: bool,
+    },
+    /// Stop delivery to other servers for a domain or a sender, also of new messages.
+    Suspend(Scope),
+    /// End a suspension. Give the same --sender and --domain as for suspend.
+    Resume(Scope),
 }
 
 /// Chooses letters by their sender and their recipients.
@@ -86,8 +113,12 @@ struct Row {
     /// What was last said of one of them.
     last_reply: String,
     recipients: Vec<Recipient>,
-    /// What is for other servers waits for "queue release", since a restore.
+    /// A recipient waits for "queue release": after "queue hold", or since a restore.
     held: bool,
+    /// A recipient waits for "queue resume".
+    suspended: bool,
+    #[serde(skip)]
+    restored: bool,
 }
 
 #[derive(Serialize)]
@@ -103,6 +134,8 @@ struct Recipient {
     last_attempt: String,
     last_reply: String,
     last_remote: String,
+    /// Set by "queue reroute".
+    next_hop: String,
 }
 
 /// Runs `postino queue`.
@@ -115,6 +148,18 @@ async fn act(action: QueueAction, target: &Target) -> Result<(), AdminError> {
     let admin = target.admin()?;
     match action {
         QueueAction::List(filter) => list(&admin, filter, target.json).await?,
+        QueueAction::Stats(filter) => queue_survey::stats(&admin, filter, target.json).await?,
+        QueueAction::Hold(selection) => {
+            queue_control::apply(&admin, Control::Hold, selection, target.json).await?;
+        }
+        QueueAction::Release(selection) if !selection.is_empty() => {
+            queue_control::apply(&admin, Control::Release, selection, target.json).await?;
+        }
+        QueueAction::Reroute { selection, to, .. } => {
+            queue_control::apply(&admin, Control::Reroute(to), selection, target.json).await?;
+        }
+        QueueAction::Suspend(scope) => queue_control::suspend(&admin, scope, target.json).await?,
+        QueueAction::Resume(scope) => queue_control::resume(&admin, scope, target.json).await?,
         QueueAction::Show { queue_id } => {
             let answer = admin.show_letter(ShowLetterRequest { queue_id }).await?;
             let letter = answer.letter.map(row);
@@ -138,7 +183,7 @@ async fn act(action: QueueAction, target: &Target) -> Result<(), AdminError> {
                 (true, false) => unconfirmed(&admin, request(filter)).await?,
             }
         }
-        QueueAction::Release => {
+        QueueAction::Release(_) => {
             let answer = admin.release_queue(ReleaseQueueRequest {}).await?;
             let result = json!({ "letters": answer.letters });
             let sentence = format!("released; {} letters are due now", answer.letters);
@@ -165,21 +210,25 @@ fn request(filter: LetterFilter) -> ListQueueRequest {
     }
 }
 
-async fn list(admin: &AdminClient, filter: LetterFilter, json: bool) -> Result<(), AdminError> {
-    let mut pages = admin.list_queue(request(filter)).await?;
+async fn list(admin: &AdminClient, filter: Conditions, json: bool) -> Result<(), AdminError> {
+    let mut survey = Survey::messages(admin, filter).await?;
     let mut rows = Vec::new();
-    while let Some(page) = pages.next().await {
-        rows.extend(page?.letters.into_iter().map(row));
+    while let Some(part) = survey.next().await? {
+        rows.extend(part.letters.into_iter().map(row));
     }
-    let columns = ["queue_id", "sender", "size", "pending", "last_reply"];
+    rows.sort_by(|one, other| one.queue_id.cmp(&other.queue_id));
+    let mut columns = vec!["queue_id", "sender", "size", "pending", "last_reply"];
+    if rows.iter().any(|row| row.held || row.suspended) {
+        columns.insert(1, "status");
+    }
     match json {
         true => output::rows(true, &columns, &rows),
         false => output::rows(false, &columns, &rows.iter().map(line).collect::<Vec<_>>()),
     }
-    if rows.iter().any(|row| row.held) {
+    if rows.iter().any(|row| row.restored) {
         output::aside(&HELD);
     }
-    Ok(())
+    survey.end()
 }
 
 /// A letter on one line. A column is as wide as its longest cell: hundreds of recipients would push the replies
@@ -190,6 +239,11 @@ fn line(row: &Row) -> Value {
     let more = (more > 0).then(|| format!("and {more} more"));
     json!({
         "queue_id": row.queue_id,
+        "status": match (row.held, row.suspended) {
+            (true, _) => "held",
+            (false, true) => "suspended",
+            (false, false) => "pending",
+        },
         "sender": row.sender,
         "size": row.size,
         "pending": named.chain(more).collect::<Vec<_>>(),
@@ -205,7 +259,7 @@ fn show(json: bool, letter: &Row) {
     if !letter.trace_id.is_empty() {
         output::line(&format_args!("trace {}", letter.trace_id));
     }
-    let columns = [
+    let mut columns = vec![
         "address",
         "status",
         "attempts",
@@ -214,6 +268,9 @@ fn show(json: bool, letter: &Row) {
         "last_remote",
         "last_reply",
     ];
+    if letter.recipients.iter().any(|one| !one.next_hop.is_empty()) {
+        columns.insert(2, "next_hop");
+    }
     output::rows(false, &columns, &letter.recipients);
 }
 
@@ -242,7 +299,7 @@ fn row(letter: Letter) -> Row {
         .collect();
     let pending = || {
         let all = recipients.iter();
-        all.filter(|recipient| recipient.status == "pending")
+        all.filter(|recipient| matches!(recipient.status, "pending" | "held" | "suspended"))
     };
     let last = pending().max_by_key(|recipient| recipient.last_attempt_ms);
     Row {
@@ -255,7 +312,9 @@ fn row(letter: Letter) -> Row {
         sender: envelope.reverse_path,
         size: letter.size,
         accepted_ms: envelope.accepted_ms,
-        held: letter.remote_held,
+        held: letter.remote_held || letter.recipients.iter().any(|state| state.held),
+        suspended: letter.recipients.iter().any(|state| state.suspended),
+        restored: letter.remote_held,
         recipients,
     }
 }
@@ -269,6 +328,8 @@ fn recipient(
         address: recipient.address.clone(),
         original: recipient.original.clone(),
         status: match state.status() {
+            RecipientStatus::Pending if state.held => "held",
+            RecipientStatus::Pending if state.suspended => "suspended",
             RecipientStatus::Unspecified | RecipientStatus::Pending => "pending",
             RecipientStatus::Delivered => "delivered",
             RecipientStatus::Bounced => "bounced",
@@ -286,6 +347,7 @@ fn recipient(
         last_attempt: output::time(state.last_attempt_ms),
         last_reply: state.last_reply.clone(),
         last_remote: state.last_remote.clone(),
+        next_hop: state.next_hop.clone(),
     })
 }
 

@@ -189,6 +189,25 @@ impl Routing for RoutingClient {
         }
     }
 
+    async fn reroute(
+        &self,
+        domain: &Domain,
+        next_hop: &str,
+    ) -> Result<Result<Route, Reply>, CallError> {
+        let request = FindRouteRequest {
+            domain: domain.to_string(),
+            next_hop: next_hop.to_owned(),
+            ..FindRouteRequest::default()
+        };
+        let response = self.find_route(request).await?;
+        match response.result.ok_or_else(broken_answer)? {
+            find_route_response::Result::Route(route) => Ok(Ok(route)),
+            find_route_response::Result::Failure(refusal) => {
+                Ok(Err(refusal.try_into().map_err(|_| broken_answer())?))
+            }
+        }
+    }
+
     async fn plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, CallError> {
         let request = PlanRequest {
             domain: domain.to_string(),

@@ -2,6 +2,9 @@
 
 use std::path::PathBuf;
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
 use postino_config::{ByteSize, Duration, SettingError};
 use postino_proto::store::v1::TrackingKind;
 use serde::{Deserialize, Serialize};
@@ -98,6 +101,12 @@ pub struct RemoteConfig {
     /// Letters that wait for a connection to one site; more of them wait outside. They count as worked
     /// on: a few slow sites must not take all of `queue.active_letters`.
     pub site_waiting: usize,
+    /// Limits per destination, by name. Each is a table with the keys recipients, connections, messages
+    /// and period; see queue.md.
+    pub destinations: BTreeMap<String, DestinationConfig>,
+    /// Source address pools, by name. Each is a table with the keys sources, recipients and senders; see
+    /// queue.md.
+    pub source_pools: BTreeMap<String, SourcePoolConfig>,
     /// Sites whose outcomes /metrics counts by name; those of all others it counts together.
     pub counted_sites: usize,
     /// Recipients in one transaction. RFC 5321 section 4.5.3.1.8 makes every server take 100.
@@ -133,6 +142,46 @@ pub struct RemoteConfig {
     pub final_timeout: Duration,
     /// Time for the reply to QUIT.
     pub quit_timeout: Duration,
+}
+
+/// Limits for some recipient domains. They apply to each site and source pool separately.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct DestinationConfig {
+    /// Patterns of recipient domains: "DOMAIN", ".DOMAIN" or "*".
+    pub recipients: Vec<String>,
+    /// The most connections at once; unset: `site_limit`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connections: Option<u32>,
+    /// The most messages per period, evenly spaced; unset: no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub messages: Option<u32>,
+    /// Unset: one minute.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub period: Option<Duration>,
+}
+
+/// The local addresses that some messages are sent from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct SourcePoolConfig {
+    /// Messages are spread over those that this host has.
+    pub sources: Vec<SourceConfig>,
+    /// Patterns of recipient domains; empty: all.
+    pub recipients: Vec<String>,
+    /// Patterns of envelope sender domains; empty: all, and the null sender.
+    pub senders: Vec<String>,
+}
+
+/// One address of a source pool.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SourceConfig {
+    /// The local IP address.
+    pub address: IpAddr,
+    /// The name in EHLO; unset: `hostname`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub helo: Option<String>,
 }
 
 /// Whether STARTTLS is used where a server offers it.
@@ -188,6 +237,8 @@ impl Default for RemoteConfig {
             site_min_pause: Duration::secs(60),
             site_max_pause: Duration::mins(10),
             site_waiting: 200,
+            destinations: BTreeMap::new(),
+            source_pools: BTreeMap::new(),
             counted_sites: 50,
             recipients: 100,
             addresses: 5,
@@ -266,7 +317,8 @@ impl QueueConfig {
             ),
         ];
         self.webhook.check()?;
-        postino_config::check("queue", &rules)
+        postino_config::check("queue", &rules)?;
+        crate::shaping::Shaping::new(&self.remote).map(drop)
     }
 
     /// The schedule of retries.

@@ -115,7 +115,7 @@ fn is_due(state: &RecipientState, now: u64) -> bool {
 pub(crate) fn groups(letter: &Letter, now: u64, transaction: usize) -> Vec<Group> {
     let mut local: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     // Addresses that need SMTPUTF8 go by themselves: a server without it would get none of the others.
-    let mut remote: BTreeMap<(Domain, bool), Vec<u32>> = BTreeMap::new();
+    let mut remote: BTreeMap<(Domain, bool, &str), Vec<u32>> = BTreeMap::new();
     let (mut broken, mut cancelled) = (Vec::new(), Vec::new());
     let pending = letter.recipients.iter().filter(is_pending);
     for state in pending.filter(|state| is_due(state, now)) {
@@ -130,7 +130,11 @@ pub(crate) fn groups(letter: &Letter, now: u64, transaction: usize) -> Vec<Group
         match (&recipient.local, recipient.address.parse::<EmailAddress>()) {
             (Some(target), _) => local.entry(target.shard).or_default().push(index),
             (None, Ok(address)) => remote
-                .entry((address.domain().clone(), address.needs_smtputf8()))
+                .entry((
+                    address.domain().clone(),
+                    address.needs_smtputf8(),
+                    state.next_hop.as_str(),
+                ))
                 .or_default()
                 .push(index),
             (None, Err(_)) => broken.push(index),
@@ -140,7 +144,7 @@ pub(crate) fn groups(letter: &Letter, now: u64, transaction: usize) -> Vec<Group
         .into_iter()
         .map(|(shard, recipients)| Group::Local { shard, recipients })
         .collect();
-    for ((domain, _), recipients) in remote {
+    for ((domain, ..), recipients) in remote {
         let transactions = recipients.chunks(transaction);
         groups.extend(transactions.map(|recipients| Group::Remote {
             domain: domain.clone(),

@@ -90,4 +90,12 @@ pub trait Routing: Send + Sync + 'static {
     ) -> Result<Option<Result<Route, Reply>>, CallError> {
         Ok(None)
     }
+    /// The route to a next hop that an operator chose. By default the message waits.
+    async fn reroute(
+        &self,
+        _domain: &Domain,
+        _next_hop: &str,
+    ) -> Result<Result<Route, Reply>, CallError> {
+        Err(CallError::Unavailable("routing cannot reroute".to_owned()))
+    }
 }

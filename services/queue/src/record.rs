@@ -19,9 +19,11 @@ pub(crate) fn state_of(letter: &Letter, recipient: u32) -> Option<&RecipientStat
 pub(crate) fn history(letter: &Letter, recipient: u32) -> History {
     let state = state_of(letter, recipient);
     let envelope = letter.envelope.as_ref();
+    // Time on hold or in suspension does not age a message.
+    let paused_ms = state.map_or(0, |state| state.paused_ms);
     History {
         attempts: attempt(letter, recipient),
-        accepted_ms: envelope.map_or(0, |envelope| envelope.accepted_ms),
+        accepted_ms: envelope.map_or(0, |envelope| envelope.accepted_ms.saturating_add(paused_ms)),
         delay_notified: state.is_some_and(|state| state.delay_notified),
     }
 }

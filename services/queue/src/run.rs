@@ -26,6 +26,7 @@ use crate::remote::{OldRouting, Remote, SessionSettings, check_passwords};
 use crate::reports::Reporter;
 use crate::service::QueueService;
 use crate::settle::SettleSettings;
+use crate::shaping::Shaping;
 use crate::shard::{ShardSettings, work_shard};
 use crate::sites::{SiteSettings, Sites};
 use crate::work::Desk;
@@ -125,6 +126,7 @@ impl DeliveryQueue {
                 waiting: config.remote.site_waiting,
                 idle: config.remote.idle.get(),
             })),
+            shaping: Shaping::new(&config.remote)?,
             peers: view.subscribe(),
             queue: QueueClient::new(clients.channels.clone()),
             session: SessionSettings::new(&config.remote, &hostname, tls)?,

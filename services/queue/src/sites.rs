@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::asked::Asked;
 use crate::feedback::{Concurrency, Limits, Signal};
+use crate::throttle::{Throttle, Wait};
 
 /// A site without work is forgotten after this time, and with it what was learnt.
 const FORGET: Duration = Duration::from_secs(600);
@@ -88,6 +89,7 @@ struct Site<C> {
 
 struct State<C> {
     concurrency: Concurrency,
+    throttle: Throttle,
     running: u32,
     waiting: VecDeque<Waiting<C>>,
     /// When the last letter comes back that found the waiting room full.
@@ -124,6 +126,15 @@ impl<C> Sites<C> {
             all,
             settings,
         }
+    }
+
+    /// Gives a new site its own limit on connections.
+    pub(crate) fn limit(&self, name: &str, most: u32) {
+        let limits = Limits {
+            most,
+            ..self.settings.limits
+        };
+        self.site_with(name, limits).lock().used = Instant::now();
     }
 
     /// Waits for a place at a site, in order of arrival. A letter that an operator asked for ends
@@ -165,7 +176,7 @@ impl<C> Sites<C> {
             let old: Vec<(Instant, C)> = old;
             expired.extend(old.into_iter().map(|(_, connection)| connection));
             let busy = state.running > 0 || !state.waiting.is_empty() || !state.idle.is_empty();
-            busy || now.duration_since(state.used) < FORGET
+            busy || state.throttle.is_closed(now) || now.duration_since(state.used) < FORGET
         });
         expired
     }
@@ -201,12 +212,16 @@ impl<C> Sites<C> {
     }
 
     fn site(&self, name: &str) -> Arc<Site<C>> {
+        self.site_with(name, self.settings.limits)
+    }
+
+    fn site_with(&self, name: &str, limits: Limits) -> Arc<Site<C>> {
         let mut sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(site) = sites.get(name) {
             return Arc::clone(site);
         }
         let site = Arc::new(Site {
-            state: Mutex::new(State::new(self.settings.limits)),
+            state: Mutex::new(State::new(limits)),
         });
         sites.insert(name.to_owned(), Arc::clone(&site));
         site
@@ -223,6 +238,7 @@ impl<C> State<C> {
     fn new(limits: Limits) -> Self {
         Self {
             concurrency: Concurrency::new(limits),
+            throttle: Throttle::default(),
             running: 0,
             waiting: VecDeque::new(),
             last_return: Instant::now(),
@@ -310,6 +326,14 @@ impl<C> Site<C> {
 }
 
 impl<C> Slot<C> {
+    /// How long this delivery must wait so that those to the site begin `interval` apart.
+    pub(crate) fn throttle(&self, interval: Duration) -> Wait {
+        let mut state = self.turn.site.lock();
+        state
+            .throttle
+            .reserve(interval, Instant::now(), fastrand::f64())
+    }
+
     /// Tells the site how the delivery went.
     pub(crate) fn learn(&self, signal: Signal) {
         let mut state = self.turn.site.lock();

@@ -10,6 +10,11 @@
 //! | pending | an operator asks | pending, due at once | `Spool/RetryNow` |
 //! | pending | an operator wants it returned | pending, due at once, and fails then without an attempt | `Admin/RemoveLetters` |
 //! | pending | an operator removes it | removed; nobody is told | `Admin/RemoveLetters` |
+//! | pending | an operator holds it | pending and held: never due | `QueueControl/HoldMessages` |
+//! | pending | it is due, and a suspension applies | pending and suspended: never due | `Dispatch/GetDue` |
+//! | held or suspended | an attempt that was under way fails for now | still held or suspended, one attempt more | `Spool/Settle` |
+//! | held or suspended | an operator releases or resumes it | pending, due at once unless the other one remains; its lifetime is longer by the pause | `QueueControl/ReleaseMessages`, `ResumeDelivery` |
+//! | pending | an operator reroutes it | pending with a next hop, due at once unless held or suspended | `QueueControl/RerouteMessages` |
 //! | pending | postponed | pending, unchanged | none: a plan in the holder's memory |
 //! | pending | postponed by a dead site, and nothing said so far or its sender is to hear of the delay | as one that failed for now, with the site's last reply and the notice | `Spool/Settle` |
 //! | pending | postponed since its mailbox's shard does not answer, and its sender is to hear of the delay | as one that failed for now, with the notice | `Spool/Settle` |

@@ -19,7 +19,10 @@ pub(crate) fn expired(
     now: u64,
 ) -> Option<Vec<Attempted>> {
     let reason = end.postponed.as_ref()?.reason.as_ref()?;
-    let accepted_ms = letter.envelope.as_ref()?.accepted_ms;
+    let recipients = group.recipients().iter();
+    let accepted_ms = recipients
+        .map(|one| history(letter, *one).accepted_ms)
+        .max()?;
     if now < schedule.expiry_ms(accepted_ms) {
         return None;
     }
@@ -154,6 +157,24 @@ mod tests {
         assert_eq!(expired(None, 5_000), None);
         let replies = ["451 dead", "451 x", "451 dead"].map(str::to_owned);
         assert_eq!(expired(dead(), 5_000), Some(replies.to_vec()));
+    }
+
+    #[test]
+    fn time_on_hold_does_not_count_towards_expiry() {
+        let letter = Letter {
+            envelope: Some(Envelope::default()),
+            recipients: vec![RecipientState {
+                paused_ms: 60_000,
+                ..RecipientState::default()
+            }],
+            ..Letter::default()
+        };
+        let group = Group::Broken {
+            recipients: vec![0],
+        };
+        let end = GroupEnd::postponed(Postponed::paused_elsewhere(Duration::from_secs(1)));
+        assert!(expired(&SCHEDULE, &letter, &group, &end, 64_999).is_none());
+        assert!(expired(&SCHEDULE, &letter, &group, &end, 65_000).is_some());
     }
 
     #[test]

@@ -142,6 +142,13 @@ fn next_attempt(state: &RecipientState) -> Option<Event> {
         RecipientStatus::Pending | RecipientStatus::Unspecified
     );
     waits.then(|| {
+        if state.held || state.suspended {
+            let what = match state.held {
+                true => "held until: postino queue release",
+                false => "suspended until: postino queue resume",
+            };
+            return Event::new(state.next_attempt_ms, what.to_owned());
+        }
         let what = format!("attempt {} is due", state.attempts.saturating_add(1));
         Event::new(state.next_attempt_ms, what)
     })

@@ -14,12 +14,13 @@ use super::course::{Course, Failure};
 use super::security::{Relay, Security, relay_of};
 use super::session::{Session, SessionError, TlsUse};
 use super::transaction::Transacted;
-use super::{Parcel, Remote};
+use super::{Parcel, Remote, source};
 use crate::asked::Asked;
 use crate::config::Starttls;
 use crate::feedback::Signal;
 use crate::group::GroupEnd;
 use crate::lease::Tenure;
+use crate::shaping::Source;
 use crate::sites::Slot;
 use crate::tracking;
 
@@ -32,6 +33,8 @@ pub(super) struct Target {
     pub(super) host: String,
     pub(super) address: SocketAddr,
     pub(super) security: Security,
+    /// Unset: the system chooses the local address.
+    pub(super) source: Option<Source>,
     pub(super) lmtp: bool,
 }
 
@@ -55,10 +58,16 @@ impl Remote {
             Ok(relay) => relay,
             Err(reply) => return GroupEnd::results(parcel.all(&reply, "")),
         };
-        let targets = targets(route, relay.as_ref(), self.config.addresses, is_reachable);
+        let lane = self.lane(parcel, route);
+        let targets = targets(route, relay.as_ref(), usize::MAX, is_reachable);
+        let mut targets = match source::assign(targets, lane.pool, parcel.id) {
+            Ok(targets) => targets,
+            Err(reply) => return GroupEnd::results(parcel.all(&reply, "")),
+        };
+        targets.truncate(self.config.addresses);
         let mut end = GroupEnd::results(Vec::new());
         for recipients in parcel.recipients.chunks(self.config.recipients) {
-            match self.sites.enter(&route.site, asked).await {
+            match self.admit(parcel, &lane, asked).await {
                 Ok(slot) => {
                     let sent = self
                         .send(parcel, recipients, route, &targets, &slot, tenure)
@@ -233,6 +242,7 @@ fn targets(
             host: host.name.clone(),
             address: SocketAddr::new(address, port),
             security: security.clone(),
+            source: None,
             lmtp: hop.lmtp,
         };
         addresses.map(target).collect()

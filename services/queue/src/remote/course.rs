@@ -180,6 +180,7 @@ mod tests {
 
     fn target(number: u8) -> Target {
         Target {
+            source: None,
             host: format!("mx{number}"),
             address: ([192, 0, 2, number], 25).into(),
             security: crate::remote::security::Security::May,

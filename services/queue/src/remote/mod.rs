@@ -1,5 +1,6 @@
 //! Sending letters to other servers: where to, from which process, and how it went.
 
+mod admission;
 mod attempt;
 mod conversion;
 mod course;
@@ -9,6 +10,7 @@ mod prefetched;
 mod security;
 mod session;
 mod signing;
+mod source;
 mod tls_counts;
 mod tls_demand;
 mod transaction;
@@ -41,6 +43,7 @@ use crate::outcome::Attempted;
 use crate::peers::{Peers, SiteOwner};
 use crate::ports::{CallError, Routing, Store};
 use crate::schedule::Schedule;
+use crate::shaping::Shaping;
 use crate::sites::{Postponed, Sites};
 
 /// Sends letters to other servers.
@@ -59,6 +62,8 @@ pub(crate) struct Remote {
     pub(crate) old_routing: OldRouting,
     /// Sites that this process works.
     pub(crate) sites: Arc<Sites<Session>>,
+    /// Limits per destination, and source address pools.
+    pub(crate) shaping: Shaping,
     /// Who works the others.
     pub(crate) peers: watch::Receiver<Peers>,
     /// Calls to them.
@@ -101,6 +106,8 @@ pub(crate) struct Parcel {
     pub(crate) sender: Sender,
     /// For traces; empty if the letter has none.
     pub(crate) message_id: String,
+    /// Set by an operator; empty for the normal route.
+    pub(crate) next_hop: String,
     pub(crate) prefetched: Option<Prefetched>,
 }
 
@@ -133,6 +140,7 @@ impl Parcel {
             eight_bit: envelope.eight_bit,
             sender: Sender::of(envelope),
             message_id: envelope.message_id.clone(),
+            next_hop: admission::next_hop(letter, recipients),
             prefetched: None,
         })
     }
@@ -191,7 +199,11 @@ impl Remote {
             };
             match self.ask_peer(&endpoint, &request, tenure).await {
                 // Who asked for it does not wait for what the peer knows of the site.
-                peer::Answer::End(end) if told.is_some() && end.is_postponed() => {}
+                // A configured limit is kept by one process, though.
+                peer::Answer::End(end)
+                    if told.is_some()
+                        && end.is_postponed()
+                        && self.shaping.destination(domain).is_none() => {}
                 peer::Answer::End(end) => return end,
                 // Nobody is there: better two processes at a site than a letter that waits.
                 peer::Answer::NotReached => {}
@@ -214,7 +226,11 @@ impl Remote {
         old: OldRouting,
     ) -> Result<Route, GroupEnd> {
         let sender = parcel.reverse_path.address().map(EmailAddress::domain);
-        let route = match (self.routing.route(domain, sender).await.transpose(), old) {
+        let route = match parcel.next_hop.as_str() {
+            "" => self.routing.route(domain, sender).await.transpose(),
+            next_hop => Some(self.routing.reroute(domain, next_hop).await),
+        };
+        let route = match (route, old) {
             (Some(route), _) => route,
             (None, OldRouting::Use) => {
                 let plan = self.routing.plan(domain).await;

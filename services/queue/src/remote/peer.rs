@@ -66,7 +66,8 @@ impl Remote {
             deadline_ms: left_ms(tenure),
         };
         let steps = steps(begin, tenure.clone(), self.terms.ttl / 5);
-        let answer = match is_secured(request.route) {
+        // A peer of an older release would ignore the next hop; it refuses the secured call.
+        let answer = match is_secured(request.route) || !parcel.next_hop.is_empty() {
             true => self.queue.attempt_secured(endpoint, steps, LONGEST).await,
             false => self.queue.attempt(endpoint, steps, LONGEST).await,
         };
@@ -247,6 +248,7 @@ mod tests {
             eight_bit: false,
             sender: crate::dkim::Sender::Unauthenticated,
             message_id: String::new(),
+            next_hop: String::new(),
             prefetched: None,
         };
         let minute = Duration::from_secs(60);

@@ -12,7 +12,6 @@ use postino_smtp::client::{
     Action, Channel, Client, Letter, Report, SessionFailure, Settings, Stage, Wait,
 };
 use postino_types::{Domain, EnhancedStatus, Permanence, Reply};
-use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::attempt::Target;
@@ -208,7 +207,7 @@ impl Session {
         tls: TlsUse,
         settings: &SessionSettings,
     ) -> Result<Self, SessionError> {
-        let connecting = TcpStream::connect(target.address);
+        let connecting = super::source::connect(target);
         let stream = match timeout(settings.config.connect_timeout.get(), connecting).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(SessionError::Connect(error.to_string())),
@@ -441,6 +440,10 @@ fn machine_settings(tls: TlsUse, target: &Target, settings: &SessionSettings) ->
         TlsUse::Required => MachineTls::Required,
     };
     let relay = target.security.relay();
+    let source = target.source.as_ref();
+    let hello = source
+        .and_then(|source| source.hello.as_ref())
+        .unwrap_or(&settings.hello);
     Settings {
         tls,
         protocol: match target.lmtp {
@@ -448,6 +451,6 @@ fn machine_settings(tls: TlsUse, target: &Target, settings: &SessionSettings) ->
             false => Protocol::Smtp,
         },
         credentials: relay.and_then(|relay| relay.credentials.clone()),
-        ..Settings::new(settings.hello.clone())
+        ..Settings::new(hello.clone())
     }
 }

@@ -336,6 +336,7 @@ mod tests {
 
     fn target() -> Target {
         Target {
+            source: None,
             host: "mx.example".into(),
             address: ([192, 0, 2, 1], 25).into(),
             security: crate::remote::security::Security::May,

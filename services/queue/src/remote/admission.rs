@@ -1,0 +1,92 @@
+//! When a delivery may begin: it waits for a connection to its site, then for the destination's rate.
+
+use std::time::Duration;
+
+use postino_proto::routing::v1::Route;
+use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus};
+use postino_types::EmailAddress;
+use tokio::time::{Instant, sleep};
+
+use super::{Parcel, Remote, Session};
+use crate::asked::Asked;
+use crate::record::state_of;
+use crate::shaping::{Destination, Pool};
+use crate::sites::{Postponed, Slot};
+use crate::throttle::Wait;
+
+/// A message that waited longer is read again, since an operator may have stopped it meanwhile.
+const STALE: Duration = Duration::from_secs(1);
+
+/// The deliveries that share connections and a rate: those with the same site, limits and pool.
+pub(super) struct Lane<'a> {
+    name: String,
+    destination: Option<&'a Destination>,
+    pub(super) pool: Option<&'a Pool>,
+}
+
+/// The next hop that an operator chose for a group of recipients.
+pub(super) fn next_hop(letter: &Letter, recipients: &[u32]) -> String {
+    let state = recipients
+        .first()
+        .and_then(|first| state_of(letter, *first));
+    state.map_or_else(String::new, |state| state.next_hop.clone())
+}
+
+impl Remote {
+    pub(super) fn lane(&self, parcel: &Parcel, route: &Route) -> Lane<'_> {
+        let domain = parcel.recipients.first().map(|(_, first)| first.domain());
+        let sender = parcel.reverse_path.address().map(EmailAddress::domain);
+        let destination = domain.and_then(|domain| self.shaping.destination(domain));
+        let pool = domain.and_then(|domain| self.shaping.pool(domain, sender));
+        let mut name = route.site.clone();
+        if let Some(destination) = destination {
+            name = format!("{name} to {}", destination.name);
+        }
+        if let Some(pool) = pool {
+            name = format!("{name} from {}", pool.name);
+        }
+        Lane {
+            name,
+            destination,
+            pool,
+        }
+    }
+
+    /// Waits until the message may be sent, or postpones it without an attempt.
+    pub(super) async fn admit(
+        &self,
+        parcel: &Parcel,
+        lane: &Lane<'_>,
+        asked: Option<Asked>,
+    ) -> Result<Slot<Session>, Postponed> {
+        let began = Instant::now();
+        if let Some(most) = lane.destination.and_then(|limits| limits.connections) {
+            self.sites.limit(&lane.name, most);
+        }
+        let slot = self.sites.enter(&lane.name, asked).await?;
+        if let Some(interval) = lane.destination.and_then(|limits| limits.interval) {
+            match slot.throttle(interval) {
+                Wait::Reserved(wait) => sleep(wait).await,
+                Wait::Postponed(wait) => return Err(Postponed::briefly(wait)),
+            }
+        }
+        if began.elapsed() > STALE && !self.is_unchanged(parcel).await {
+            return Err(self.soon());
+        }
+        Ok(slot)
+    }
+
+    /// Whether the store confirms that no recipient was held, suspended, rerouted or removed.
+    async fn is_unchanged(&self, parcel: &Parcel) -> bool {
+        let Ok(Some(letter)) = self.store.letter(parcel.id).await else {
+            return false;
+        };
+        let is_wanted = |state: &RecipientState| {
+            state.status() == RecipientStatus::Pending
+                && !(state.held || state.suspended || state.cancelled)
+                && state.next_hop == parcel.next_hop
+        };
+        let mut recipients = parcel.recipients.iter();
+        recipients.all(|(index, _)| state_of(&letter, *index).is_some_and(is_wanted))
+    }
+}
