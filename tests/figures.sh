@@ -14,9 +14,10 @@
 #         idle        what a cluster costs at rest
 #         mailbox     a mailbox of a million messages beside one of a thousand
 #         tracing     processor time of a letter with spans and without
+#         tracking    a search in a tracking history of a million events
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
-all=(proposals mail accounts failover idle mailbox tracing)
+all=(proposals mail accounts failover idle mailbox tracing tracking)
 usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0" >&2; exit 2; }
 [ $# -eq 0 ] || [[ " ${all[*]} " = *" $1 "* ]] || usage
 

@@ -226,6 +226,14 @@ class Render(unittest.TestCase):
         for address in ("10.0.0.25/32", "2001:db8::25/128", "2001:db8::26/128"):
             self.assertEqual(reached("queue", address), {("TCP", 25)}, address)
 
+    def test_the_queue_reaches_its_webhook(self):
+        for url, cidr, port in [("https://app.example/x", "0.0.0.0/0", 443), ("http://10.0.0.9:81", "10.0.0.9/32", 81)]:
+            objects = chart.rendered({"config": {"queue": {"webhook": {"url": url, "secret_file": "/secret"}}}})
+            rules = chart.named(objects, "NetworkPolicy", "-queue")["spec"]["egress"]
+            reached = {(peer.get("ipBlock", {}).get("cidr"), number["port"])
+                       for rule in rules for number in rule["ports"] for peer in rule.get("to", [{}])}
+            self.assertIn((cidr, port), reached)
+
     def test_smart_hosts_and_filters_are_configured_and_reached(self):
         milters = [{"address": "inet:10.0.0.7:8891", "on_failure": "accept"}, {"address": "unix:/run/milter"}]
         outbound = {"tls_policy": {"*": "encrypt", ".bank.example": "verify"},

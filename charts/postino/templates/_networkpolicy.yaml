@@ -152,6 +152,10 @@ spec:
 {{- else if eq $role "queue" }}
 {{- range $port := $policy.smtp.ports }}{{- $numbers = append $numbers (int $port) }}{{- end }}
 {{- range $route := dig "routing" "routes" list $.Values.config }}{{- $hops = append $hops (regexReplaceAll "^.*=" $route "" | trim) }}{{- end }}
+{{- with dig "queue" "webhook" "url" "" $.Values.config }}
+{{- $url := urlParse . }}
+{{- $hops = append $hops (ternary $url.host (printf "%s:%d" $url.host (ternary 443 80 (eq $url.scheme "https"))) (regexMatch ":[0-9]+$" $url.host)) }}
+{{- end }}
 {{- range $host := dig "smart_hosts" dict $outbound }}
 {{- $hops = append $hops (printf "[%s]:%d" (trimAll "[]" $host.host) (int ($host.port | default (ternary 465 587 (eq ($host.tls | default "") "implicit"))))) }}
 {{- end }}

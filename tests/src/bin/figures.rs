@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use postino_tests::figures::{failover, idle, mailbox, tracing};
+use postino_tests::figures::{failover, idle, mailbox, tracing, tracking};
 use postino_tests::process::unless_stopped;
 
 /// Measures the whole system. Data lies below $TMPDIR and is deleted at the end.
@@ -27,6 +27,15 @@ enum Command {
     Mailbox(MailboxArgs),
     /// What spans cost under full load.
     Tracing(TracingArgs),
+    /// How long a search of a large tracking history takes.
+    Tracking {
+        /// Events in the history.
+        #[arg(long, default_value_t = 1_000_000)]
+        events: u64,
+        /// Events in each commit: few on a quiet server, up to 2000 on a busy one.
+        #[arg(long, default_value_t = 20)]
+        batch: usize,
+    },
 }
 
 #[derive(Args)]
@@ -141,6 +150,7 @@ async fn run(command: Command) -> Result<()> {
             })
             .await
         }
+        Command::Tracking { events, batch } => tracking::run(events, batch).await,
         Command::Tracing(arguments) => {
             tracing::run(tracing::Plan {
                 shares: arguments.shares,

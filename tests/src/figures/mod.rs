@@ -12,6 +12,7 @@ mod report;
 #[path = "../../../services/store/benches/figures/space.rs"]
 mod space;
 pub mod tracing;
+pub mod tracking;
 
 #[cfg(test)]
 mod tests {
