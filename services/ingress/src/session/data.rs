@@ -208,10 +208,6 @@ impl Session {
     }
 
     pub(super) async fn body_end(&mut self, summary: DataSummary) {
-        let held = self.letter.as_mut().map(|letter| letter.separator.finish());
-        if let Some(held) = held.filter(|held| !held.is_empty()) {
-            self.body_chunk(held).await;
-        }
         let (span, began) = (self.span(), Clock::now());
         let outcome = match (self.letter.take(), self.transaction.take()) {
             (Some(letter), Some(transaction)) => {

@@ -15,7 +15,6 @@ use super::Session;
 use super::data::Trace;
 use super::mail::Transaction;
 use crate::received::received_field;
-use crate::server::Port;
 
 /// What the last step of handing over is made from.
 #[derive(Clone, Copy)]
@@ -108,7 +107,7 @@ impl Finish<'_> {
         };
         let client = self.trace.client(self.session.peer);
         let mut prefix = received_field(&client, hostname, id, only, seconds);
-        if self.session.port != Port::Exchange && missing_fields(self.structure).date {
+        if self.session.port.is_submission() && missing_fields(self.structure).date {
             prefix.push_str(&date_field(seconds));
         }
         prefix.push_str(&self.added_message_id(id).unwrap_or_default());
@@ -117,8 +116,7 @@ impl Finish<'_> {
 
     /// The `Message-ID` field that a user's letter gets if it has none.
     fn added_message_id(&self, id: QueueId) -> Option<String> {
-        let added =
-            self.session.port != Port::Exchange && missing_fields(self.structure).message_id;
+        let added = self.session.port.is_submission() && missing_fields(self.structure).message_id;
         let hostname = &self.session.server.surroundings.hostname;
         added.then(|| message_id_field(&id.to_string(), hostname))
     }

@@ -324,6 +324,26 @@ async fn a_smuggled_letter_is_refused_and_nothing_of_it_is_taken() {
 }
 
 #[tokio::test]
+async fn a_long_line_is_refused_in_strict_mode_or_beyond_a_set_limit() {
+    let text = format!("{LETTER}{}\r\n", "x".repeat(70_000));
+    for (syntax, limit, code) in [
+        (SyntaxMode::Lenient, 0, "250 "),
+        (SyntaxMode::Lenient, 64, "554 "),
+        (SyntaxMode::Strict, 0, "554 "),
+        (SyntaxMode::Strict, 128, "250 "),
+    ] {
+        let config = IngressConfig {
+            syntax,
+            max_letter_line: ByteSize::kib(limit),
+            ..IngressConfig::default()
+        };
+        let ingress = Ingress::with(config, PlaintextPolicy::Never).await;
+        let reply = begin(&ingress).await.letter(&text).await;
+        assert!(reply.starts_with(code), "{syntax:?} {limit}: {reply}");
+    }
+}
+
+#[tokio::test]
 async fn a_broken_connection_accepts_nothing() {
     let ingress = Ingress::start().await;
     let mut talk = begin(&ingress).await;

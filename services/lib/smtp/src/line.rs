@@ -43,7 +43,7 @@ impl LineReader {
         }
     }
 
-    /// In lenient mode LF ends a line, CRs before it are dropped, and other CRs stay in the line.
+    /// In lenient mode LF ends a line. Leading white space and trailing CRs are dropped.
     #[must_use]
     pub fn with_syntax(self, syntax: Syntax) -> Self {
         Self { syntax, ..self }
@@ -101,7 +101,8 @@ impl LineReader {
         }
         let last = line[..end].iter().rposition(|byte| *byte != b'\r');
         line.truncate(last.map_or(0, |last| last + 1));
-        Some(Ok(line.freeze()))
+        let blanks = line.len() - line.trim_ascii_start().len();
+        Some(Ok(line.freeze().slice(blanks..)))
     }
 
     fn take_line(&mut self, input: &mut BytesMut, end: usize) -> Result<Bytes, LineError> {
@@ -179,7 +180,7 @@ mod tests {
 
     #[test]
     fn lenient_lines_end_with_lf_and_keep_the_limit() {
-        let wire = b"1234\n1234\r\n12345\na\rb\r\n12\r\r\n123456789\r\n\n";
+        let wire = b"1234\n1234\r\n12345\na\rb\r\n 12\r\r\n123456789\r\n\n";
         let line = |text: &'static str| Ok(Bytes::from(text));
         let long = || Err(LineError::TooLong);
         let (full, empty) = (|| line("1234"), line(""));

@@ -1,6 +1,7 @@
 //! What a lenient session overlooks in a command.
 
 use super::session::{Hello, Session};
+use crate::client::Protocol;
 use crate::command::parse_leniently;
 use crate::{ClientName, Command, CommandError, Syntax};
 
@@ -11,7 +12,9 @@ impl Session {
             return Command::parse(line);
         }
         let mut command = parse_leniently(line, &self.settings.hostname)?;
-        if self.hello.is_none() && matches!(command, Command::Mail(_) | Command::Auth(_)) {
+        let needs_hello = matches!(command, Command::Mail(_) | Command::Auth(_));
+        // Without LHLO, a client may not know that LMTP answers the data once for each recipient.
+        if needs_hello && self.hello.is_none() && self.protocol == Protocol::Smtp {
             self.hello = Some(Hello::Helo(ClientName::new("unknown")?));
         }
         if let Command::Mail(mail) = &mut command {
