@@ -8,6 +8,7 @@
 mod checks;
 mod cluster_age;
 mod config;
+mod extensions;
 mod metrics;
 mod private;
 mod rates;

@@ -15,6 +15,7 @@ pub(crate) struct Client<'a> {
     pub(crate) tls: Option<&'a TlsInfo>,
     pub(crate) login: Login,
     pub(crate) lmtp: bool,
+    pub(crate) smtputf8: bool,
 }
 
 /// Whether the client had logged in.
@@ -29,6 +30,19 @@ pub(crate) enum Login {
 impl Client<'_> {
     /// How it spoke (RFC 3848).
     pub(crate) fn protocol(&self) -> &'static str {
+        // RFC 6531 section 4.3.
+        match self.ascii_protocol() {
+            protocol if !self.smtputf8 => protocol,
+            "LMTP" => "UTF8LMTP",
+            "LMTPS" => "UTF8LMTPS",
+            "ESMTPS" => "UTF8SMTPS",
+            "ESMTPA" => "UTF8SMTPA",
+            "ESMTPSA" => "UTF8SMTPSA",
+            _ => "UTF8SMTP",
+        }
+    }
+
+    fn ascii_protocol(&self) -> &'static str {
         match (self.hello, self.tls.is_some(), self.login) {
             (_, false, _) if self.lmtp => "LMTP",
             (_, true, _) if self.lmtp => "LMTPS",
@@ -98,6 +112,7 @@ mod tests {
             tls: Some(&tls),
             login: Login::User,
             lmtp: false,
+            smtputf8: false,
         };
         let hostname = "mx.example.org".parse().expect("valid");
         let id = QueueId::mint(ShardId::new(1), 0, 0).expect("fits");

@@ -13,6 +13,7 @@ use tokio::net::TcpListener;
 
 use crate::checks::{Checks, DmarcCounts};
 use crate::cluster_age::ClusterAge;
+use crate::extensions::Offer;
 use crate::metrics::Metrics;
 use crate::rates::Rates;
 use crate::session::{Session, unserved};
@@ -44,6 +45,7 @@ pub(crate) struct Server {
     pub(crate) rates: Rates,
     pub(crate) checks: Checks,
     pub(crate) cluster_age: ClusterAge,
+    pub(crate) offer: Offer,
     /// For letters that come in.
     pub(crate) memory: LetterMemory,
 }
@@ -76,6 +78,7 @@ impl Server {
     ) -> Arc<Self> {
         let metrics = Metrics::new(&surroundings.registry);
         Arc::new(Self {
+            offer: Offer::new(clients.store.clone()),
             cluster_age: ClusterAge::new(clients.store.clone()),
             checks: Checks::new(&config, &clients, &surroundings, counts),
             tracker: Tracker::new(postino_telemetry::Role::Ingress, &surroundings.registry),

@@ -8,7 +8,7 @@ use futures::stream::BoxStream;
 use postino_client::{CallError as Failure, RoutingClient, StoreClient};
 use postino_clock::now_ms;
 use postino_proto::FaultKind;
-use postino_proto::mail::v1::Recipient;
+use postino_proto::mail::v1::{Recipient, TlsOption};
 use postino_proto::routing::v1::{
     CheckSenderRequest, FindRouteRequest, Hosts, PlanRequest, ResolveRequest, Route,
     find_route_response, plan_response, resolve_response,
@@ -170,9 +170,10 @@ impl Routing for RoutingClient {
         &self,
         domain: &Domain,
         sender: Option<&Domain>,
+        tls: TlsOption,
     ) -> Result<Option<Result<Route, Reply>>, CallError> {
         let request = FindRouteRequest {
-            tls: 0,
+            tls: tls.into(),
             domain: domain.to_string(),
             sender_domain: sender.map(Domain::to_string).unwrap_or_default(),
             ..FindRouteRequest::default()
@@ -193,10 +194,12 @@ impl Routing for RoutingClient {
         &self,
         domain: &Domain,
         next_hop: &str,
+        tls: TlsOption,
     ) -> Result<Result<Route, Reply>, CallError> {
         let request = FindRouteRequest {
             domain: domain.to_string(),
             next_hop: next_hop.to_owned(),
+            tls: tls.into(),
             ..FindRouteRequest::default()
         };
         let response = self.find_route(request).await?;

@@ -1,10 +1,12 @@
-//! Notifications: what the sender is told of recipients that failed or are late (RFC 3461, 3464).
+//! Notifications: what the sender is told of failures, delays and successes (RFC 3461, 3464).
 
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt;
-use postino_message::dsn::{self, Action, Original, RecipientReport, Report};
+use postino_message::dsn::{
+    self, Action, Extras, Handed, Original, RecipientReport, Report, Success,
+};
 use postino_message::{Limits, Scanner, deliver, return_path_field};
 use postino_proto::mail::v1::{Envelope, Origin, Recipient, ReturnContent, TraceContext};
 use postino_proto::store::v1::{Letter, NewLetter};
@@ -16,7 +18,8 @@ use crate::dkim::Keyring;
 use crate::metrics::{Metrics, Notified};
 use crate::outcome::{Attempted, Decision, status_of};
 use crate::ports::{CallError, Routing, Store};
-use crate::schedule::Schedule;
+use crate::remote::PASSED_ON;
+use crate::schedule::{Notice, Schedule};
 use crate::spans::notification_span;
 
 /// Makes notifications.
@@ -45,8 +48,37 @@ pub(crate) struct Reported<'a> {
     pub(crate) recipient: &'a Recipient,
     /// How its attempt ended.
     pub(crate) attempted: &'a Attempted,
-    /// What was decided: bounced, or deferred with a notice.
+    /// What was decided.
     pub(crate) decision: &'a Decision,
+}
+
+impl Reported<'_> {
+    /// Whether the sender wants a DSN for this outcome, and gets it from us (RFC 3461 section 5.2).
+    pub(crate) fn is_wanted(&self) -> bool {
+        let notify = self.recipient.notified();
+        match self.decision {
+            Decision::Delivered => notify.success && !self.attempted.reply.ends_with(PASSED_ON),
+            Decision::Deferred { notice, .. } => notify.delay && *notice == Notice::Due,
+            Decision::Bounced(_) => notify.failure,
+        }
+    }
+
+    /// The report of a success. It does not name the server of a forwarding target.
+    fn success<'a>(&'a self, address: &'a EmailAddress) -> Success<'a> {
+        let Attempted { remote, reply, .. } = self.attempted;
+        Success {
+            original: non_empty(&self.recipient.orcpt),
+            address,
+            handed: match self.recipient.local {
+                Some(_) => Handed::Delivered,
+                None => Handed::Relayed,
+            },
+            remote: self
+                .recipient
+                .is_relayed()
+                .then_some((remote.as_str(), reply.as_str())),
+        }
+    }
 }
 
 /// The notification cannot be made at the moment; neither can what it reports be settled.
@@ -71,7 +103,14 @@ impl Notifier {
         reported: &[Reported<'_>],
         now_ms: u64,
     ) -> Result<Option<NewLetter>, NotNow> {
-        let envelope = letter.envelope.clone().unwrap_or_default();
+        let mut envelope = letter.envelope.clone().unwrap_or_default();
+        // RFC 3461 section 4.3: only a failure returns the body.
+        if !reported
+            .iter()
+            .any(|r| matches!(r.decision, Decision::Bounced(_)))
+        {
+            envelope.set_return_content(ReturnContent::Headers);
+        }
         let to = match envelope.parsed_reverse_path() {
             Ok(ReversePath::Address(address)) => address,
             Ok(ReversePath::Null) => {
@@ -107,7 +146,14 @@ impl Notifier {
             };
             let message = self.compose(&facts, reported, &original);
             self.metrics.notified(Notified::Sent);
-            Ok(self.new_letter(id, recipients, message, now_ms))
+            let mut made = self.new_letter(id, recipients, message, now_ms);
+            // RFC 8689 section 5.
+            if let Some(new) = made.as_mut().and_then(|made| made.envelope.as_mut())
+                && envelope.requires_tls()
+            {
+                new.tls = envelope.tls;
+            }
+            Ok(made)
         };
         making.instrument(span).await
     }
@@ -177,9 +223,15 @@ impl Notifier {
             .iter()
             .map(|r| named(r.recipient, &self.hostname))
             .collect();
-        let recipients: Vec<RecipientReport<'_>> = reported
-            .iter()
-            .zip(&addresses)
+        let all = reported.iter().zip(&addresses);
+        let (delivered, others): (Vec<_>, Vec<_>) =
+            all.partition(|(r, _)| *r.decision == Decision::Delivered);
+        let successes: Vec<Success<'_>> = delivered
+            .into_iter()
+            .map(|(r, address)| r.success(address))
+            .collect();
+        let recipients: Vec<RecipientReport<'_>> = others
+            .into_iter()
             .map(|(reported, address)| RecipientReport {
                 original: non_empty(&reported.recipient.orcpt),
                 address,
@@ -206,7 +258,11 @@ impl Notifier {
             recipients: &recipients,
             original: original.as_original(),
         };
-        dsn::compose_from(&report, facts.author)
+        let extras = Extras {
+            successes: &successes,
+            global: facts.envelope.smtputf8,
+        };
+        dsn::compose_with(&report, facts.author, extras)
     }
 
     fn new_letter(
@@ -241,6 +297,7 @@ impl Notifier {
                     .map(|to| to.delivery_fields(&[]))
                     .collect(),
                 recipients,
+                eight_bit: !message.is_ascii(),
                 accepted_ms: now_ms,
                 origin: Some(Origin {
                     ingress: self.hostname.to_string(),
@@ -358,6 +415,64 @@ mod tests {
                 remote: remote.to_owned(),
             };
             assert_eq!(diagnostic(&attempted), expected);
+        }
+    }
+
+    #[test]
+    fn notify_chooses_the_outcomes_that_are_reported() {
+        use postino_proto::mail::v1::Notify;
+        let deferred = |notice| Decision::Deferred {
+            next_attempt_ms: 1,
+            notice,
+        };
+        let passed_on = format!("250 ok{PASSED_ON}");
+        let outcomes = [
+            ("250 ok", Decision::Delivered),
+            (passed_on.as_str(), Decision::Delivered),
+            ("451 later", deferred(Notice::Due)),
+            ("451 later", deferred(Notice::NotDue)),
+            ("550 no", Decision::Bounced(crate::outcome::Reason::Refused)),
+        ];
+        let asked = |success, failure, delay| {
+            Some(Notify {
+                success,
+                failure,
+                delay,
+            })
+        };
+        for (notify, expected) in [
+            (None, [false, false, true, false, true]),
+            (asked(false, false, false), [false; 5]),
+            (
+                asked(true, false, false),
+                [true, false, false, false, false],
+            ),
+            (
+                asked(false, true, false),
+                [false, false, false, false, true],
+            ),
+            (
+                asked(false, false, true),
+                [false, false, true, false, false],
+            ),
+        ] {
+            let recipient = Recipient {
+                notify,
+                ..Recipient::default()
+            };
+            let wanted = outcomes.each_ref().map(|(reply, decision)| {
+                let attempted = Attempted {
+                    reply: (*reply).to_owned(),
+                    ..Attempted::ours(0, &Reply::plain(250, "ok"))
+                };
+                Reported {
+                    recipient: &recipient,
+                    attempted: &attempted,
+                    decision,
+                }
+                .is_wanted()
+            });
+            assert_eq!(wanted, expected, "{notify:?}");
         }
     }
 

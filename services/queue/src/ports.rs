@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use postino_proto::mail::v1::Recipient;
+use postino_proto::mail::v1::{Recipient, TlsOption};
 use postino_proto::routing::v1::{Hosts, Route};
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
@@ -87,6 +87,7 @@ pub trait Routing: Send + Sync + 'static {
         &self,
         _domain: &Domain,
         _sender: Option<&Domain>,
+        _tls: TlsOption,
     ) -> Result<Option<Result<Route, Reply>>, CallError> {
         Ok(None)
     }
@@ -95,6 +96,7 @@ pub trait Routing: Send + Sync + 'static {
         &self,
         _domain: &Domain,
         _next_hop: &str,
+        _tls: TlsOption,
     ) -> Result<Result<Route, Reply>, CallError> {
         Err(CallError::Unavailable("routing cannot reroute".to_owned()))
     }

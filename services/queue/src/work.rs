@@ -263,12 +263,12 @@ impl Desk {
         let pairs: Vec<Reported<'_>> = results
             .iter()
             .zip(decisions)
-            .filter(|(_, decision)| is_reported(decision))
             .map(|(attempted, decision)| Reported {
                 recipient: recipient(job.letter, attempted.recipient).unwrap_or(&unknown),
                 attempted,
                 decision,
             })
+            .filter(Reported::is_wanted)
             .collect();
         if pairs.is_empty() {
             return Ok(Vec::new());
@@ -340,17 +340,6 @@ impl Next {
 fn refused(recipients: &[u32], reply: &Reply) -> GroupEnd {
     let results = recipients.iter().map(|&one| Attempted::ours(one, reply));
     GroupEnd::results(results.collect())
-}
-
-fn is_reported(decision: &Decision) -> bool {
-    matches!(
-        decision,
-        Decision::Bounced(_)
-            | Decision::Deferred {
-                notice: Notice::Due,
-                ..
-            }
-    )
 }
 
 /// Recipients that were deferred together share their next attempt, even if their attempt counts differ.

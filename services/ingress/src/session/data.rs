@@ -46,6 +46,7 @@ pub(super) struct Trace {
     tls: Option<postino_net::TlsInfo>,
     login: Login,
     lmtp: bool,
+    smtputf8: bool,
 }
 
 impl Letter {
@@ -122,6 +123,7 @@ impl Session {
             hello: hello.clone(),
             tls: connection.tls().cloned(),
             lmtp: self.port == Port::Lmtp,
+            smtputf8: transaction.options.smtputf8,
             login: match self.user {
                 Some(_) if self.server.config.hide_client => Login::HiddenUser,
                 Some(_) => Login::User,
@@ -247,6 +249,7 @@ impl Trace {
             tls: self.tls.as_ref(),
             login: self.login,
             lmtp: self.lmtp,
+            smtputf8: self.smtputf8,
         }
     }
 }

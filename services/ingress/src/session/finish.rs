@@ -47,7 +47,10 @@ impl Finish<'_> {
             email: self.email(&prefix),
             envelope: Some(Envelope {
                 message_id: self.message_id(id).unwrap_or_default(),
-                ..self.envelope(now)
+                ..self
+                    .transaction
+                    .options
+                    .record(self.envelope(now), self.structure)
             }),
             prefix: [&prefix, self.header].concat().into(),
             chunk_octets: self.structure.size - self.header.len() as u64,
@@ -101,6 +104,8 @@ impl Finish<'_> {
     fn prefix(&self, id: QueueId, seconds: i64) -> String {
         let hostname = &self.session.server.surroundings.hostname;
         let only = match self.transaction.accepted.as_slice() {
+            // The next hop of a forwarded message may lack SMTPUTF8.
+            [only] if !only.is_ascii() && self.is_forwarded() => None,
             // `for` takes a path or mailbox, which a bare postmaster is not.
             [only] if only.contains('@') => Some(only.as_str()),
             _ => None,
@@ -112,6 +117,11 @@ impl Finish<'_> {
         }
         prefix.push_str(&self.added_message_id(id).unwrap_or_default());
         prefix
+    }
+
+    fn is_forwarded(&self) -> bool {
+        let mut targets = self.transaction.targets.iter();
+        targets.any(|target| target.local.is_none() && !target.is_relayed())
     }
 
     /// The `Message-ID` field that a user's letter gets if it has none.

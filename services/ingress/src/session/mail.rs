@@ -6,11 +6,12 @@ use std::time::Instant;
 use postino_proto::mail::v1::Recipient as Target;
 use postino_proto::routing::v1::CheckSenderRequest;
 use postino_smtp::server::{Event, Verdict};
-use postino_smtp::{BodyKind, MailCommand};
+use postino_smtp::{BodyKind, Internationalized, MailCommand};
 use postino_telemetry::mark;
 use postino_types::{AccountId, EmailAddress, EnhancedStatus, Reply, ReversePath};
 use tracing::{Instrument, Span};
 
+use super::options::Options;
 use super::originals::Originals;
 use super::rcpt::Place;
 use super::{Session, unavailable};
@@ -29,6 +30,7 @@ pub(super) struct Transaction {
     /// Those places.
     pub(super) places: HashSet<Place>,
     pub(super) originals: Originals,
+    pub(super) options: Box<Options>,
     /// Whether some recipient has remote targets only.
     pub(super) has_remote_only: bool,
     /// Recipients the client named and that were accepted.
@@ -131,6 +133,10 @@ impl Session {
                     has_remote_only: false,
                     places: HashSet::new(),
                     originals: Originals::default(),
+                    options: Options::new(
+                        self.machine.mail_options(),
+                        mail.internationalized == Internationalized::Yes,
+                    ),
                     accepted: Vec::new(),
                     refusal: None,
                 });

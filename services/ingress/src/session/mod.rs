@@ -11,6 +11,7 @@ mod from;
 mod hand_over;
 mod header;
 mod mail;
+mod options;
 mod originals;
 mod outbound;
 mod private;
@@ -130,6 +131,8 @@ impl Session {
             accepted_by,
             whole_by: accepted_by,
         };
+        let extensions = Box::pin(session.server.offer.on(port)).await;
+        session.machine.offer(extensions);
         async {
             if let Err(error) = session.serve(Wire::new(connection)).await {
                 tracing::debug!(%peer, %error, "session ended");

@@ -6,8 +6,8 @@ use postino_client::CallError;
 use postino_proto::mail::v1::Recipient as Target;
 use postino_proto::routing::v1::resolve_response::Verdict as Answer;
 use postino_proto::routing::v1::{ResolveRequest, ResolveResponse};
-use postino_smtp::RcptCommand;
 use postino_smtp::server::{Event, Ticket, Verdict};
+use postino_smtp::{RcptCommand, RecipientOptions};
 use postino_telemetry::in_current_role;
 use postino_types::{EmailAddress, EnhancedStatus, Reply};
 use tracing::Instrument;
@@ -21,6 +21,7 @@ use crate::server::Port;
 pub(super) struct Resolved {
     ticket: Ticket,
     recipient: String,
+    options: RecipientOptions,
     answer: Result<ResolveResponse, CallError>,
 }
 
@@ -35,6 +36,7 @@ impl Session {
             authenticated_account: self.relaying_account(),
             announced: Some(self.transaction.as_ref().map_or(0, |mail| mail.announced)),
         };
+        let options = self.machine.recipient_options().clone();
         let resolving = async move {
             let began = Instant::now();
             let answer = routing.resolve(request).await;
@@ -42,6 +44,7 @@ impl Session {
             Resolved {
                 ticket,
                 recipient,
+                options,
                 answer,
             }
         };
@@ -53,6 +56,7 @@ impl Session {
         let Resolved {
             ticket,
             recipient,
+            options,
             answer,
         } = resolved;
         let limit = self.server.config.max_targets;
@@ -63,7 +67,8 @@ impl Session {
             Ok(targets) if self.port == Port::Lmtp && targets.iter().any(Target::is_relayed) => {
                 Err(not_hosted())
             }
-            Ok(targets) => {
+            Ok(mut targets) => {
+                transaction.options.apply(&options, &mut targets);
                 let checked = checks.rcpt(&recipient).instrument(transaction.span.clone());
                 let checked = checked.await;
                 checked.and_then(|()| transaction.add(recipient, targets, limit))
@@ -105,7 +110,7 @@ impl Transaction {
     /// Adds where a recipient's mail goes; a mailbox that is reached twice gets one copy.
     fn add(&mut self, recipient: String, targets: Vec<Target>, limit: usize) -> Result<(), Reply> {
         let is_remote_only = targets.iter().all(|target| target.local.is_none());
-        let (known, new): (Vec<_>, Vec<_>) = targets
+        let (mut known, new): (Vec<_>, Vec<_>) = targets
             .into_iter()
             .map(|target| (Place::of(&target), target))
             .partition(|(place, _)| self.places.contains(place));
@@ -121,6 +126,7 @@ impl Transaction {
                 self.targets.push(target);
             }
         }
+        self.options.merge(&mut self.targets, &mut known);
         for (_, target) in known {
             self.originals.add(target);
         }
@@ -140,7 +146,7 @@ pub(super) enum Place {
 }
 
 impl Place {
-    fn of(target: &Target) -> Self {
+    pub(super) fn of(target: &Target) -> Self {
         if let Some(local) = &target.local {
             return Self::Account(local.account);
         }
@@ -186,6 +192,7 @@ mod tests {
             places: HashSet::new(),
             originals: Default::default(),
             accepted: Vec::new(),
+            options: Box::default(),
             refusal: None,
         }
     }

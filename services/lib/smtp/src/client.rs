@@ -6,6 +6,7 @@
 //! passes the letter through [`Client::body`] and, if it still may, [`Client::finish_body`].
 
 mod capabilities;
+mod content;
 mod login;
 mod machine;
 mod replies;
@@ -18,7 +19,7 @@ use bytes::Bytes;
 use postino_types::sasl::Plain;
 use postino_types::{Recipient, ReversePath};
 
-use crate::{BodyKind, ClientName, Internationalized, ReplyLimits};
+use crate::{BodyKind, ClientName, Internationalized, MailOptions, RecipientOptions, ReplyLimits};
 
 pub use capabilities::Capabilities;
 pub use machine::Client;
@@ -96,6 +97,20 @@ pub struct Letter {
     pub body: BodyKind,
     /// Whether the letter needs SMTPUTF8.
     pub internationalized: Internationalized,
+}
+
+/// How a message uses extensions. Each is used only if the server offers it.
+#[derive(Debug, Clone, Default)]
+pub struct Options {
+    /// With `require_tls`, a server without REQUIRETLS gets only a message with the null sender
+    /// (RFC 8689 section 5). The driver must have verified the server's certificate.
+    pub mail: MailOptions,
+    /// In the order of the recipients; may be empty.
+    pub recipients: Vec<RecipientOptions>,
+    /// Gives `SMTPUTF8` even if the message does not need it.
+    pub smtputf8: bool,
+    /// Sends the content with `BDAT`.
+    pub chunking: bool,
 }
 
 /// What the driver has to do.

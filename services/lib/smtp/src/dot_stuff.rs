@@ -10,6 +10,7 @@ use memchr::memchr2;
 #[derive(Debug)]
 pub struct DotStuffer {
     place: Place,
+    dots: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +31,15 @@ impl DotStuffer {
     pub fn new() -> Self {
         Self {
             place: Place::LineStart,
+            dots: true,
+        }
+    }
+
+    /// Mends line ends only, for `BDAT`.
+    pub(crate) fn without_dots() -> Self {
+        Self {
+            dots: false,
+            ..Self::new()
         }
     }
 
@@ -47,7 +57,7 @@ impl DotStuffer {
                     }
                     continue;
                 }
-                Place::LineStart if first == b'.' => output.put_u8(b'.'),
+                Place::LineStart if first == b'.' && self.dots => output.put_u8(b'.'),
                 Place::LineStart | Place::InLine => {}
             }
             self.place = Place::InLine;
@@ -69,7 +79,9 @@ impl DotStuffer {
         if self.place != Place::LineStart {
             output.put_slice(b"\r\n");
         }
-        output.put_slice(b".\r\n");
+        if self.dots {
+            output.put_slice(b".\r\n");
+        }
     }
 }
 

@@ -11,7 +11,8 @@
 //! | `Commands` | a command line, or verdicts on recipients |
 //! | `Sender` | the verdict on `MAIL` |
 //! | `Opening` | the verdict on `DATA` |
-//! | `Body` | the letter, up to CRLF.CRLF |
+//! | `Body` | the letter, up to CRLF.CRLF, or the octets of a `BDAT` |
+//! | `Discarding` | the octets of a `BDAT` that is refused |
 //! | `HandOver` | that the letter is stored |
 //! | `Sasl` | the next line of an `AUTH` exchange |
 //! | `Authenticating` | the verdict on credentials |
@@ -21,7 +22,9 @@
 mod action;
 mod auth;
 mod body;
+mod chunking;
 mod dispatch;
+mod extensions;
 mod lenient;
 mod refusals;
 mod replies;
@@ -29,6 +32,7 @@ mod session;
 mod settings;
 
 pub use action::{Action, Authentication, Event, HandOver, Ticket, Verdict};
+pub use extensions::Extensions;
 pub use refusals::Subject;
 pub use session::{Channel, Hello, Session};
 pub use settings::{AuthOffer, Limits, PlaintextAuth, Role, Settings, TlsOffer};

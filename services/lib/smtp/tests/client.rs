@@ -12,15 +12,16 @@ use std::fs;
 use std::path::Path;
 
 use postino_smtp::client::{
-    Action, Channel, Client, Letter, Outcome, Protocol, Settings, TlsUse, Wait,
+    Action, Channel, Client, Letter, Options, Outcome, Protocol, Settings, TlsUse, Wait,
 };
-use postino_smtp::{BodyKind, ClientName, Internationalized};
+use postino_smtp::{BodyKind, ClientName, Internationalized, Notify, RecipientOptions};
 use postino_types::Secret;
 use postino_types::sasl::Plain;
 
 struct Talk {
     client: Client,
     body: BodyKind,
+    options: Options,
     wire: Vec<u8>,
     told: VecDeque<String>,
 }
@@ -45,7 +46,18 @@ impl Talk {
             true => BodyKind::EightBitMime,
             false => BodyKind::SevenBit,
         };
+        let mut options = Options::default();
+        if has("options") {
+            (options.chunking, options.smtputf8) = (true, true);
+            options.mail.envelope_id = Some("a b".into());
+            options.recipients.push(RecipientOptions {
+                notify: Some(Notify::default()),
+                original: Some("rfc822;o@example.com".into()),
+            });
+        }
+        options.mail.require_tls = has("requiretls");
         Self {
+            options,
             client: Client::new(settings, Channel::Plain),
             body,
             wire: Vec::new(),
@@ -84,13 +96,16 @@ impl Talk {
             ("send", rest) => {
                 let mut words = rest.split_whitespace();
                 let sender = words.next().expect("a sender").trim_matches(['<', '>']);
-                self.client.send(Letter {
-                    reverse_path: sender.parse().expect("valid"),
-                    recipients: words.map(|w| w.parse().expect("valid")).collect(),
-                    size: 100,
-                    body: self.body,
-                    internationalized: Internationalized::No,
-                });
+                self.client.send_with(
+                    Letter {
+                        reverse_path: sender.parse().expect("valid"),
+                        recipients: words.map(|w| w.parse().expect("valid")).collect(),
+                        size: 100,
+                        body: self.body,
+                        internationalized: Internationalized::No,
+                    },
+                    self.options.clone(),
+                );
             }
             ("body", text) => {
                 let text = text.replace("\\r", "\r").replace("\\n", "\n");
@@ -205,4 +220,23 @@ fn each_wait_has_its_own_time() {
     talk.client.finish_body();
     assert_eq!(talk.client.waiting_for(), Wait::DataEnd);
     assert_eq!(Wait::DataEnd.rfc_timeout().as_secs(), 600);
+}
+
+#[test]
+fn a_refused_chunk_settles_the_message_with_its_reply() {
+    let mut talk = Talk::new("smtp options");
+    talk.client
+        .receive(b"220 hi\r\n250-hi\r\n250-PIPELINING\r\n250 CHUNKING\r\n");
+    talk.act("send <a@example.org> b@example.com");
+    talk.client.receive(b"250 ok\r\n250 ok\r\n");
+    talk.run();
+    talk.told.clear();
+    for reply in ["250 ok\r\n", "552 too large\r\n"] {
+        talk.wire.clear();
+        talk.act(&format!("body {}", "x".repeat(200_000)));
+        assert!(talk.wire.starts_with(b"BDAT 200000\r\nxx"));
+        talk.client.receive(reply.as_bytes());
+    }
+    talk.run();
+    assert_eq!(talk.told, ["Data refused 552 too large", "close"]);
 }

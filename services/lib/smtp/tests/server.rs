@@ -11,8 +11,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use postino_smtp::server::{
-    Action, AuthOffer, Authentication, Channel, Event, HandOver, Limits, PlaintextAuth, Role,
-    Session, Settings, TlsOffer, Verdict,
+    Action, AuthOffer, Authentication, Channel, Event, Extensions, HandOver, Limits, PlaintextAuth,
+    Role, Session, Settings, TlsOffer, Verdict,
 };
 use postino_smtp::{DataLimits, Syntax};
 use postino_types::{EnhancedStatus, QueueId, Recipient, Reply, ShardId};
@@ -64,7 +64,15 @@ impl Server {
                 ..Limits::default()
             },
         };
-        let session = Session::new(Arc::new(settings), Channel::Plain);
+        let mut session = Session::new(Arc::new(settings), Channel::Plain);
+        let all = has("extensions");
+        session.offer(Extensions {
+            dsn: all,
+            smtputf8: all,
+            chunking: all,
+            limits: all,
+            require_tls: all,
+        });
         Self {
             session: match has("lenient") {
                 true => session.with_syntax(Syntax::Lenient),

@@ -5,12 +5,14 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 
 use postino_proto::routing::v1::{Hop, Route};
+use postino_smtp::client::SessionFailure;
 use postino_telemetry::mark;
 use postino_types::EmailAddress;
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
 use super::course::{Course, Failure};
+use super::options::lacks_tls;
 use super::security::{Relay, Security, relay_of};
 use super::session::{Session, SessionError, TlsUse};
 use super::transaction::Transacted;
@@ -109,7 +111,7 @@ impl Remote {
             let target = session.target().clone();
             let part = parcel.part(&course);
             let span = deliver_span(&part, &target);
-            let transacted = self.transact(session, &part, tenure).instrument(span);
+            let transacted = self.transfer(session, &part, tenure).instrument(span);
             match transacted.await {
                 Transacted::Done { verdicts, session } => {
                     course.answered(&target, verdicts);
@@ -134,7 +136,7 @@ impl Remote {
             let span = deliver_span(&part, target);
             let tried = async {
                 match self.open(parcel, route, target).await {
-                    Ok(session) => self.transact(session, &part, tenure).await,
+                    Ok(session) => self.transfer(session, &part, tenure).await,
                     Err(failure) => Transacted::NotBegun(failure),
                 }
             };
@@ -217,6 +219,11 @@ impl Remote {
                 let again = Session::open(target, TlsUse::Never, &self.session).await;
                 self.metrics.connected(&again);
                 again.map_err(|error| error.failure(target))
+            }
+            Err(SessionError::Failed(SessionFailure::TlsNotOffered))
+                if parcel.options.needs_tls() && target.security.relay().is_none() =>
+            {
+                Err(Failure::ours(lacks_tls(&target.host)))
             }
             Err(error) => Err(error.failure(target)),
         }

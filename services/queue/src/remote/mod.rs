@@ -5,6 +5,7 @@ mod attempt;
 mod conversion;
 mod course;
 mod folding;
+mod options;
 mod peer;
 mod prefetched;
 mod security;
@@ -14,6 +15,7 @@ mod source;
 mod tls_counts;
 mod tls_demand;
 mod transaction;
+mod transfer;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -27,12 +29,14 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Span;
 
+pub(crate) use options::PASSED_ON;
 pub(crate) use prefetched::Prefetched;
 pub(crate) use security::check_passwords;
 pub(crate) use session::{Session, SessionSettings};
 pub(crate) use tls_counts::TlsCounts;
 
 use self::course::Course;
+use self::options::SenderOptions;
 use crate::asked::Asked;
 use crate::config::RemoteConfig;
 use crate::dkim::{Sender, Signer};
@@ -109,6 +113,7 @@ pub(crate) struct Parcel {
     /// Set by an operator; empty for the normal route.
     pub(crate) next_hop: String,
     pub(crate) prefetched: Option<Prefetched>,
+    options: Arc<SenderOptions>,
 }
 
 impl Parcel {
@@ -142,6 +147,7 @@ impl Parcel {
             message_id: envelope.message_id.clone(),
             next_hop: admission::next_hop(letter, recipients),
             prefetched: None,
+            options: Arc::new(SenderOptions::of(envelope, recipients)),
         })
     }
 
@@ -226,9 +232,14 @@ impl Remote {
         old: OldRouting,
     ) -> Result<Route, GroupEnd> {
         let sender = parcel.reverse_path.address().map(EmailAddress::domain);
+        let tls = parcel.options.tls;
+        let old = match parcel.options.needs_tls() {
+            true => OldRouting::Wait,
+            false => old,
+        };
         let route = match parcel.next_hop.as_str() {
-            "" => self.routing.route(domain, sender).await.transpose(),
-            next_hop => Some(self.routing.reroute(domain, next_hop).await),
+            "" => self.routing.route(domain, sender, tls).await.transpose(),
+            next_hop => Some(self.routing.reroute(domain, next_hop, tls).await),
         };
         let route = match (route, old) {
             (Some(route), _) => route,

@@ -66,8 +66,10 @@ impl Remote {
             deadline_ms: left_ms(tenure),
         };
         let steps = steps(begin, tenure.clone(), self.terms.ttl / 5);
-        // A peer of an older release would ignore the next hop; it refuses the secured call.
-        let answer = match is_secured(request.route) || !parcel.next_hop.is_empty() {
+        // A peer of an older release would ignore the next hop and the sender's options; it refuses
+        // the secured call.
+        let is_special = !parcel.next_hop.is_empty() || parcel.options.are_used();
+        let answer = match is_secured(request.route) || is_special {
             true => self.queue.attempt_secured(endpoint, steps, LONGEST).await,
             false => self.queue.attempt(endpoint, steps, LONGEST).await,
         };
@@ -250,6 +252,7 @@ mod tests {
             message_id: String::new(),
             next_hop: String::new(),
             prefetched: None,
+            options: Default::default(),
         };
         let minute = Duration::from_secs(60);
         let (brief, paused) = (

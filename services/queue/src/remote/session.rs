@@ -9,7 +9,8 @@ use futures::FutureExt;
 use postino_net::{ClientTls, ClientTlsError, Connection, Verification, Wire};
 use postino_smtp::ClientName;
 use postino_smtp::client::{
-    Action, Channel, Client, Letter, Report, SessionFailure, Settings, Stage, Wait,
+    Action, Capabilities, Channel, Client, Letter, Options, Report, SessionFailure, Settings,
+    Stage, Wait,
 };
 use postino_types::{Domain, EnhancedStatus, Permanence, Reply};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -274,8 +275,16 @@ impl Session {
     /// Whether another letter may go over it later.
     pub(super) fn may_be_kept(&self) -> bool {
         let config = &self.settings.config;
-        self.letters < config.connection_letters
+        // RFC 9422 section 4. Each transaction is for one domain.
+        let limits = [self.offered().max_transactions, self.offered().max_domains];
+        limits.into_iter().flatten().all(|most| self.letters < most)
+            && self.letters < config.connection_letters
             && self.opened.elapsed() < config.connection_age.get()
+    }
+
+    /// The extensions of the server.
+    pub(super) fn offered(&self) -> &Capabilities {
+        self.machine.capabilities()
     }
 
     /// Whether the server takes eight-bit data (RFC 6152).
@@ -291,10 +300,10 @@ impl Session {
     }
 
     /// Begins a letter; to be followed by [`step`](Self::step)s.
-    pub(super) fn begin(&mut self, letter: Letter) {
+    pub(super) fn begin(&mut self, letter: Letter, options: Options) {
         self.letters += 1;
         self.used = Instant::now();
-        self.machine.send(letter);
+        self.machine.send_with(letter, options);
     }
 
     /// Goes on until something has to be decided.

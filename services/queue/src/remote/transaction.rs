@@ -65,7 +65,8 @@ impl Remote {
                 return not_signed(parcel, &error);
             }
         };
-        session.begin(letter(parcel, &content));
+        let options = parcel.options.for_client(&parcel.recipients);
+        session.begin(letter(parcel, &content), options);
         loop {
             match session.step().await {
                 Step::Body => {
@@ -204,8 +205,8 @@ fn letter(parcel: &Parcel, content: &Content) -> Letter {
             .collect(),
         size: content.size,
         body: content.kind,
-        // A header in UTF-8 alone makes an eight-bit letter like any other.
-        internationalized: match beyond_ascii {
+        // Without SMTPUTF8 from the sender, a header in UTF-8 is eight-bit data like any other.
+        internationalized: match beyond_ascii || parcel.options.utf8_header {
             true => Internationalized::Yes,
             false => Internationalized::No,
         },

@@ -556,6 +556,7 @@ impl Routing for MemoryRouting {
         &self,
         domain: &Domain,
         _: Option<&Domain>,
+        _: postino_proto::mail::v1::TlsOption,
     ) -> Result<Option<Result<Route, Reply>>, CallError> {
         let Some(level) = *self.level.lock().expect("lock") else {
             return Ok(None);

@@ -5,6 +5,7 @@
 mod dane;
 mod dnssec;
 mod metrics;
+mod require_tls;
 mod requirement;
 mod selection;
 mod sts;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use postino_client::StoreClient;
 use postino_config::outbound::{OutboundConfig, OutboundConfigError, TlsLevel as Configured};
 use postino_net::{ClientTls, ClientTlsError};
+use postino_proto::mail::v1::TlsOption;
 use postino_proto::routing::v1::{Hosts, Route, TlsLevel};
 use postino_telemetry::{Registry, mark};
 use postino_types::{Domain, Reply};
@@ -90,16 +92,21 @@ impl Policies {
     }
 
     /// Applies a domain's policies to its plan; both are looked up concurrently. `next_hop` is the
-    /// domain's entry in `routing.routes`.
+    /// domain's entry in `routing.routes`, and `tls` is what the sender asks for.
     pub(crate) async fn secure(
         &self,
         domain: &Domain,
         next_hop: Option<&NextHop>,
+        tls: TlsOption,
         plan: impl Future<Output = Result<Hosts, Reply>>,
     ) -> Result<Route, Reply> {
         let configured = self.selection.level(domain);
         let has_mx = next_hop.is_none() && !domain.is_literal();
-        if configured.is_none() && !has_mx {
+        if tls == TlsOption::Required {
+            return Box::pin(self.require_tls(domain, next_hop, Box::pin(plan))).await;
+        }
+        // RFC 8689 section 4.2.2: the sender can waive the domain's policies, but not the operator's.
+        if configured.is_none() && (!has_mx || tls == TlsOption::Optional) {
             return Requirement::fixed(TlsLevel::May).apply(domain, plan.await);
         }
         let span = tracing::info_span!(

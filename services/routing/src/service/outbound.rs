@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use postino_client::StoreClient;
 use postino_config::outbound::{OutboundConfig, SmartHost};
+use postino_proto::mail::v1::TlsOption;
 use postino_proto::routing::v1::outbound_server::{Outbound, OutboundServer};
 use postino_proto::routing::v1::routing_server::RoutingServer;
 use postino_proto::routing::v1::{
@@ -51,8 +52,9 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         &self,
         domain: &Domain,
         sender: Option<&Domain>,
+        tls: TlsOption,
     ) -> Result<Route, Reply> {
-        let mut route = self.route_by_settings(domain, sender).await?;
+        let mut route = self.route_by_settings(domain, sender, tls).await?;
         if route.smart_host.is_empty() && self.planner.transports().is_lmtp(domain) {
             route.hops.iter_mut().for_each(|hop| hop.lmtp = true);
         }
@@ -63,6 +65,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         &self,
         domain: &Domain,
         sender: Option<&Domain>,
+        tls: TlsOption,
     ) -> Result<Route, Reply> {
         let Some(policies) = &self.policies else {
             let plan = self.traced_plan(domain, None).await;
@@ -72,7 +75,9 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         let rank = routes.rank(domain);
         let Some(smart) = policies.selection.smart_host(domain, sender, rank) else {
             let plan = self.traced_plan(domain, None);
-            return policies.secure(domain, routes.find(domain), plan).await;
+            return policies
+                .secure(domain, routes.find(domain), tls, plan)
+                .await;
         };
         self.route_via(domain, smart).await
     }
@@ -92,7 +97,12 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
 
     /// The route to a next hop that an operator chose. Every failure is temporary, so that a mistyped
     /// name bounces nothing.
-    async fn reroute(&self, domain: &Domain, next_hop: &str) -> Result<Route, Reply> {
+    async fn reroute(
+        &self,
+        domain: &Domain,
+        next_hop: &str,
+        tls: TlsOption,
+    ) -> Result<Route, Reply> {
         let deferred = |why: &str| {
             let text = format!("rerouted to {next_hop}: {why}");
             Reply::new(451, EnhancedStatus::temporary(4, 4), text)
@@ -102,7 +112,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             Ok(hop) if next_hop.contains(':') => {
                 let plan = self.traced_plan(domain, Some(&hop));
                 match policies {
-                    Some(policies) => policies.secure(domain, Some(&hop), plan).await,
+                    Some(policies) => policies.secure(domain, Some(&hop), tls, plan).await,
                     None => Requirement::fixed(TlsLevel::May).apply(domain, plan.await),
                 }
             }
@@ -136,7 +146,10 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             ttl_seconds = hosts.ttl_seconds;
             Ok(hosts)
         };
-        let route = match policies.secure(domain, routes.find(domain), plan).await {
+        let route = match policies
+            .secure(domain, routes.find(domain), TlsOption::Unspecified, plan)
+            .await
+        {
             Ok(route) => route,
             Err(reply) => return Ok(Err(reply)),
         };
@@ -178,9 +191,9 @@ impl<R: Directory, D: Dns> Outbound for RoutingService<R, D> {
             .map_err(|error| Status::invalid_argument(format!("sender_domain: {error}")))?;
         let route = match request.domain.parse::<Domain>() {
             Ok(domain) if !request.next_hop.is_empty() => {
-                Box::pin(self.reroute(&domain, &request.next_hop)).await
+                Box::pin(self.reroute(&domain, &request.next_hop, request.tls())).await
             }
-            Ok(domain) => self.route(&domain, sender.as_ref()).await,
+            Ok(domain) => self.route(&domain, sender.as_ref(), request.tls()).await,
             Err(error) => Err(bad_address(&error.to_string())),
         };
         let result = match route {

@@ -2,6 +2,7 @@
 
 use postino_config::outbound::OutboundConfig;
 use postino_proto::mail::v1::LocalTarget;
+use postino_proto::mail::v1::TlsOption;
 use postino_telemetry::Registry;
 use postino_types::Recipient;
 
@@ -41,7 +42,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         };
         let (step, limited) = self.expand(recipient, Relay::Allowed).await?;
         if matches!(&step, Step::Targets(targets) if targets.iter().any(|t| t.is_relayed())) {
-            let route = self.route(address.domain(), None);
+            let route = self.route(address.domain(), None, TlsOption::Unspecified);
             if let Some(reply) = Box::pin(domains.refusal(address, route)).await {
                 return Ok((Step::Refused(reply), None));
             }

@@ -19,6 +19,18 @@ pub struct Capabilities {
     pub size: Option<SizeLimit>,
     /// The mechanisms of AUTH (RFC 4954) that this crate speaks.
     pub auth: Vec<Mechanism>,
+    /// DSN (RFC 3461).
+    pub dsn: bool,
+    /// CHUNKING (RFC 3030).
+    pub chunking: bool,
+    /// REQUIRETLS (RFC 8689).
+    pub require_tls: bool,
+    /// RCPTMAX of LIMITS (RFC 9422): `RCPT` commands in a transaction.
+    pub max_recipients: Option<u32>,
+    /// MAILMAX: transactions in a session.
+    pub max_transactions: Option<u32>,
+    /// RCPTDOMAINMAX: recipient domains in a session.
+    pub max_domains: Option<u32>,
 }
 
 /// What `SIZE` says.
@@ -45,10 +57,26 @@ impl Capabilities {
                 Some("STARTTLS") => offered.start_tls = true,
                 Some("SIZE") => offered.size = Some(size(words.next())),
                 Some("AUTH") => offered.auth.extend(words.filter_map(Mechanism::by_name)),
+                Some("DSN") => offered.dsn = true,
+                Some("CHUNKING") => offered.chunking = true,
+                Some("REQUIRETLS") => offered.require_tls = true,
+                Some("LIMITS") => words.for_each(|limit| offered.read_limit(limit)),
                 _ => {}
             }
         }
         offered
+    }
+
+    /// Unknown limits and invalid values are ignored.
+    fn read_limit(&mut self, limit: &str) {
+        let (name, value) = limit.split_once('=').unwrap_or((limit, ""));
+        let value = value.parse().ok().filter(|value| *value > 0);
+        match name {
+            "RCPTMAX" => self.max_recipients = value,
+            "MAILMAX" => self.max_transactions = value,
+            "RCPTDOMAINMAX" => self.max_domains = value,
+            _ => {}
+        }
     }
 }
 
@@ -71,11 +99,17 @@ mod tests {
             "SIZE 1000",
             "AUTH=LOGIN PLAIN X",
             "XCLIENT",
+            "Limits rcptmax=20 MAILMAX=0 OTHER RCPTDOMAINMAX=x",
         ];
         let reply = Reply::from_lines(250, None, lines.map(str::to_owned).to_vec());
         let offered = Capabilities::of(&reply);
         assert!(offered.pipelining && !offered.start_tls);
         assert_eq!(offered.size, Some(SizeLimit::Octets(1000)));
+        assert_eq!(offered.max_recipients, Some(20));
+        assert_eq!(
+            (offered.max_transactions, offered.max_domains),
+            (None, None)
+        );
         assert_eq!(offered.auth, [Mechanism::Login, Mechanism::Plain]);
     }
 }

@@ -5,12 +5,13 @@ use std::collections::VecDeque;
 use bytes::BytesMut;
 use postino_types::{Recipient, Reply};
 
+use super::content::ContentWriter;
 use super::login::Login;
 use super::replies::Replies;
 use super::report::{SessionFailure, Stage};
 use super::transaction::{FinalDot, Transaction};
-use super::{Action, Capabilities, Channel, Letter, Protocol, Settings, TlsUse, Wait};
-use crate::{Command, DotStuffer, RcptCommand};
+use super::{Action, Capabilities, Channel, Letter, Options, Protocol, Settings, TlsUse, Wait};
+use crate::{Command, RcptCommand};
 
 /// The client's side of one connection. See the module's page for how to drive it.
 #[derive(Debug)]
@@ -39,7 +40,7 @@ enum Phase {
     Ready,
     /// `MAIL`, `RCPT`, `DATA` and the replies to the final dot.
     Transacting,
-    Body(DotStuffer),
+    Body(ContentWriter),
     Quitting,
     Closed,
 }
@@ -54,6 +55,8 @@ enum Awaited {
     Mail,
     Rcpt(usize),
     Data,
+    /// The reply to a `BDAT` that is not the last.
+    Chunk,
     /// The reply to the final dot, for all recipients.
     End,
     /// The reply to the final dot, for one recipient (RFC 2033 section 4.2).
@@ -126,7 +129,9 @@ impl Client {
                 Awaited::Mail => Wait::Mail,
                 Awaited::Rcpt(_) => Wait::Recipient,
                 Awaited::Data => Wait::DataStart,
-                Awaited::End | Awaited::EndFor(_) | Awaited::EmptyEnd => Wait::DataEnd,
+                Awaited::Chunk | Awaited::End | Awaited::EndFor(_) | Awaited::EmptyEnd => {
+                    Wait::DataEnd
+                }
                 _ => Wait::Hello,
             },
         }
@@ -164,6 +169,15 @@ impl Client {
     /// Sends a letter, after [`Action::Ready`]. If the connection ended meanwhile, the letter is
     /// reported lost. In the middle of another letter this has no effect.
     pub fn send(&mut self, letter: Letter) {
+        self.send_with(letter, Options::default());
+    }
+
+    /// The same with extensions.
+    pub fn send_with(&mut self, letter: Letter, mut options: Options) {
+        // Chunks are sent without waiting for their replies.
+        options.chunking &= self.offered.chunking
+            && self.offered.pipelining
+            && self.settings.protocol == Protocol::Smtp;
         match self.phase {
             Phase::Ready => {}
             Phase::Closed => {
@@ -173,6 +187,7 @@ impl Client {
             _ => return,
         }
         let mut transaction = Transaction::new(letter);
+        transaction.options = options;
         if let Some(reply) = transaction.hopeless(&self.offered) {
             transaction.refuse_rest(Stage::Hello, reply);
             self.actions.push_back(Action::Done(transaction.report("")));
@@ -184,6 +199,7 @@ impl Client {
             Command::Mail(transaction.mail(&self.offered)),
             Awaited::Mail,
         );
+        self.add_parameters(&transaction.mail_parameters(&self.offered));
         let recipients = transaction.letter.recipients.clone();
         self.transaction = Some(transaction);
         if self.offered.pipelining {
@@ -191,14 +207,18 @@ impl Client {
             for (index, recipient) in recipients.into_iter().enumerate() {
                 self.recipient(index, recipient);
             }
-            self.command(Command::Data, Awaited::Data);
+            if !self.is_chunked() {
+                self.command(Command::Data, Awaited::Data);
+            }
         }
     }
 
     /// Sends a piece of the body, cut anywhere. Of no effect unless the body is asked for.
     pub fn body(&mut self, piece: &[u8]) {
-        if let Phase::Body(stuffer) = &mut self.phase {
-            stuffer.stuff(piece, &mut self.output);
+        if let Phase::Body(writer) = &mut self.phase
+            && writer.write(piece, &mut self.output)
+        {
+            self.awaited.push_back(Awaited::Chunk);
         }
     }
 
@@ -247,6 +267,7 @@ impl Client {
             Awaited::Greeting if reply.is_positive() => self.say_hello(),
             Awaited::Ehlo if reply.is_positive() => {
                 self.offered = Capabilities::of(&reply);
+                self.offered.require_tls &= self.channel == Channel::Tls;
                 self.after_hello();
             }
             // RFC 5321 section 3.2: an old server refuses EHLO, and not always as unknown.
@@ -265,13 +286,21 @@ impl Client {
             Awaited::Mail => self.on_mail(reply),
             Awaited::Rcpt(index) => self.on_recipient(index, reply),
             Awaited::Data => self.on_data(reply),
+            Awaited::Chunk if reply.is_positive() => {}
+            // Further chunks may be under way, so the connection is of no more use.
+            Awaited::Chunk => self.on_unasked(reply),
             Awaited::End => {
+                // RFC 3030 section 2: a failed BDAT is followed by RSET.
+                let after = match self.is_chunked() && !reply.is_positive() {
+                    true => AfterLetter::Open,
+                    false => AfterLetter::Clean,
+                };
                 self.with_transaction(|transaction| {
                     for index in transaction.accepted().to_vec() {
                         transaction.ended(index, reply.clone());
                     }
                 });
-                self.settled(AfterLetter::Clean);
+                self.settled(after);
             }
             Awaited::EndFor(index) => {
                 self.with_transaction(|transaction| transaction.ended(index, reply));
@@ -369,6 +398,10 @@ impl Client {
         match transaction.letter.recipients.get(index).cloned() {
             Some(recipient) => self.recipient(index, recipient),
             None if transaction.accepted().is_empty() => self.settled(AfterLetter::Open),
+            None if self.is_chunked() => {
+                self.phase = Phase::Body(ContentWriter::in_chunks());
+                self.actions.push_back(Action::SendBody);
+            }
             None => self.command(Command::Data, Awaited::Data),
         }
     }
@@ -380,7 +413,7 @@ impl Client {
             .is_some_and(|t| !t.accepted().is_empty());
         match (reply.code(), wanted) {
             (300..=399, true) => {
-                self.phase = Phase::Body(DotStuffer::new());
+                self.phase = Phase::Body(ContentWriter::after_data());
                 self.actions.push_back(Action::SendBody);
             }
             // RFC 2920 section 3.1: the server may accept DATA though all recipients were
@@ -426,7 +459,7 @@ impl Client {
             Awaited::Auth => Stage::Auth,
             Awaited::Mail | Awaited::Reset | Awaited::Quit => Stage::Mail,
             Awaited::Rcpt(_) => Stage::Rcpt,
-            Awaited::Data => Stage::Data,
+            Awaited::Data | Awaited::Chunk => Stage::Data,
             Awaited::End | Awaited::EndFor(_) | Awaited::EmptyEnd => Stage::EndOfData,
         };
         self.with_transaction(|transaction| transaction.refuse_rest(stage, reply.clone()));
@@ -481,6 +514,23 @@ impl Client {
             Command::Rcpt(RcptCommand { recipient }),
             Awaited::Rcpt(index),
         );
+        if let Some(transaction) = &self.transaction {
+            let parameters = transaction.recipient_parameters(index, &self.offered);
+            self.add_parameters(&parameters);
+        }
+    }
+
+    /// Extends the command that was just written.
+    fn add_parameters(&mut self, parameters: &str) {
+        self.output.truncate(self.output.len() - b"\r\n".len());
+        self.output.extend_from_slice(parameters.as_bytes());
+        self.output.extend_from_slice(b"\r\n");
+    }
+
+    fn is_chunked(&self) -> bool {
+        self.transaction
+            .as_ref()
+            .is_some_and(|t| t.options.chunking)
     }
 
     fn command(&mut self, command: Command, awaited: Awaited) {

@@ -4,7 +4,7 @@ use postino_types::{EnhancedStatus, Reply};
 
 use super::capabilities::SizeLimit;
 use super::report::{Outcome, RecipientReport, Report, Stage};
-use super::{Capabilities, Letter};
+use super::{Capabilities, Letter, Options};
 use crate::{BodyKind, Internationalized, MailCommand};
 
 /// "Too many recipients" (RFC 3463 section 3.6).
@@ -20,6 +20,7 @@ pub(super) enum FinalDot {
 #[derive(Debug)]
 pub(super) struct Transaction {
     pub(super) letter: Letter,
+    pub(super) options: Options,
     results: Vec<Option<RecipientReport>>,
     accepted: Vec<usize>,
     pub(super) final_dot: FinalDot,
@@ -30,6 +31,7 @@ impl Transaction {
         Self {
             results: vec![None; letter.recipients.len()],
             letter,
+            options: Options::default(),
             accepted: Vec::new(),
             final_dot: FinalDot::Pending,
         }
@@ -37,7 +39,13 @@ impl Transaction {
 
     /// The refusal that the server's announcement already implies; another server may do better.
     pub(super) fn hopeless(&self, offered: &Capabilities) -> Option<Reply> {
+        let needs_tls = self.options.mail.require_tls && !self.letter.reverse_path.is_null();
         match offered.size {
+            _ if needs_tls && !offered.require_tls => {
+                // RFC 8689 section 4.2.1.
+                let text = "The message needs REQUIRETLS, which the server does not offer";
+                Some(Reply::new(550, EnhancedStatus::permanent(7, 30), text))
+            }
             Some(SizeLimit::Octets(limit)) if self.letter.size > limit => {
                 let text = format!(
                     "The letter has {} octets; the server takes {limit}",
@@ -66,9 +74,30 @@ impl Transaction {
         mail.size = offered.size.map(|_| self.letter.size);
         mail.body = self.letter.body;
         if offered.smtp_utf8 {
-            mail.internationalized = self.letter.internationalized;
+            mail.internationalized = match self.options.smtputf8 {
+                true => Internationalized::Yes,
+                false => self.letter.internationalized,
+            };
         }
         mail
+    }
+
+    /// The options that the server understands, as further parameters of `MAIL`.
+    pub(super) fn mail_parameters(&self, offered: &Capabilities) -> String {
+        let mut parameters = match offered.dsn {
+            true => self.options.mail.dsn_parameters(),
+            false => String::new(),
+        };
+        if self.options.mail.require_tls && offered.require_tls {
+            parameters.push_str(" REQUIRETLS");
+        }
+        parameters
+    }
+
+    /// The same for `RCPT` number `index`.
+    pub(super) fn recipient_parameters(&self, index: usize, offered: &Capabilities) -> String {
+        let options = self.options.recipients.get(index).filter(|_| offered.dsn);
+        options.map(|it| it.dsn_parameters()).unwrap_or_default()
     }
 
     /// The reply to `RCPT` number `index`.

@@ -13,7 +13,7 @@ use crate::{DataEvent, DataReceiver};
 pub(super) struct Body {
     pub(super) receiver: DataReceiver,
     /// Set by the driver: the letter is read to its end, and then refused with this.
-    refusal: Option<Reply>,
+    pub(super) refusal: Option<Reply>,
 }
 
 impl Session {
@@ -27,12 +27,18 @@ impl Session {
                     receiver: DataReceiver::new(self.settings.limits.data).with_syntax(self.syntax),
                     refusal: None,
                 });
-                self.reply(replies::send_data());
+                if self.chunks.is_none() {
+                    self.reply(replies::send_data());
+                }
             }
             Verdict::Refuse(reply) => {
                 self.state = State::Commands;
+                let unread = self.chunks.as_ref().map(|chunks| chunks.remaining);
                 self.reset();
-                self.refuse(reply);
+                match unread {
+                    Some(size) => self.state = State::Discarding(size, reply),
+                    None => self.refuse(reply),
+                }
             }
         }
     }
@@ -63,6 +69,7 @@ impl Session {
             }
             DataEvent::End(result) => {
                 let refusal = body.refusal.take();
+                self.chunks = None;
                 self.state = State::Commands;
                 match (refusal, result) {
                     (Some(reply), _) => self.letter_refused(reply),

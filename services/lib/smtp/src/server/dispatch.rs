@@ -4,6 +4,7 @@ use bytes::Bytes;
 use postino_types::{Recipient, Reply};
 
 use super::action::{Action, Verdict};
+use super::chunking::only_bdat;
 use super::replies;
 use super::session::{Channel, Hello, Login, Session, State, Transaction};
 use super::settings::{AuthOffer, PlaintextAuth, TlsOffer};
@@ -49,6 +50,13 @@ impl Session {
         if line.len() > self.settings.limits.line && !is_auth {
             return self.error(replies::line_too_long());
         }
+        if self.is_bdat(&line) {
+            return self.on_bdat(&line);
+        }
+        let line = match self.take_options(&line) {
+            Ok(rest) => rest.map_or(line, Bytes::from),
+            Err(error) => return self.error(replies::bad_command(error)),
+        };
         match self.read_command(&line) {
             Ok(command) => self.on_command(command),
             Err(CommandError::Unknown) if is_http(&line) => {
@@ -108,6 +116,9 @@ impl Session {
             (Command::Rcpt(_) | Command::Data, Stage::Greeted) => {
                 self.error(replies::need_mail());
             }
+            (Command::Rcpt(_) | Command::Data, _) if self.chunks.is_some() => {
+                self.error(only_bdat())
+            }
             (Command::Rcpt(rcpt), Stage::Transaction) => self.on_rcpt(rcpt),
             (Command::Data, Stage::Transaction) => self.on_data_command(),
         }
@@ -137,6 +148,7 @@ impl Session {
         }
         lines.push("ENHANCEDSTATUSCODES".to_owned());
         lines.push("8BITMIME".to_owned());
+        lines.extend(self.offered_keywords());
         Reply::from_lines(250, None, lines)
     }
 
@@ -185,15 +197,19 @@ impl Session {
             };
             return self.error(reply);
         }
-        if mail.internationalized == Internationalized::Yes
+        if (mail.internationalized == Internationalized::Yes && !self.offered.smtputf8)
             || (mail.submitter.is_some() && !offers_auth)
         {
             return self.error(replies::unknown_parameter());
         }
-        if mail
-            .reverse_path
-            .address()
-            .is_some_and(|a| a.needs_smtputf8())
+        self.takes_utf8 = self.offered.smtputf8
+            && (mail.internationalized == Internationalized::Yes
+                || self.syntax == crate::Syntax::Lenient);
+        if !self.takes_utf8
+            && mail
+                .reverse_path
+                .address()
+                .is_some_and(|a| a.needs_smtputf8())
         {
             return self.error(replies::needs_smtputf8());
         }
@@ -231,7 +247,9 @@ impl Session {
             // that found no room (RFC 5321 section 4.5.3.1.10).
             return self.reply(replies::too_many_recipients());
         }
-        if matches!(&rcpt.recipient, Recipient::Address(a) if a.needs_smtputf8()) {
+        if !self.takes_utf8
+            && matches!(&rcpt.recipient, Recipient::Address(a) if a.needs_smtputf8())
+        {
             return self.error(replies::needs_smtputf8());
         }
         transaction.pending += 1;

@@ -8,6 +8,8 @@ use postino_types::{Permanence, Reply};
 
 use super::action::{Action, Event, Ticket, Verdict};
 use super::body::Body;
+use super::chunking::Chunks;
+use super::extensions::{Extensions, Given};
 use super::refusals::{Refusals, Subject};
 use super::replies;
 use super::settings::{Role, Settings};
@@ -55,6 +57,12 @@ pub struct Session {
     pub(super) counts: Counts,
     pub(super) syntax: Syntax,
     pub(super) protocol: Protocol,
+    pub(super) offered: Extensions,
+    pub(super) given: Box<Given>,
+    /// Whether the transaction may have local parts beyond ASCII.
+    pub(super) takes_utf8: bool,
+    /// Set from the first `BDAT` of a message to its end.
+    pub(super) chunks: Option<Box<Chunks>>,
     input: BytesMut,
     lines: LineReader,
     output: BytesMut,
@@ -73,6 +81,8 @@ pub(super) enum State {
     Sender,
     Opening,
     Body(Body),
+    /// The octets that are left, and the reply that follows them.
+    Discarding(u64, Reply),
     HandOver,
     Sasl(Exchange),
     Authenticating,
@@ -129,6 +139,10 @@ impl Session {
             counts: Counts::default(),
             syntax: Syntax::Strict,
             protocol: Protocol::Smtp,
+            offered: Extensions::default(),
+            given: Box::default(),
+            takes_utf8: false,
+            chunks: None,
             input: BytesMut::new(),
             output: BytesMut::new(),
             slots: VecDeque::new(),
@@ -236,14 +250,14 @@ impl Session {
     pub fn waits_for_client(&self) -> bool {
         match self.state {
             State::Commands => self.slots.is_empty(),
-            State::Body(_) | State::Sasl(_) => true,
+            State::Body(_) | State::Discarding(..) | State::Sasl(_) => true,
             _ => false,
         }
     }
 
     /// Whether a letter is coming in.
     pub fn is_receiving_letter(&self) -> bool {
-        matches!(self.state, State::Body(_))
+        matches!(self.state, State::Body(_)) || self.chunks.is_some()
     }
 
     /// Whether the session is over.
@@ -270,6 +284,8 @@ impl Session {
                     true
                 }
             },
+            State::Discarding(..) => self.discard_chunk(),
+            State::Body(_) if self.chunks.is_some() => self.read_chunk(),
             State::Body(ref mut body) => {
                 let event = body.receiver.receive(&mut self.input);
                 self.on_data(event)
@@ -341,6 +357,7 @@ impl Session {
 
     /// Ends the transaction, if there is one.
     pub(super) fn reset(&mut self) {
+        self.chunks = None;
         if self.transaction.take().is_some() {
             self.actions.push_back(Action::Reset);
         }
