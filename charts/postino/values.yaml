@@ -464,7 +464,8 @@ networkPolicy:
 # ---- Seeing what happens ---------------------------------------------------------------------
 
 telemetry:
-  # OTLP over gRPC, http://HOST:PORT. Empty: the chart's Jaeger if that is enabled, else nothing.
+  # OTLP over gRPC, http://HOST:PORT or https://HOST[:PORT]. Empty: the chart's Jaeger if that is enabled,
+  # else nothing. Headers, a private CA and http/protobuf are OTEL_* variables in each role's extraEnv.
   otlpEndpoint: ""
   # The share of new traces that is exported, 0 to 1. Of the others, spans go out from a failure or a
   # deferral on; where it came after the letter was accepted, those of ingress are mostly missing,

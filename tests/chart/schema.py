@@ -156,7 +156,7 @@ RULES = {
     "networkPolicy.smtp.except": CIDRS,
     "networkPolicy.metricsFrom": OBJECTS,
     "networkPolicy.otlpTo": OBJECTS,
-    "telemetry.otlpEndpoint": {"type": "string", "pattern": r"^$|^http://[^/:]+:[0-9]+$"},
+    "telemetry.otlpEndpoint": {"type": "string", "pattern": r"^$|^(http://[^/:]+:[0-9]+|https://[^/:]+(:[0-9]+)?)(/\S*)?$"},
     "telemetry.sampling": {"type": "number", "minimum": 0, "maximum": 1},
     "telemetry.logFormat": one_of("text", "json"),
     "jaeger.maxTraces": {"type": "integer", "minimum": 1},

@@ -234,6 +234,14 @@ class Render(unittest.TestCase):
                        for rule in rules for number in rule["ports"] for peer in rule.get("to", [{}])}
             self.assertIn((cidr, port), reached)
 
+    def test_the_trace_collector_is_configured_and_reached(self):
+        peers = [{"ipBlock": {"cidr": "192.0.2.0/24"}}]
+        for endpoint, port in [("http://collector:4317", 4317), ("https://collector:4318/a:1", 4318), ("https://collector", 443)]:
+            objects = chart.rendered({"telemetry": {"otlpEndpoint": endpoint}, "networkPolicy": {"otlpTo": peers}})
+            self.assertEqual(tomllib.loads(chart.settings(objects, "queue"))["telemetry"]["otlp_endpoint"], endpoint)
+            rules = chart.named(objects, "NetworkPolicy", "-queue")["spec"]["egress"]
+            self.assertIn({"to": peers, "ports": [{"protocol": "TCP", "port": port}]}, rules)
+
     def test_smart_hosts_and_filters_are_configured_and_reached(self):
         milters = [{"address": "inet:10.0.0.7:8891", "on_failure": "accept"}, {"address": "unix:/run/milter"}]
         outbound = {"tls_policy": {"*": "encrypt", ".bank.example": "verify"},

@@ -110,7 +110,7 @@ spec:
 {{- if and $.Values.jaeger.enabled (not $.Values.telemetry.otlpEndpoint) }}
 {{- $out = append $out (dict "to" (list (dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" "jaeger") $selector)))) "ports" (list (dict "protocol" "TCP" "port" 4317))) }}
 {{- else if $.Values.telemetry.otlpEndpoint }}
-{{- $port := regexFind ":[0-9]+" (trimPrefix "http://" $.Values.telemetry.otlpEndpoint) | trimPrefix ":" | default "4317" }}
+{{- $port := regexFind ":[0-9]+" (urlParse $.Values.telemetry.otlpEndpoint).host | trimPrefix ":" | default "443" }}
 {{- $rule := dict "ports" (list (dict "protocol" "TCP" "port" (int $port))) }}
 {{- with $policy.otlpTo }}{{- $rule = set $rule "to" . }}{{- end }}
 {{- $out = append $out $rule }}
