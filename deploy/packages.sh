@@ -5,7 +5,7 @@
 # tests/jaeger.sh needs. "lint", "fuzz": only what tests/lint.sh or tests/fuzz.sh needs.
 # Does nothing, at once, where all are there.
 # Exim and OpenSMTPD cannot be installed beside Postfix: their packages are unpacked, not installed,
-# into $POSTINO_SERVERS (~/.cache/postino-servers).
+# into $POSTINO_SERVERS (~/.cache/postino-servers). "test" also installs conda-forge's Jaeger there, if micromamba exists.
 set -euo pipefail
 
 build=(g++ make pkg-config perl libclang-dev curl)
@@ -75,6 +75,17 @@ unpack() {
     done
     rm -rf "$scratch"
 }
+
+# Debian has no Jaeger. Without it, tests/run.sh reports its test as skipped.
+if [ "$1" = test ] && [ ! -d "$servers/jaeger" ] && command -v micromamba >/dev/null; then
+    echo "installing: jaeger"
+    mkdir -p "$servers"
+    partial=$(mktemp -d "$servers/partial.XXXXXX")
+    if micromamba create -q -y -p "$partial/jaeger" -c conda-forge jaeger=1.31; then
+        [ -d "$servers/jaeger" ] || mv -T "$partial/jaeger" "$servers/jaeger"
+    fi
+    rm -rf "$partial"
+fi
 
 missing=()
 for package in "${wanted[@]}"; do

@@ -83,6 +83,7 @@ for name in $(comm -23 <(targets proto services) <(targets tests/Cargo.toml)); d
 done
 for name in $(targets tests/Cargo.toml); do
     case $quick:$name in
+        :jaeger) ;;
         :* | *:architecture | *:licences | *:first_letter | *:refusals) e2e+=(--test "$name") ;;
         *) slow+=(--test "$name") ;;
     esac
@@ -101,5 +102,13 @@ stage doc tests/cargo.sh test --doc
 stage chart tests/chart.sh
 # One at a time: each has processes of its own, and two cores.
 stage e2e tests/cargo.sh test "${e2e[@]}" -- --test-threads=1
+if [ -z "$quick" ]; then
+    # deploy/packages.sh installs Jaeger only where there is a micromamba.
+    if [ -d "${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}/jaeger" ]; then
+        stage jaeger tests/cargo.sh test --test jaeger
+    else
+        stage jaeger skip --test jaeger
+    fi
+fi
 [ -z "$quick" ] || stage slow skip "${slow[@]}"
 close
