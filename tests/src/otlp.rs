@@ -46,6 +46,8 @@ pub struct Span {
     pub kind: SpanKind,
     /// When it began, in Unix nanoseconds.
     pub start: u64,
+    /// When it ended, in Unix nanoseconds.
+    pub end: u64,
     /// Whether its status is "error".
     pub failed: bool,
     /// What it links to.
@@ -61,6 +63,14 @@ impl Span {
     pub fn get(&self, key: &str) -> Option<&str> {
         let pair = self.attributes.iter().find(|pair| pair.0 == key);
         pair.map(|pair| pair.1.as_str())
+    }
+
+    /// What it links to. The links of a root span are on its child named `link`, one of `all`.
+    pub fn all_links<'a>(&'a self, all: &'a [Span]) -> impl Iterator<Item = &'a Link> {
+        let carriers = all
+            .iter()
+            .filter(|it| it.name == "link" && it.parent == self.id);
+        self.links.iter().chain(carriers.flat_map(|it| &it.links))
     }
 }
 
@@ -90,6 +100,7 @@ impl TraceService for Received {
                     parent: span.parent_span_id,
                     kind: SpanKind::try_from(span.kind).unwrap_or_default(),
                     start: span.start_time_unix_nano,
+                    end: span.end_time_unix_nano,
                     failed: span.status.is_some_and(|it| it.code() == StatusCode::Error),
                     links: span.links.into_iter().map(link).collect(),
                     attributes: texts(&span.attributes),

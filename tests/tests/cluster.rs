@@ -207,7 +207,7 @@ impl<'a> Traced<'a> {
             let told = all.iter().filter(|span| {
                 span.service == "postino-access"
                     && span.name == "imap.notify"
-                    && span.links.iter().any(|link| link.trace == letter.trace)
+                    && span.all_links(&all).any(|link| link.trace == letter.trace)
             });
             told.count() >= pushes
         };

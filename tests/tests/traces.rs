@@ -49,7 +49,7 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, busy: Arc<AtomicBool>) -> Re
             hello if hello.starts_with("EHLO") && is_plain => "250-mx.remote.test\r\n250 STARTTLS",
             rcpt if rcpt.contains("nobody@") => "550 5.1.1 no such user",
             rcpt if rcpt.contains("busy@") && busy.swap(false, Ordering::Relaxed) => {
-                "451 4.2.1 busy"
+                "451 4.2.1 <busy@remote.test> is busy"
             }
             _ => "250 ok",
         };
@@ -96,7 +96,8 @@ fn story(all: &[Span], trace: &[u8]) -> String {
         .collect();
     while let Some((span, depth)) = left.pop() {
         met += 1;
-        let is_told = !span.name.contains('/') || TOLD.contains(&span.name.as_str());
+        let is_told =
+            !span.name.contains('/') && span.name != "link" || TOLD.contains(&span.name.as_str());
         if is_told {
             text += &format!("{}{}\n", "  ".repeat(depth), line(all, span));
         }
@@ -127,7 +128,7 @@ fn line(all: &[Span], span: &Span) -> String {
     if span.failed {
         line += " failed";
     }
-    for link in &span.links {
+    for link in span.all_links(all) {
         let linked = all.iter().find(|other| other.id == link.span);
         line += &format!(" -> {}", linked.map_or("?", |other| other.name.as_str()));
     }
@@ -142,9 +143,11 @@ fn keys(span: &Span) -> Option<&'static str> {
     Some(match span.name.as_str() {
         "smtp.session" => "client.address",
         "smtp.auth" => "mail.outcome",
+        "link" => "",
         // Before there was a letter.
         "smtp.transaction" if is_refused => {
-            "client.address mail.outcome mail.sender mail.sender_domain smtp.reply_code"
+            "client.address mail.outcome mail.sender mail.sender_domain smtp.reply_code \
+             smtp.reply_text"
         }
         "smtp.transaction" => {
             "client.address email.message_id mail.outcome mail.queue_id mail.recipient \
@@ -152,7 +155,7 @@ fn keys(span: &Span) -> Option<&'static str> {
         }
         "Routing/Resolve" if is_refused => {
             "mail.outcome mail.recipient mail.recipient_domain rpc.method rpc.service rpc.system \
-             smtp.reply_code"
+             smtp.reply_code smtp.reply_text"
         }
         "Routing/Resolve" => {
             "mail.outcome mail.recipient mail.recipient_domain rpc.method rpc.service rpc.system"
@@ -164,6 +167,16 @@ fn keys(span: &Span) -> Option<&'static str> {
             "email.message_id mail.attempt mail.outcome mail.queue_id mail.recipient \
              mail.recipient_domain mail.recipients mail.sender mail.sender_domain mail.wait_ms"
         }
+        "process mail.queue" if span.get("mail.outcome") == Some("deferred") => {
+            "email.message_id mail.attempt mail.next_retry mail.outcome mail.queue_id mail.reason \
+             mail.recipient mail.recipient_domain mail.recipients mail.sender mail.sender_domain \
+             mail.site mail.wait_ms"
+        }
+        "process mail.queue" if span.get("mail.outcome") == Some("bounced") => {
+            "email.message_id mail.attempt mail.outcome mail.queue_id mail.reason mail.recipient \
+             mail.recipient_domain mail.recipients mail.sender mail.sender_domain mail.site \
+             mail.wait_ms"
+        }
         "process mail.queue" => {
             "email.message_id mail.attempt mail.outcome mail.queue_id mail.recipient \
              mail.recipient_domain mail.recipients mail.sender mail.sender_domain mail.site \
@@ -173,7 +186,7 @@ fn keys(span: &Span) -> Option<&'static str> {
         "mx.lookup" => "mail.recipient_domain mail.site",
         "smtp.deliver" => {
             "email.message_id mail.outcome mail.queue_id mail.recipients mail.size server.address \
-             server.port smtp.reply_code tls.protocol.version"
+             server.port smtp.reply_code smtp.reply_text tls.protocol.version"
         }
         "mail.sign" => "dkim.domain dkim.selectors",
         "settle mail.queue" => "mail.queue_id",
@@ -204,7 +217,7 @@ fn assert_attributes(spans: &[Span]) {
         let mut found: Vec<&str> = found.filter(|key| *key != "postino.role").collect();
         found.sort_unstable();
         if let Some(keys) = keys(span) {
-            let mut expected: Vec<&str> = keys.split(' ').filter(is_shown).collect();
+            let mut expected: Vec<&str> = keys.split_whitespace().filter(is_shown).collect();
             if is_notification(span) {
                 expected.retain(|key| *key != "mail.sender_domain");
             }
@@ -223,6 +236,7 @@ fn assert_attributes(spans: &[Span]) {
 /// its session.
 fn assert_beside(spans: &[Span]) {
     for span in spans {
+        assert!(!span.parent.is_empty() || span.links.is_empty(), "{span:?}");
         let is_root = match span.name.as_str() {
             "smtp.session" | "imap.notify" => true,
             "smtp.auth" => false,
@@ -288,10 +302,10 @@ smtp.transaction (server ingress) accepted 250 -> smtp.session
 ";
     expect(&receiver, &trace, expected).await?;
     let pushed = async || {
-        let spans = receiver.spans().into_iter();
-        let mut pushes = spans.filter(|span| span.name == "imap.notify");
-        let links = |span: &Span| span.links.iter().any(|link| link.trace == trace);
-        pushes.any(|span| links(&span)).then_some(())
+        let spans = receiver.spans();
+        let mut pushes = spans.iter().filter(|span| span.name == "imap.notify");
+        let links = |span: &Span| span.all_links(&spans).any(|link| link.trace == trace);
+        pushes.any(links).then_some(())
     };
     until("a push that links to the letter", seconds(30), pushed).await?;
     let asked = async || {
@@ -329,12 +343,26 @@ smtp.transaction (server ingress) refused 550 -> smtp.session
     Ok(())
 }
 
+/// The spans of the one deferral carry this reply.
+fn assert_deferral(receiver: &Receiver, reply: &str) {
+    let mut spans = receiver.spans();
+    spans.retain(|span| span.get("mail.outcome") == Some("deferred"));
+    assert_eq!(spans.len(), 2, "{spans:?}");
+    for span in &spans {
+        let text = span.get("smtp.reply_text").or(span.get("mail.reason"));
+        assert_eq!(text, Some(reply), "{span:?}");
+    }
+}
+
 /// No span has an address, in its own attributes or in what was logged in it.
 fn assert_domains_only(receiver: &Receiver) {
     for span in receiver.spans() {
         let texts = span.attributes.iter().chain(&span.events);
         let mut texts = texts.filter(|pair| pair.0 != "email.message_id");
-        assert!(!texts.any(|pair| pair.1.contains('@')), "{span:?}");
+        assert!(
+            !texts.any(|pair| pair.1.replace("***@", "").contains('@')),
+            "{span:?}"
+        );
     }
 }
 
@@ -399,7 +427,7 @@ async fn letters_for_other_servers() -> Result<()> {
     let deferred_and_taken = "    \
     process mail.queue (consumer queue) remote.test 1 deferred failed -> send mail.queue
       mx.lookup (internal routing) remote.test
-      smtp.deliver (client queue) refused 451 failed
+      smtp.deliver (client queue) deferred 451 failed
         mail.sign (internal queue)
       settle mail.queue (internal queue)
         raft.commit (internal store)
@@ -429,6 +457,7 @@ async fn letters_for_other_servers() -> Result<()> {
         let trace = trace_with(&receiver, "smtp.transaction", "mail.queue_id", &queue_id).await?;
         expect(&receiver, &trace, &format!("{SUBMITTED}{attempts}")).await?;
     }
+    assert_deferral(&receiver, "451 4.2.1 <***@remote.test> is busy");
     let spans = receiver.spans().into_iter();
     let versions = spans.filter_map(|span| span.get("tls.protocol.version").map(str::to_owned));
     assert_eq!(
@@ -506,7 +535,7 @@ async fn what_fails_is_exported_though_the_ratio_leaves_everything_out() -> Resu
     let attempt = "    \
     process mail.queue (consumer queue) remote.test 1 deferred failed -> send mail.queue
       mx.lookup (internal routing) remote.test
-      smtp.deliver (client queue) refused 451 failed
+      smtp.deliver (client queue) deferred 451 failed
         mail.sign (internal queue)
       settle mail.queue (internal queue)
         raft.commit (internal store)
@@ -527,6 +556,7 @@ process mail.queue (consumer queue) remote.test 2 delivered -> send mail.queue
     let root = root.context("the root")?;
     assert_eq!(root.get("mail.sender"), Some(ALICE));
     assert_eq!(root.get("mail.recipient"), Some("busy@remote.test"));
+    assert_deferral(&receiver, "451 4.2.1 <busy@remote.test> is busy");
     for other in fine {
         assert_eq!(receiver.trace_of(&other), None, "nothing is wrong with it");
     }

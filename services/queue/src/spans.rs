@@ -4,6 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use postino_clock::now_ms;
 use postino_proto::store::v1::Letter;
 use postino_telemetry::mark;
@@ -13,7 +14,9 @@ use tracing::Span;
 use tracing::field::Empty;
 
 use crate::group::{Group, recipient};
+use crate::outcome::{Attempted, Decision, Reason};
 use crate::schedule::millis;
+use crate::sites::Postponed;
 
 /// The span that a letter's record names.
 fn letter_span(letter: &Letter) -> RemoteSpan {
@@ -93,6 +96,50 @@ pub(crate) fn attempt_span(
     }
     letter_span.link(&span);
     span
+}
+
+/// Records on the current attempt's span why its worst outcome came about, and the earliest retry.
+pub(crate) fn record_failure(results: &[Attempted], decisions: &[Decision]) {
+    let all = || results.iter().zip(decisions);
+    let bounced = all().find(|(_, it)| matches!(it, Decision::Bounced(_)));
+    let deferred = || all().find(|(_, it)| matches!(it, Decision::Deferred { .. }));
+    let Some((result, decision)) = bounced.or_else(deferred) else {
+        return;
+    };
+    let span = Span::current();
+    let prefix = match decision {
+        Decision::Bounced(Reason::Expired) => "expired: ",
+        _ => "",
+    };
+    mark::text(&span, "mail.reason", format!("{prefix}{}", result.reply));
+    let retries = decisions.iter().filter_map(|decision| match decision {
+        Decision::Deferred {
+            next_attempt_ms, ..
+        } => Some(*next_attempt_ms),
+        _ => None,
+    });
+    if let Some(at_ms) = retries.min() {
+        record_retry(&span, at_ms);
+    }
+}
+
+/// Records on the current attempt's span why no attempt was made, and for how long.
+pub(crate) fn record_postponed(postponed: Option<&Postponed>, now: u64) {
+    let span = Span::current();
+    span.record("mail.outcome", "postponed");
+    if let Some(Postponed { wait, reason }) = postponed {
+        record_retry(&span, now.saturating_add(millis(*wait)));
+        if let Some(reason) = reason {
+            mark::text(&span, "mail.reason", reason);
+        }
+    }
+}
+
+fn record_retry(span: &Span, at_ms: u64) {
+    let at = i64::try_from(at_ms).ok().map(Timestamp::from_millisecond);
+    if let Some(Ok(at)) = at {
+        mark::text(span, "mail.next_retry", at);
+    }
 }
 
 fn domain_of(reverse_path: &str) -> Option<&str> {

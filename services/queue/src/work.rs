@@ -25,7 +25,7 @@ use crate::record::{all_legal, history, outcome_of, worst};
 use crate::remote::{Prefetched, Remote};
 use crate::schedule::{Notice, Schedule, millis};
 use crate::settle::{NotSettled, Settler};
-use crate::spans::attempt_span;
+use crate::spans::{attempt_span, record_failure, record_postponed};
 use crate::tracking;
 use crate::untried::{expired, suspended, unanswered};
 
@@ -130,7 +130,7 @@ impl Desk {
             let mut decided = suspended(&self.schedule, job.letter, &group, &end, now);
             decided.extend(unanswered(&self.schedule, job.letter, &group, &end, now));
             if end.results.is_empty() && decided.is_empty() {
-                Span::current().record("mail.outcome", "postponed");
+                record_postponed(end.postponed.as_ref(), now);
                 return postponed;
             }
             if let Some(to) = group.to() {
@@ -216,6 +216,7 @@ impl Desk {
         let notices: Vec<_> = notices
             .filter_map(|dsn| tracking::Notice::new(job.id, dsn))
             .collect();
+        record_failure(&results, &decisions);
         let outcome = LetterOutcome {
             queue_id: job.id.to_string(),
             recipients: results

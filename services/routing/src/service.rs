@@ -253,7 +253,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                 Ok(hosts(planned, ttl_seconds))
             }
             Err(reply) => {
-                span.record("smtp.reply_code", reply.code());
+                mark::reply(&span, &reply);
                 mark::failed(&span, "no host");
                 Err(reply)
             }
@@ -267,11 +267,7 @@ fn record(span: &Span, step: &Step) {
         span.record("mail.outcome", "accepted");
         return;
     };
-    span.record("mail.outcome", "refused");
-    span.record("smtp.reply_code", reply.code());
-    if reply.code() < 500 {
-        mark::failed(span, "refused for now");
-    }
+    mark::refusal(span, reply);
 }
 
 fn hosts(planned: Planned, ttl_seconds: u32) -> Hosts {

@@ -200,6 +200,7 @@ impl Session {
         self.reset_checks();
         if let Some(transaction) = self.transaction.take() {
             transaction.span.record("mail.outcome", "refused");
+            postino_telemetry::mark::text(&transaction.span, "mail.reason", fault);
         }
     }
 

@@ -54,11 +54,7 @@ impl Transaction {
 /// Notes on a transaction's span that it was refused. That is a failure of ours only where the client
 /// may come again.
 pub(super) fn refused(span: &Span, reply: &Reply) {
-    span.record("mail.outcome", "refused");
-    span.record("smtp.reply_code", reply.code());
-    if reply.code() < 500 {
-        mark::failed(span, "refused for now");
-    }
+    mark::refusal(span, reply);
 }
 
 /// RFC 5321 section 4.2.2: 450 is also for what is blocked for a while by policy.

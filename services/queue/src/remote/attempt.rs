@@ -147,7 +147,7 @@ impl Remote {
                 }
                 Transacted::BrokenOff => return self.broken_off(course, slot),
                 Transacted::NotBegun(failure) => {
-                    span.record("smtp.reply_code", failure.reply.code());
+                    mark::reply(&span, &failure.reply);
                     span.record("mail.outcome", "unavailable");
                     mark::failed(&span, "the host does not take part");
                     tracing::info!(

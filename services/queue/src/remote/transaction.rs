@@ -175,15 +175,19 @@ fn record(span: &Span, report: &Report) {
     let told = || report.recipients.iter().map(|told| &told.outcome);
     let taken = told().all(|outcome| matches!(outcome, Told::Delivered(_)));
     let refusal = told().find(|outcome| matches!(outcome, Told::Refused(_)));
+    let mut outcome = "deferred";
     if let Some(Told::Delivered(reply) | Told::Refused(reply)) = refusal.or_else(|| told().next()) {
-        span.record("smtp.reply_code", reply.code());
+        mark::reply(span, reply);
+        if reply.code() >= 500 {
+            outcome = "refused";
+        }
     }
     match taken {
         true => {
             span.record("mail.outcome", "delivered");
         }
         false => {
-            span.record("mail.outcome", "refused");
+            span.record("mail.outcome", outcome);
             mark::failed(span, "not delivered");
         }
     }

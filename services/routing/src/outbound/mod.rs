@@ -125,7 +125,8 @@ impl Policies {
                 self.metrics.decided(level);
             }
             Err(reply) if unplanned.as_ref() == Some(reply) => {}
-            Err(_) => {
+            Err(reply) => {
+                mark::text(&span, "mail.reason", reply);
                 mark::failed(&span, "the policy allows no host");
                 self.metrics.decided("failed");
             }
