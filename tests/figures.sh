@@ -11,13 +11,14 @@
 #         mail        bytes written per byte of mail
 #         accounts    bytes per account, with a million of them
 #         failover    how long mail stands still when a leading store is killed, or stops: 100 times each
+#         backlog     delivery to a live destination with a million deferred messages, and the queue's memory
 #         idle        what a cluster costs at rest
 #         mailbox     a mailbox of a million messages beside one of a thousand
 #         tracing     processor time of a letter with spans and without
 #         tracking    a search in a tracking history of a million events
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
-all=(proposals mail accounts failover idle mailbox tracing tracking)
+all=(proposals mail accounts failover backlog idle mailbox tracing tracking)
 usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0" >&2; exit 2; }
 [ $# -eq 0 ] || [[ " ${all[*]} " = *" $1 "* ]] || usage
 

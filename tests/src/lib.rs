@@ -15,6 +15,7 @@ pub mod jail;
 pub mod letter;
 pub mod load;
 pub mod mta;
+pub mod next_hop;
 pub mod otlp;
 pub mod pebble;
 pub mod pki;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use postino_tests::figures::{failover, idle, mailbox, tracing, tracking};
+use postino_tests::figures::{backlog, failover, idle, mailbox, tracing, tracking};
 use postino_tests::process::unless_stopped;
 
 /// Measures the whole system. Data lies below $TMPDIR and is deleted at the end.
@@ -19,6 +19,8 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Throughput to a live destination while many messages for dead ones are deferred.
+    Backlog(BacklogArgs),
     /// How long mail stands still when the leading one of three stores is killed, or stops.
     Failover(FailoverArgs),
     /// What three stores cost that have nothing to do.
@@ -36,6 +38,19 @@ enum Command {
         #[arg(long, default_value_t = 20)]
         batch: usize,
     },
+}
+
+#[derive(Args)]
+struct BacklogArgs {
+    /// Messages for dead destinations.
+    #[arg(long, default_value_t = 1_000_000)]
+    deferred: usize,
+    /// Measurements without them, and again with them; the table shows medians.
+    #[arg(long, default_value_t = 3)]
+    rounds: usize,
+    /// Seconds of each measurement. The queue reads its backlog every 30.
+    #[arg(long, default_value_t = 30)]
+    seconds: u64,
 }
 
 #[derive(Args)]
@@ -132,6 +147,14 @@ async fn run(command: Command) -> Result<()> {
                 failover::run(plan).await?;
             }
             Ok(())
+        }
+        Command::Backlog(arguments) => {
+            backlog::run(backlog::Plan {
+                deferred: arguments.deferred,
+                rounds: arguments.rounds,
+                length: Duration::from_secs(arguments.seconds),
+            })
+            .await
         }
         Command::Idle(arguments) => {
             idle::run(idle::Plan {

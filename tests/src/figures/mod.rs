@@ -1,6 +1,7 @@
 //! What the whole system does on this machine, in figures: real processes, real clients. What
 //! needs no processes is measured in `services/store/benches/figures`.
 
+pub mod backlog;
 pub mod failover;
 #[path = "../../../services/store/benches/figures/goals.rs"]
 mod goals;

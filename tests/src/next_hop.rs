@@ -1,0 +1,162 @@
+//! An SMTP server that counts messages, notes who sent them, and answers as a test tells it to.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::Result;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::{JoinHandle, JoinSet};
+
+use crate::wait::{seconds, until};
+
+/// How the server behaves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Accepts every message.
+    Accept,
+    /// Answers the end of data with `451 4.3.0 try later`.
+    Defer,
+    /// Does not answer the end of data until the mode changes.
+    Stall,
+    /// Greets with 421.
+    Closed,
+}
+
+/// The end of one message's data.
+#[derive(Debug, Clone)]
+pub struct Arrival {
+    /// The client's address.
+    pub client: IpAddr,
+    /// The client's name in EHLO.
+    pub helo: String,
+    /// When it came.
+    pub at: Instant,
+}
+
+/// What the server has seen.
+#[derive(Debug, Clone, Default)]
+pub struct Seen {
+    /// Every message, whatever the answer was.
+    pub arrivals: Vec<Arrival>,
+    /// Messages that were answered with 250.
+    pub accepted: usize,
+    /// Connections so far.
+    pub connections: usize,
+}
+
+/// A running server on the loopback address. It stops when dropped.
+pub struct NextHop {
+    address: SocketAddr,
+    mode: watch::Sender<Mode>,
+    seen: Arc<watch::Sender<Seen>>,
+    task: JoinHandle<()>,
+}
+
+impl NextHop {
+    /// Starts one on a free port.
+    pub async fn start(mode: Mode) -> Result<Self> {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let address = listener.local_addr()?;
+        let (mode, modes) = watch::channel(mode);
+        let seen = Arc::new(watch::Sender::new(Seen::default()));
+        let notes = Arc::clone(&seen);
+        let task = tokio::spawn(async move {
+            let mut sessions = JoinSet::new();
+            while let Ok((stream, _)) = listener.accept().await {
+                notes.send_modify(|seen| seen.connections += 1);
+                sessions.spawn(serve(stream, modes.clone(), Arc::clone(&notes)));
+                while sessions.try_join_next().is_some() {}
+            }
+        });
+        Ok(Self {
+            address,
+            mode,
+            seen,
+            task,
+        })
+    }
+
+    /// Where it listens.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Changes its behaviour, also in open sessions.
+    pub fn set(&self, mode: Mode) {
+        self.mode.send_replace(mode);
+    }
+
+    /// What it has seen so far.
+    pub fn seen(&self) -> Seen {
+        self.seen.borrow().clone()
+    }
+
+    /// The number of messages that it has accepted.
+    pub fn accepted(&self) -> usize {
+        self.seen.borrow().accepted
+    }
+
+    /// Waits until it has accepted this many messages.
+    pub async fn until_accepted(&self, count: usize) -> Result<()> {
+        let enough = async || (self.accepted() >= count).then_some(());
+        until(&format!("{count} messages accepted"), seconds(30), enough).await
+    }
+}
+
+impl Drop for NextHop {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+async fn serve(
+    stream: TcpStream,
+    mut mode: watch::Receiver<Mode>,
+    seen: Arc<watch::Sender<Seen>>,
+) -> Result<()> {
+    let client = stream.peer_addr()?.ip();
+    stream.set_nodelay(true)?;
+    let mut stream = BufReader::new(stream);
+    if *mode.borrow() == Mode::Closed {
+        return Ok(stream.write_all(b"421 4.3.2 closed\r\n").await?);
+    }
+    stream.write_all(b"220 next-hop.test\r\n").await?;
+    let (mut line, mut helo, mut in_data) = (Vec::new(), String::new(), false);
+    loop {
+        line.clear();
+        if stream.read_until(b'\n', &mut line).await? == 0 {
+            return Ok(());
+        }
+        let reply = match (in_data, line.trim_ascii_end()) {
+            (true, b".") => {
+                in_data = false;
+                let (helo, at) = (helo.clone(), Instant::now());
+                seen.send_modify(|seen| seen.arrivals.push(Arrival { client, helo, at }));
+                let decided = *mode.wait_for(|mode| *mode != Mode::Stall).await?;
+                if decided == Mode::Accept {
+                    seen.send_modify(|seen| seen.accepted += 1);
+                    "250 2.0.0 ok\r\n"
+                } else {
+                    "451 4.3.0 try later\r\n"
+                }
+            }
+            (true, _) => continue,
+            (false, b"DATA") => {
+                in_data = true;
+                "354 go on\r\n"
+            }
+            (false, b"QUIT") => return Ok(stream.write_all(b"221 bye\r\n").await?),
+            (false, command) => match command.strip_prefix(b"EHLO ") {
+                Some(name) => {
+                    helo = String::from_utf8_lossy(name).into_owned();
+                    "250-next-hop.test\r\n250-PIPELINING\r\n250 8BITMIME\r\n"
+                }
+                None => "250 ok\r\n",
+            },
+        };
+        stream.write_all(reply.as_bytes()).await?;
+    }
+}
