@@ -77,6 +77,24 @@ smartHost:
   existingSecret: ""
   passwordKey: password
 
+# SMTP without AUTH for applications in the cluster, at the ClusterIP Service NAME-relay. Their mail is signed.
+relay:
+  enabled: false
+  port: 25
+  # The pods that may connect, as NetworkPolicy peers. Required.
+  from: []
+  # The networks of those pods, which ingress checks too. Required.
+  networks: []
+  # Domains of envelope sender and From: DOMAIN, .DOMAIN for its subdomains, or "@hosted". Required.
+  senderDomains: []
+
+# LMTP for a mail server in front, at the ClusterIP Service NAME-lmtp. `from` and `networks` as for relay.
+lmtp:
+  enabled: false
+  port: 24
+  from: []
+  networks: []
+
 # Private CAs that routing and the queue trust besides the system's: for smart hosts, MTA-STS and the TLS policy
 # "verify". Pods read them at startup.
 outboundCa:

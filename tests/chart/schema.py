@@ -14,7 +14,7 @@ OWNED = {
     "store.shards", "store_client.endpoints", "routing_client.endpoints", "routing.postmaster",
     "telemetry.log", "telemetry.format", "telemetry.sampling", "telemetry.otlp_endpoint",
     "acme.enabled", "web.tls", "web.proxies", "web.hostname", "web.imap_hostname", "web.pop3_hostname",
-    "web.submission_hostname",
+    "web.submission_hostname", "ingress.relay", "ingress.lmtp",
 }
 
 
@@ -74,6 +74,13 @@ RULES = {
     "domains": {"type": "array", "items": NAME, "uniqueItems": True},
     "clusterDomain": NAME | {"pattern": r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"},
     "postmaster": {"type": "string", "pattern": r"^$|^[^@\s]+@[^@\s]+$"},
+    "relay.port": PORT,
+    "relay.from": OBJECTS,
+    "relay.networks": CIDRS,
+    "relay.senderDomains": {"type": "array", "items": {"type": "string"}},
+    "lmtp.port": PORT,
+    "lmtp.from": OBJECTS,
+    "lmtp.networks": CIDRS,
     "smartHost.port": PORT,
     "smartHost.passwordKey": KEY,
     "outboundCa.key": KEY,

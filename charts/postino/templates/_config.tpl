@@ -128,6 +128,12 @@ these are others than before, its pods must start anew.
 {{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
 {{- if has $role (list "routing" "queue") }}{{- $sections = append $sections "outbound" }}{{- end -}}
 {{- if has $role (list "ingress" "queue") }}{{- $sections = append $sections "reports" }}{{- end -}}
+{{- range $name, $number := ternary (include "postino.privatePorts" $ | fromJson) dict (eq $role "ingress") -}}
+{{- $listen = set $listen $name (printf "%s:%d" $any (int $number)) -}}
+{{- $limits := dict "networks" (index $.Values $name).networks -}}
+{{- if eq $name "relay" }}{{- $limits = set $limits "sender_domains" $.Values.relay.senderDomains }}{{- end -}}
+{{- $all = mergeOverwrite $all (dict "ingress" (dict $name $limits)) -}}
+{{- end -}}
 {{- $chosen := $all -}}
 {{- if eq $which "own" -}}
 {{- $chosen = dict -}}

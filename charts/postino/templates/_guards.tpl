@@ -42,6 +42,7 @@
 {{- fail (printf "\n\ncluster.restore: on which volume is the backup %s?\n  helm … --set backup.persistence.existingClaim=NAME" .Values.cluster.restore) -}}
 {{- end -}}
 {{- include "postino.guards.web" . -}}
+{{- include "postino.guards.private" . -}}
 {{- include "postino.guards.kinds" . -}}
 {{- include "postino.guards.names" . -}}
 {{- include "postino.guards.upgrade" (dict

@@ -93,6 +93,10 @@ spec:
 {{- $in = append $in (dict "ports" $clients) }}
 {{- end }}
 {{- end }}
+{{- /* The relay and LMTP listeners. */ -}}
+{{- range $name, $number := ternary (include "postino.privatePorts" $ | fromJson) dict (eq $role "ingress") }}
+{{- $in = append $in (dict "from" (index $.Values $name).from "ports" (list (dict "protocol" "TCP" "port" (int $number)))) }}
+{{- end }}
 {{- /* Metrics. */ -}}
 {{- if not (has $role $commands) }}
 {{- $scrapers := $policy.metricsFrom }}
@@ -143,20 +147,22 @@ spec:
 {{- $to := ternary $internet (list (dict "ipBlock" (dict "cidr" $at.cidr))) (empty $at.cidr) }}
 {{- $out = append $out (dict "to" $to "ports" (list (dict "protocol" "TCP" "port" (int $at.port)))) }}
 {{- end }}
-{{- /* The Internet. Routing fetches MTA-STS policies; the queue reaches other servers, routes and smart hosts. */ -}}
+{{- /* The Internet. Routing fetches MTA-STS policies and verifies recipients; the queue reaches other servers, routes and smart hosts. */ -}}
 {{- $outbound := include "postino.outbound" $ | fromJson }}
 {{- $numbers := list }}
 {{- $hops := list }}
 {{- if and (eq $role "routing") (dig "mta_sts" true $outbound) }}
 {{- $numbers = list (int (dig "mta_sts_port" 443 $outbound)) }}
-{{- else if eq $role "queue" }}
+{{- end }}
+{{- $verifies := and (dig "routing" "relay_domains" list $.Values.config) (ne (dig "routing" "verify_recipients" "" $.Values.config) "off") }}
+{{- if or (eq $role "queue") (and (eq $role "routing") $verifies) }}
 {{- range $port := $policy.smtp.ports }}{{- $numbers = append $numbers (int $port) }}{{- end }}
-{{- range $route := dig "routing" "routes" list $.Values.config }}{{- $hops = append $hops (regexReplaceAll "^.*=" $route "" | trim) }}{{- end }}
-{{- with dig "queue" "webhook" "url" "" $.Values.config }}
+{{- range $route := dig "routing" "routes" list $.Values.config }}{{- $hops = append $hops (regexReplaceAll "^.*=" $route "" | trim | trimPrefix "lmtp://") }}{{- end }}
+{{- with ternary (dig "queue" "webhook" "url" "" $.Values.config) "" (eq $role "queue") }}
 {{- $url := urlParse . }}
 {{- $hops = append $hops (ternary $url.host (printf "%s:%d" $url.host (ternary 443 80 (eq $url.scheme "https"))) (regexMatch ":[0-9]+$" $url.host)) }}
 {{- end }}
-{{- range $host := dig "smart_hosts" dict $outbound }}
+{{- range $host := ternary (dig "smart_hosts" dict $outbound) dict (eq $role "queue") }}
 {{- $hops = append $hops (printf "[%s]:%d" (trimAll "[]" $host.host) (int ($host.port | default (ternary 465 587 (eq ($host.tls | default "") "implicit"))))) }}
 {{- end }}
 {{- end }}

@@ -205,6 +205,9 @@ spec:
         {{- range $port, $number := include "postino.clientPorts" . | fromJson }}
         - {name: {{ $port }}, containerPort: {{ $number }}}
         {{- end }}
+        {{- range $port, $number := ternary (include "postino.privatePorts" $ | fromJson) dict (eq $name "ingress") }}
+        - {name: {{ $port }}, containerPort: {{ $number }}}
+        {{- end }}
       # The process listens at once and answers when all its roles have started. (These probes take no names
       # of ports.)
       startupProbe:

@@ -3,7 +3,7 @@ All objects of the chart. Each kind of thing has a file of its own, _NAME.yaml b
 patches of the values are applied to them (_patches.tpl).
 */ -}}
 {{- include "postino.guards" . -}}
-{{- $files := list "serviceaccount" "configmap" "tls" "grpc" "store" "tiers" "services" "gateway" "web" "pdb"
+{{- $files := list "serviceaccount" "configmap" "tls" "grpc" "store" "tiers" "services" "private" "gateway" "web" "pdb"
       "networkpolicy" "cluster-init" "backup" "monitoring" "jaeger" "rspamd" "check" "guard" "extra" -}}
 {{- $unused := .Values.patches -}}
 {{- range $file := $files -}}

@@ -1,0 +1,93 @@
+//! A gateway and a backup MX in front of a real Postfix.
+
+use std::net::TcpListener;
+
+use anyhow::Result;
+use postino_tests::Postino;
+use postino_tests::dns::Dns;
+use postino_tests::postfix::Postfix;
+use postino_tests::wait::{seconds, until};
+
+use crate::{FAR, SENDER, rcpt, send, text};
+
+#[tokio::test]
+async fn a_gateway_verifies_recipients_and_keeps_the_sender() -> Result<()> {
+    let postfix = Postfix::start("remote.test").await?;
+    let other = Postfix::start("other.test").await?;
+    let postino = Postino::builder()
+        .arguments(["--route", &format!("remote.test={}", postfix.address())])
+        .arguments(["--route", &format!("other.test={}", other.address())])
+        .set("routing.relay_domains", "remote.test")
+        .set("routing.verify_recipients", "required")
+        .start()
+        .await?;
+    for refused in [
+        "nobody@remote.test",
+        "x%other.test@remote.test",
+        "x@other.test",
+    ] {
+        assert_eq!(rcpt(postino.smtp(), refused).await?, 550, "{refused}");
+    }
+    let alias = "away@example.org";
+    postino
+        .done(&["alias", "add", alias, "x@other.test"])
+        .await?;
+    send(postino.smtp(), &[FAR, alias]).await?;
+    let relayed = text(&postfix.wait_letters(1).await?[0]);
+    assert!(
+        relayed.starts_with(&format!("Return-Path: <{SENDER}>")),
+        "{relayed}"
+    );
+    assert!(!relayed.contains("DKIM-Signature"), "{relayed}");
+    let forwarded = text(&other.wait_letters(1).await?[0]);
+    assert!(forwarded.starts_with("Return-Path: <SRS0="), "{forwarded}");
+
+    let address = postfix.address();
+    drop(postfix);
+    let closed = async || tokio::net::TcpStream::connect(address).await.err();
+    until("Postfix has stopped", seconds(30), closed).await?;
+    for (recipient, code) in [
+        (FAR, 250),
+        ("nobody@remote.test", 550),
+        ("new@remote.test", 451),
+    ] {
+        assert_eq!(rcpt(postino.smtp(), recipient).await?, code, "{recipient}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_backup_mx_keeps_mail_until_a_better_host_is_back() -> Result<()> {
+    let primary = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    let worse = Postfix::start_at("remote.test", ([127, 0, 0, 3], primary.port()).into()).await?;
+    let dns = Dns::start(&[
+        "remote.test. MX 10 primary.remote.test.",
+        "remote.test. MX 20 mx.example.org.",
+        "remote.test. MX 30 worse.remote.test.",
+        "loop.test. MX 10 mx.example.org.",
+        "primary.remote.test. A 127.0.0.1",
+        "mx.example.org. A 127.0.0.2",
+        "worse.remote.test. A 127.0.0.3",
+    ])
+    .await?;
+    let postino = Postino::builder()
+        .arguments(["--hostname", "mx.example.org"])
+        .arguments(["--dns", &dns.address().to_string()])
+        .set("routing.smtp_port", primary.port())
+        .set("routing.relay_domains", "remote.test,loop.test")
+        .start()
+        .await?;
+    assert_eq!(rcpt(postino.smtp(), "x@loop.test").await?, 451);
+    let id = send(postino.smtp(), &[FAR]).await?;
+    let deferred = async || {
+        let shown = postino.done(&["queue", "show", &id]).await.ok()?;
+        shown.contains("cannot connect").then_some(())
+    };
+    until("the message is deferred", seconds(30), deferred).await?;
+
+    let primary = Postfix::start_at("remote.test", primary).await?;
+    postino.done(&["queue", "retry", &id]).await?;
+    primary.wait_letters(1).await?;
+    assert!(worse.letters().is_empty());
+    Ok(())
+}
