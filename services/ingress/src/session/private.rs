@@ -2,7 +2,7 @@
 
 use postino_message::Structure;
 use postino_net::{Connection, Wire, is_within};
-use postino_proto::store::v1::LookupRequest;
+use postino_proto::store::v1::{LookupRequest, TrackingEvent, TrackingKind};
 use postino_types::{Domain, EmailAddress, EnhancedStatus, Reply, ReversePath};
 
 use super::from::{from_addresses, is_cut};
@@ -25,11 +25,14 @@ impl Server {
 
     /// Refuses a client in place of the greeting (RFC 5321 section 3.1).
     pub(super) async fn turn_away(&self, connection: Connection, port: Port) {
-        tracing::info!(
-            client.address = %connection.peer_address().ip(),
-            listener = port.as_str(),
-            "connection refused: the client is not in the listed networks"
-        );
+        let client = connection.peer_address().ip().to_canonical();
+        self.tracker.record(TrackingEvent {
+            kind: TrackingKind::Refused.into(),
+            client: client.to_string(),
+            stage: "connect".to_owned(),
+            reason: format!("554 5.7.1 not in ingress.{}.networks", port.as_str()),
+            ..TrackingEvent::default()
+        });
         let hostname = &self.surroundings.hostname;
         let line = format!("554 5.7.1 {hostname} Your address may not use this port\r\n");
         let mut wire = Wire::new(connection);
