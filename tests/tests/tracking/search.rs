@@ -63,6 +63,7 @@ async fn each_acceptance_and_refusal_is_logged_once_and_found_after_a_restart() 
     let mut user = Smtp::greet(postino.address("submission")).await?;
     user.authenticate(ALICE, PASSWORD).await?;
     user.expect("MAIL FROM:<foreign@remote.test>", 553).await?;
+    user.expect("QUIT", 221).await?;
     let mut plain = TcpStream::connect(postino.address("submissions")).await?;
     plain.write_all(b"EHLO plain.test\r\n").await?;
 
@@ -114,6 +115,8 @@ async fn each_acceptance_and_refusal_is_logged_once_and_found_after_a_restart() 
         "{text}"
     );
     assert!(postino.done(&["trace", &id]).await?.contains("filed"));
+    let audit = postino.done(&["audit", "list"]).await?;
+    assert!(audit.contains("Tracking/SearchHistory"), "{audit}");
     for bad in [
         &["trace"][..],
         &["trace", &id, "--to", BOB],

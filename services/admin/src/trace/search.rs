@@ -1,15 +1,13 @@
 //! `postino trace --to …`: timelines from the tracking history.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
-use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use futures::{StreamExt, stream};
 use jiff::Timestamp;
-use postino_client::{AdminClient, EventJson, TRACKING_DELAY};
-use postino_proto::admin::v1::{SearchHistoryRequest, ShowLetterRequest, Timeline};
+use postino_client::{EventJson, TRACKING_DELAY};
+use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
 use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_types::QueueId;
 use serde::Serialize;
@@ -18,9 +16,6 @@ use crate::audit::since;
 use crate::events::{summary, unix_ms};
 use crate::target::Target;
 use crate::{AdminError, output};
-
-/// How long a shard may take to say whether a message is still queued.
-const SHARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The conditions of a search. One event must meet all of them.
 #[derive(Debug, Args)]
@@ -81,14 +76,12 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
     // Lets the events of the last moment reach the history.
     tokio::time::sleep(2 * TRACKING_DELAY).await;
     let response = admin.search_history(request).await?;
-    let queued = stream::iter(&response.timelines).map(|timeline| is_queued(&admin, timeline));
-    let queued: Vec<Option<bool>> = queued.buffered(50).collect().await;
     let mut found = Vec::new();
-    for (timeline, is_queued) in response.timelines.iter().zip(queued) {
+    for timeline in &response.timelines {
         let Some(first) = timeline.events.first() else {
             continue;
         };
-        let state = state(&timeline.events, is_queued);
+        let state = state(&timeline.events);
         match target.json {
             true => found.push(Found {
                 queue_id: &first.queue_id,
@@ -111,42 +104,36 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
     Ok(())
 }
 
-/// Whether a message is in the queue; `None` if its shard does not say.
-async fn is_queued(admin: &AdminClient, timeline: &Timeline) -> Option<bool> {
-    let first = timeline
-        .events
-        .first()
-        .filter(|it| !it.queue_id.is_empty())?;
-    let request = ShowLetterRequest {
-        queue_id: first.queue_id.clone(),
-    };
-    let shown = tokio::time::timeout(SHARD_TIMEOUT, admin.show_letter(request));
-    match shown.await.ok()? {
-        Ok(_) => Some(true),
-        Err(error) => error.is_not_found().then_some(false),
-    }
-}
-
 /// One word for a timeline: the worst of its recipients' latest outcomes.
-fn state(events: &[TrackingEvent], is_queued: Option<bool>) -> &'static str {
+fn state(events: &[TrackingEvent]) -> &'static str {
     use TrackingKind::{Bounced, Deferred, Delivered, Discarded};
     if let [only] = events
         && (only.queue_id.is_empty() || only.kind() == Discarded)
     {
         return only.kind().name();
     }
-    let outcomes = events.iter().map(|event| (&event.recipients, event.kind()));
-    let outcomes = outcomes.filter(|(_, kind)| matches!(kind, Bounced | Deferred | Delivered));
-    let latest: HashMap<_, _> = outcomes.collect();
+    let outcomes = events.iter();
+    let outcomes = outcomes.filter(|event| matches!(event.kind(), Bounced | Deferred | Delivered));
+    let (mut latest, mut tried) = (HashMap::new(), HashSet::new());
+    for event in outcomes {
+        latest.insert(&event.recipients, event.kind());
+        let names = event.recipients.iter().chain([&event.original_recipient]);
+        tried.extend(names.map(|name| name.to_lowercase()));
+    }
     let has = |wanted| latest.values().any(|kind| *kind == wanted);
-    match is_queued {
-        // An operator has removed it, or its last events are missing.
-        Some(false) if has(Deferred) || latest.is_empty() => "settled",
-        _ if has(Deferred) => "deferred",
-        Some(true) => "queued",
-        _ if has(Bounced) => "bounced",
-        _ if has(Delivered) => "delivered",
-        _ => "accepted",
+    // In incoming mail, an address without an outcome is as a rule a second alias of one mailbox.
+    let is_submitted = events.iter().any(|event| !event.user.is_empty());
+    let mut named = events.iter().flat_map(|event| &event.recipients);
+    if has(Deferred) {
+        "deferred"
+    } else if latest.is_empty()
+        || is_submitted && named.any(|to| !tried.contains(&to.to_lowercase()))
+    {
+        "queued"
+    } else if has(Bounced) {
+        "bounced"
+    } else {
+        "delivered"
     }
 }
 
@@ -196,22 +183,19 @@ mod tests {
         let event = |(to, kind): &(&str, TrackingKind)| TrackingEvent {
             kind: (*kind).into(),
             queue_id: "Q".into(),
+            user: "user".into(),
             recipients: vec![(*to).to_owned()],
             ..TrackingEvent::default()
         };
-        for (events, is_queued, expected) in [
-            (&[("a", Accepted)][..], Some(true), "queued"),
-            (
-                &[("a", Deferred), ("a", Delivered)],
-                Some(false),
-                "delivered",
-            ),
-            (&[("a", Deferred), ("b", Delivered)], None, "deferred"),
-            (&[("a", Deferred), ("b", Delivered)], Some(false), "settled"),
-            (&[("a", Bounced), ("b", Delivered)], Some(false), "bounced"),
+        for (events, expected) in [
+            (&[("a", Accepted)][..], "queued"),
+            (&[("a", Accepted), ("b", Delivered)], "queued"),
+            (&[("a", Deferred), ("a", Delivered)], "delivered"),
+            (&[("a", Deferred), ("b", Delivered)], "deferred"),
+            (&[("a", Bounced), ("b", Delivered)], "bounced"),
         ] {
             let events: Vec<TrackingEvent> = events.iter().map(event).collect();
-            assert_eq!(state(&events, is_queued), expected, "{events:?}");
+            assert_eq!(state(&events), expected, "{events:?}");
         }
     }
 }

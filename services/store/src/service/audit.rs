@@ -20,10 +20,11 @@ use postino_proto::admin::v1::formation_server::Formation;
 use postino_proto::admin::v1::forwards_server::Forwards;
 use postino_proto::admin::v1::nodes_server::Nodes;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
+use postino_proto::admin::v1::tracking_server::Tracking;
 use postino_proto::admin::v1::*;
 use postino_proto::cluster::v1::placement_server::Placement;
 use postino_proto::cluster::v1::*;
-use postino_proto::store::v1::{CompareRequest, CompareResponse};
+use postino_proto::store::v1::{CompareRequest, CompareResponse, EventPage, ReadEventsRequest};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Context;
@@ -172,6 +173,18 @@ audited! {
         others {
             survey_queue(SurveyQueueRequest) -> Self::SurveyQueueStream;
         }
+    }
+}
+
+audited! {
+    Tracking by context {
+        type FollowEventsStream = Pages<EventPage>;
+        acts {}
+        polls {
+            search_history(SearchHistoryRequest) -> SearchHistoryResponse;
+            follow_events(ReadEventsRequest) -> Self::FollowEventsStream;
+        }
+        others {}
     }
 }
 

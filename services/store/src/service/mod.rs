@@ -223,7 +223,6 @@ impl Context {
             ShardsServer,
             MarksServer,
             TrackingLogServer,
-            TrackingServer,
             ReportsServer,
             MailboxesServer
         );
@@ -233,6 +232,7 @@ impl Context {
             AuditServer,
             BackupServer,
             DkimServer,
+            TrackingServer,
             FormationServer,
             ForwardsServer,
             NodesServer,

@@ -2,6 +2,7 @@
 
 use postino_proto::admin::v1::*;
 use postino_proto::cluster::v1::*;
+use postino_proto::store::v1::ReadEventsRequest;
 use tonic::Streaming;
 
 /// Characters of one argument that are kept.
@@ -57,6 +58,8 @@ arguments! {
     QueueFilter { sender, domain, older_than_ms, reply };
     ShowLetterRequest { queue_id };
     TraceLetterRequest { queue_id };
+    SearchHistoryRequest { to, from, message_id, client, queue_id, since_ms, until_ms, limit };
+    ReadEventsRequest { after, since_ms };
     HoldRequest { cut };
     CompleteRequest { taken_ms };
     JoinRequest { endpoint };
@@ -106,6 +109,12 @@ macro_rules! shown {
 }
 
 shown!(String, u64, u32, bool);
+
+impl Shown for Option<u64> {
+    fn shown(&self) -> String {
+        self.map(|number| number.to_string()).unwrap_or_default()
+    }
+}
 
 impl Shown for Vec<String> {
     fn shown(&self) -> String {
