@@ -134,8 +134,8 @@ async fn a_refused_connection_is_logged_and_client_text_stays_quoted() -> Result
     let mut client = until("a session", seconds(30), greeted).await?;
     client.command("EHLO a\" event=\"accepted\u{1b}[2J").await?;
     client.command("DATA").await?;
-    let mut second = Smtp::connect(postino.smtp()).await?;
-    assert_eq!(second.reply().await?.code, 421);
+    let second = Smtp::connect(postino.smtp()).await.err();
+    assert!(second.is_some_and(|error| error.to_string().contains("421")));
     let log = postino.output();
     assert!(
         log.contains(r#"stage="connect" reason="too many connections""#),
