@@ -34,7 +34,11 @@ fn differences() -> Vec<(Script, &'static str, &'static str)> {
     let misplaced = script(&[], |it| it.data = say(250, "ok"));
     let no_tls = script(&["STARTTLS"], |it| it.mail = say(550, "TLS required"));
     let broken_tls = script(&["STARTTLS"], |it| it.starttls = say(220, "go"));
+    let masked = script(&[], |it| {
+        (it.greeting, it.helo) = (say(220, "****"), say(451, "use EHLO"))
+    });
     vec![
+        (masked, deferred, "delivered, 1 transfers"),
         (no_hello, bounced, deferred),
         (too_many, bounced, deferred),
         (misplaced, bounced, deferred),
@@ -113,6 +117,8 @@ async fn with_postino(scripts: &[Script]) -> Result<Vec<String>> {
     let dns = Dns::start(&[]).await?;
     let mut builder = Postino::builder()
         .arguments(["--dns", &dns.address().to_string()])
+        // Keeps the order of recipients, which matters when a server closes between them.
+        .set("ingress.concurrent_recipients", 1)
         .set("queue.min_backoff", "1h")
         .set("queue.max_backoff", "1h");
     for (n, server) in servers.iter().enumerate() {

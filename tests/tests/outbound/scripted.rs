@@ -70,8 +70,13 @@ impl Script {
         }
         let base = Self::offering(&extensions);
         let refusals = [0, 421, 450, 451, 452, 500, 503, 550, 553, 554];
+        let greeting = step(rng, 8, &[220, 220, 250], &[0, 421, 450, 521, 554]);
         Self {
-            greeting: step(rng, 8, &[220, 220, 250], &[0, 421, 450, 521, 554]),
+            // Postfix takes a bare 220 for the masked greeting of a firewall.
+            greeting: match greeting.wire.as_str() {
+                "220\r\n" => base.greeting,
+                _ => greeting,
+            },
             ehlo: match rng.u8(..4) {
                 0 => step(rng, 100, &[], &[0, 421, 451, 500, 502, 550, 550, 554]),
                 _ => base.ehlo,
