@@ -1,6 +1,7 @@
 //! The trace that the current piece of work belongs to.
 
-use opentelemetry::trace::SpanContext;
+use opentelemetry::Context;
+use opentelemetry::trace::{SpanContext, TraceContextExt};
 use tracing::Event;
 use tracing::dispatcher::get_default;
 
@@ -19,9 +20,13 @@ pub fn trace_id() -> Option<String> {
     current.is_valid().then(|| current.trace_id().to_string())
 }
 
-/// The current span; not valid if there is none.
+/// The current span, or else that of an attached OpenTelemetry context; not valid if there is none.
 pub(crate) fn current_span() -> SpanContext {
-    get_default(|dispatch| recorder::context_of(dispatch, None))
+    let recorded = get_default(|dispatch| recorder::context_of(dispatch, None));
+    match recorded.is_valid() {
+        true => recorded,
+        false => Context::map_current(|context| context.span().span_context().clone()),
+    }
 }
 
 /// The span in which an event is logged; not valid if there is none.
