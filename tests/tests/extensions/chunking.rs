@@ -1,6 +1,6 @@
 //! CHUNKING (RFC 3030).
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use postino_tests::{ALICE, BOB};
 
 use crate::{begin, inbox, logs, postfix, routed, start, texts};
@@ -35,7 +35,8 @@ async fn chunks_reach_a_mailbox_and_each_next_hop_as_one_message() -> Result<()>
     let stored = inbox(&postino, BOB, 1).await?.remove(0);
     assert!(stored.ends_with(&format!("\r\n\r\n{}", expected.replace('\n', "\r\n"))));
     for (postfix, command) in [(&modern, "]: BDAT "), (&old, "]: DATA")] {
-        let arrived = texts(&postfix.wait_letters(1).await?);
+        let arrived = postfix.wait_letters(1).await;
+        let arrived = texts(&arrived.with_context(|| postino.output())?);
         assert_eq!(arrived.len(), 1);
         assert!(arrived[0].ends_with(&format!("\n\n{expected}")));
         logs(postfix, command).await?;

@@ -97,7 +97,7 @@ fn has(text: &str, parts: &[&str]) {
 #[tokio::test]
 async fn below_level_8_no_option_is_accepted_that_a_store_may_drop() -> Result<()> {
     let builder = Postino::builder().environment("POSTINO_FEATURE_LEVEL", "7");
-    let postino = builder.arguments(["--tls"]).start().await?;
+    let postino = builder.start().await?;
     let risen = async || {
         let status = postino.status().await.ok()?;
         (status["shards"][0]["level"] == 7).then_some(())

@@ -78,7 +78,7 @@ async fn the_sender_can_demand_tls_and_can_waive_only_the_domains_policy() -> Re
     let to_postfix = format!("postfix.test=mx.mail.test:{}", secure.address().port());
     let misnamed = format!("misnamed.test=alias.mail.test:{}", far.smtp().port());
     let near = with_dns()
-        .arguments(["--tls", "--route", &to_postfix, "--route", &misnamed])
+        .arguments(["--route", &to_postfix, "--route", &misnamed])
         .set("routing.smtp_port", far.smtp().port())
         .set("outbound.mta_sts_port", policies.address.port())
         .set("outbound.ca_file", ca.file().display())
