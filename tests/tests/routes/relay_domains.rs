@@ -59,7 +59,8 @@ async fn a_gateway_verifies_recipients_and_keeps_the_sender() -> Result<()> {
 #[tokio::test]
 async fn a_backup_mx_keeps_mail_until_a_better_host_is_back() -> Result<()> {
     let primary = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-    let worse = Postfix::start_at("remote.test", ([127, 0, 0, 3], primary.port()).into()).await?;
+    let worse = TcpListener::bind(("127.0.0.3", primary.port()))?;
+    worse.set_nonblocking(true)?;
     let dns = Dns::start(&[
         "remote.test. MX 10 primary.remote.test.",
         "remote.test. MX 20 mx.example.org.",
@@ -88,6 +89,6 @@ async fn a_backup_mx_keeps_mail_until_a_better_host_is_back() -> Result<()> {
     let primary = Postfix::start_at("remote.test", primary).await?;
     postino.done(&["queue", "retry", &id]).await?;
     primary.wait_letters(1).await?;
-    assert!(worse.letters().is_empty());
+    assert!(worse.accept().is_err(), "a worse host was contacted");
     Ok(())
 }
