@@ -17,6 +17,7 @@
 
 pub mod agenda;
 pub mod asked;
+mod backlog;
 mod clients;
 mod config;
 mod dkim;

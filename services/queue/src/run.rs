@@ -14,6 +14,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::backlog::Backlog;
 use crate::config::QueueConfig;
 use crate::dkim::{Keyring, Signer};
 use crate::leases::{Leases, Work};
@@ -146,6 +147,7 @@ impl DeliveryQueue {
                 retry,
             ),
             remote: Arc::clone(&remote),
+            backlog: Backlog::default(),
             notifier: Notifier {
                 keyring,
                 store: Arc::clone(&store),

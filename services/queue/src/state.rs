@@ -17,6 +17,7 @@
 //! | pending | an operator reroutes it | pending with a next hop, due at once unless held or suspended | `QueueControl/RerouteMessages` |
 //! | pending | postponed | pending, unchanged | none: a plan in the holder's memory |
 //! | pending | postponed by a dead site, and nothing said so far or its sender is to hear of the delay | as one that failed for now, with the site's last reply and the notice | `Spool/Settle` |
+//! | pending | postponed by a dead site, and the backlog is large | as one that failed for now, with a wait that grows with the backlog | `Spool/Settle` |
 //! | pending | postponed since its mailbox's shard does not answer, and its sender is to hear of the delay | as one that failed for now, with the notice | `Spool/Settle` |
 //! | pending | filed in the mailbox, not settled | pending | none here: `MailStore/Deliver` left its dedupe row |
 //! | delivered, bounced, removed | anything | unchanged | none: a settled recipient is never touched again |

@@ -14,6 +14,7 @@ use postino_types::{EnhancedStatus, QueueId, Reply};
 use tracing::{Instrument, Span};
 
 use crate::asked::Asked;
+use crate::backlog::Backlog;
 use crate::group::{Group, GroupEnd, groups, later, recipient};
 use crate::lease::Lease;
 use crate::local::Local;
@@ -48,6 +49,8 @@ pub(crate) struct Desk {
     pub(crate) local: Local,
     /// Sending to other servers.
     pub(crate) remote: Arc<Remote>,
+    /// How many messages wait for dead sites.
+    pub(crate) backlog: Backlog,
     /// Telling senders.
     pub(crate) notifier: Notifier,
     /// When to try again.
@@ -123,11 +126,16 @@ impl Desk {
                 end.results.extend(expired);
                 end.postponed = None;
             }
+            let deferred = self
+                .backlog
+                .defer(&self.schedule, job.letter, &group, &end, now);
             let postponed = match &end.postponed {
+                Some(_) if deferred.is_some() => Next::Done,
                 Some(postponed) => Next::Postponed(now + millis(postponed.wait).max(1)),
                 None => Next::Done,
             };
-            let mut decided = suspended(&self.schedule, job.letter, &group, &end, now);
+            let mut decided = deferred
+                .unwrap_or_else(|| suspended(&self.schedule, job.letter, &group, &end, now));
             decided.extend(unanswered(&self.schedule, job.letter, &group, &end, now));
             if end.results.is_empty() && decided.is_empty() {
                 record_postponed(end.postponed.as_ref(), now);

@@ -12,7 +12,7 @@ use crate::load::cost::{get, metric};
 use crate::load::{Accounts, smtp};
 use crate::next_hop::{Mode, NextHop};
 use crate::process::{peak_memory, resident_memory};
-use crate::wait::{seconds, until};
+use crate::wait::until;
 use crate::{ALICE, Cluster, PASSWORD};
 
 /// What to measure.

@@ -33,10 +33,10 @@ async fn a_hold_outlasts_an_attempt_and_a_retry() -> Result<()> {
     until("the attempt is under way", seconds(30), begun).await?;
     assert_eq!(queue(&postino, &format!("hold {id}")).await?["messages"], 1);
     hop.set(Mode::Defer);
-    assert_eq!(tried(&postino, &id, 0, 1).await?["status"], "held");
+    assert_eq!(tried(&postino, &id, "x@a.test", 1).await?["status"], "held");
 
     let other = submit(&postino, &["y@b.test"]).await?;
-    tried(&postino, &other, 0, 1).await?;
+    tried(&postino, &other, "y@b.test", 1).await?;
     let held = postino
         .done(&["queue", "list", "--domain", "a.test"])
         .await?;
@@ -90,8 +90,8 @@ async fn only_the_selected_recipients_are_rerouted() -> Result<()> {
     );
     let postino = start(&hop).await?;
     let id = submit(&postino, &["x@a.test", "y@b.test"]).await?;
-    tried(&postino, &id, 0, 1).await?;
-    tried(&postino, &id, 1, 1).await?;
+    tried(&postino, &id, "x@a.test", 1).await?;
+    tried(&postino, &id, "y@b.test", 1).await?;
     let portless = ["queue", "reroute", &id, "--to", "mx.a.test"];
     assert!(
         postino
@@ -102,7 +102,7 @@ async fn only_the_selected_recipients_are_rerouted() -> Result<()> {
     );
 
     queue(&postino, "reroute --domain a.test --to typo").await?;
-    let state = tried(&postino, &id, 0, 2).await?;
+    let state = tried(&postino, &id, "x@a.test", 2).await?;
     assert_eq!(
         (&state["status"], &state["next_hop"]),
         (&json!("pending"), &json!("typo"))
@@ -114,13 +114,19 @@ async fn only_the_selected_recipients_are_rerouted() -> Result<()> {
         "{state}"
     );
     queue(&postino, "reroute --all --undo").await?;
-    let state = tried(&postino, &id, 0, 3).await?;
+    let state = tried(&postino, &id, "x@a.test", 3).await?;
     assert_eq!(state["last_reply"], "451 4.3.0 try later");
 
     let reroute = format!("reroute --domain a.test --to {}", spare.address());
     assert_eq!(queue(&postino, &reroute).await?["recipients"], 1);
-    assert_eq!(tried(&postino, &id, 0, 4).await?["status"], "delivered");
-    assert_eq!(tried(&postino, &id, 1, 1).await?["status"], "pending");
+    assert_eq!(
+        tried(&postino, &id, "x@a.test", 4).await?["status"],
+        "delivered"
+    );
+    assert_eq!(
+        tried(&postino, &id, "y@b.test", 1).await?["status"],
+        "pending"
+    );
     assert_eq!(spare.accepted(), 1);
     Ok(())
 }
@@ -132,7 +138,10 @@ async fn a_suspension_stops_new_mail_and_survives_a_restart() -> Result<()> {
     queue(&postino, "suspend --domain A.test").await?;
     queue(&postino, &format!("suspend --sender {BOB}")).await?;
     let first = submit(&postino, &["x@a.test", "y@b.test"]).await?;
-    assert_eq!(tried(&postino, &first, 1, 1).await?["status"], "delivered");
+    assert_eq!(
+        tried(&postino, &first, "y@b.test", 1).await?["status"],
+        "delivered"
+    );
     postino.stop().await?;
     postino.start_again().await?;
     let second = submit_as(&postino, BOB, &["y@b.test"]).await?;
@@ -141,8 +150,11 @@ async fn a_suspension_stops_new_mail_and_survives_a_restart() -> Result<()> {
     until_metric(&postino, "postino_queue_waiting_letters", 0.0).await?;
     submit_as(&postino, ALICE, &["z@b.test"]).await?;
     hop.until_accepted(2).await?;
-    for id in [&first, &second] {
-        assert_eq!(tried(&postino, id, 0, 0).await?["status"], "suspended");
+    for (id, address) in [(&first, "x@a.test"), (&second, "y@b.test")] {
+        assert_eq!(
+            tried(&postino, id, address, 0).await?["status"],
+            "suspended"
+        );
     }
     let stats = queue(&postino, "stats --domain a.test").await?;
     assert_eq!(stats["destinations"][0]["suspended"], 1);
@@ -161,7 +173,10 @@ async fn a_suspension_stops_new_mail_and_survives_a_restart() -> Result<()> {
         1
     );
     hop.until_accepted(3).await?;
-    assert_eq!(tried(&postino, &second, 0, 0).await?["status"], "suspended");
+    assert_eq!(
+        tried(&postino, &second, "y@b.test", 0).await?["status"],
+        "suspended"
+    );
     queue(&postino, &format!("resume --sender {BOB}")).await?;
     postino.until_queue_is_empty(seconds(30)).await?;
     assert_eq!(hop.accepted(), 4);

@@ -26,10 +26,17 @@ async fn queue(postino: &Postino, words: &str) -> Result<Value> {
 }
 
 /// Waits until a recipient has had this many attempts, and returns its state.
-async fn tried(postino: &Postino, id: &str, recipient: usize, attempts: u64) -> Result<Value> {
+async fn tried(postino: &Postino, id: &str, address: &str, attempts: u64) -> Result<Value> {
     let state = async || {
         let shown = queue(postino, &format!("show {id}")).await.ok()?;
-        Some(shown["recipients"][recipient].clone()).filter(|it| it["attempts"] == attempts)
+        let mut states = shown["recipients"].as_array()?.iter();
+        let state = states.find(|it| it["address"] == address && it["attempts"] == attempts);
+        state.cloned()
     };
-    until(&format!("attempt {attempts}"), seconds(30), state).await
+    until(
+        &format!("attempt {attempts} for {address}"),
+        seconds(30),
+        state,
+    )
+    .await
 }

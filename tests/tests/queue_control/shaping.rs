@@ -36,7 +36,10 @@ async fn a_rate_delays_messages_without_an_attempt() -> Result<()> {
     // A slow machine only makes it later.
     assert!(seen.arrivals[6].at - began >= Duration::from_secs(1));
     assert_eq!(seen.accepted, 7);
-    assert_eq!(tried(&postino, &waiting, 0, 0).await?["last_reply"], "");
+    assert_eq!(
+        tried(&postino, &waiting, "x@a.test", 0).await?["last_reply"],
+        ""
+    );
     Ok(())
 }
 
@@ -84,7 +87,7 @@ async fn a_pool_sets_the_source_address_and_the_helo_name() -> Result<()> {
     assert_eq!(clients, ["127.0.0.2 out.test", "127.0.0.3 mail.test"]);
 
     let id = submit(&postino, &["x@c.test"]).await?;
-    let state = tried(&postino, &id, 0, 1).await?;
+    let state = tried(&postino, &id, "x@c.test", 1).await?;
     assert!(
         state["last_reply"].to_string().contains("source pool c"),
         "{state}"
