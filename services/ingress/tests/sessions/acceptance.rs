@@ -398,6 +398,7 @@ async fn a_slow_letter_is_awaited_whatever_becomes_of_it() {
     let config = IngressConfig {
         idle_timeout: Duration::secs(3),
         session_timeout: Duration::secs(3),
+        syntax: SyntaxMode::Strict,
         ..IngressConfig::default()
     };
     let ingress = Ingress::with(config, PlaintextPolicy::Never).await;
