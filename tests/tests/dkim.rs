@@ -217,7 +217,7 @@ async fn submitted_mail_and_dsns_are_signed_and_forwarded_mail_is_not() -> Resul
     let metrics = run("curl", &["-sS", "--noproxy", "*", &url])
         .await?
         .success()?;
-    for count in [r#"{outcome="signed"} 5"#, r#"{outcome="unsigned"} 2"#] {
+    for count in [r#"{outcome="signed"} 6"#, r#"{outcome="unsigned"} 2"#] {
         assert!(metrics.contains(&format!("postino_queue_dkim_signings_total{count}\n")));
     }
     Ok(())

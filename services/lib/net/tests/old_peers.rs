@@ -75,7 +75,7 @@ async fn a_failed_handshake_with_a_server_names_its_cause() {
     let (strong, weak) = (version_1(2048), version_1(1024));
     for (folder, options, cause) in [
         (&strong, "-tls1_2 -cipher ECDHE-RSA-AES128-SHA", "CBC"),
-        (&strong, "-tls1_2 -cipher DHE-RSA-AES128-GCM-SHA256", "DHE"),
+        (&strong, "-tls1_2 -cipher AES128-GCM-SHA256", "needs ECDHE"),
         (&strong, "-tls1 -cipher ALL:@SECLEVEL=0", "TLS 1.2"),
         (&weak, "-tls1_2 -cipher ALL:@SECLEVEL=0", "2048 bits"),
         (&weak, "-tls1_3 -cipher ALL:@SECLEVEL=0", "2048 bits"),
@@ -94,7 +94,7 @@ async fn a_failed_handshake_with_a_client_names_its_cause() {
     let address = listener.local_addr().expect("an address");
     for (options, cause) in [
         ("-tls1_2 -cipher ECDHE-ECDSA-AES128-SHA", "CBC"),
-        ("-tls1_2 -cipher DHE-RSA-AES128-GCM-SHA256", "DHE"),
+        ("-tls1_2 -cipher AES128-GCM-SHA256", "needs ECDHE"),
         ("-tls1 -cipher ALL:@SECLEVEL=0", "only TLS 1.2 and 1.3"),
     ] {
         let command = format!("s_client -connect {address} {options}");
