@@ -51,7 +51,9 @@ impl Backlog {
         let reason = postponed.reason.as_ref()?;
         let attempts = history(letter, *group.recipients().first()?).attempts;
         let debt_ms = self.wait_ms(schedule, domain, attempts, now)?;
-        let wait_ms = fastrand::u64(debt_ms / 2..=debt_ms).max(millis(postponed.wait));
+        // A wait below the next backoff would look like `queue retry`, which ends the site's pause.
+        let least = postponed.wait.max(schedule.backoff(attempts + 1));
+        let wait_ms = fastrand::u64(debt_ms / 2..=debt_ms).max(millis(least));
         let untried = group.recipients().iter().filter(|one| !end.tried(**one));
         let deferral = |&recipient: &u32| {
             let history = history(letter, recipient);
@@ -114,6 +116,23 @@ mod tests {
         assert_eq!(after("a.test", 100_000, 0), Some(4_000_000));
         assert_eq!(after("b.test", 1, 0), Some(300_000));
         assert_eq!(after("a.test", 1, 4_000_000), None);
+    }
+
+    #[test]
+    fn a_deferral_waits_at_least_the_next_backoff() {
+        let (backlog, schedule) = (Backlog::default(), QueueConfig::default().schedule());
+        let group = Group::Remote {
+            domain: "a.test".parse().expect("a domain"),
+            recipients: vec![0],
+        };
+        let end = GroupEnd::postponed(Postponed::paused_elsewhere(Duration::from_secs(60)));
+        let defer = |_| backlog.defer(&schedule, &Letter::default(), &group, &end, 0);
+        let deferred = (0..700).filter_map(defer).last().expect("deferred");
+        let expected = Decision::Deferred {
+            next_attempt_ms: millis(schedule.backoff(1)),
+            notice: crate::schedule::Notice::NotDue,
+        };
+        assert_eq!(deferred[0].1, expected);
     }
 
     #[test]

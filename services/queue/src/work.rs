@@ -8,7 +8,8 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use postino_clock::now_ms;
 use postino_proto::mail::v1::Recipient;
-use postino_proto::store::v1::{Letter, LetterOutcome, NewLetter};
+use postino_proto::store::v1::recipient_outcome::Outcome;
+use postino_proto::store::v1::{Letter, LetterOutcome, NewLetter, RecipientOutcome};
 use postino_telemetry::mark;
 use postino_types::{EnhancedStatus, QueueId, Reply};
 use tracing::{Instrument, Span};
@@ -219,7 +220,6 @@ impl Desk {
         );
         Span::current().record("mail.outcome", worst(&decisions));
         let tracker = &self.remote.tracker;
-        tracking::attempted(tracker, job.letter, &results, &decisions);
         let notices = notifications.iter();
         let notices: Vec<_> = notices
             .filter_map(|dsn| tracking::Notice::new(job.id, dsn))
@@ -234,6 +234,9 @@ impl Desk {
                 .collect(),
             notifications,
         };
+        if tried || !is_repetition(job.letter, &outcome) {
+            tracking::attempted(tracker, job.letter, &results, &decisions);
+        }
         let span = tracing::info_span!("settle mail.queue", mail.queue_id = %job.id);
         match job.settler.settle(outcome).instrument(span).await {
             Ok(()) => {
@@ -365,6 +368,19 @@ fn retry_together(decisions: &mut [Decision]) {
     }
 }
 
+/// Whether an outcome only defers again for the same reason. Without an attempt that is no event: a large
+/// backlog would push all other mail out of the tracking history.
+fn is_repetition(letter: &Letter, outcome: &LetterOutcome) -> bool {
+    let repeats = |one: &RecipientOutcome| match &one.outcome {
+        Some(Outcome::Deferred(deferred)) => letter
+            .recipients
+            .iter()
+            .any(|state| state.recipient == one.recipient && state.last_reply == deferred.reply),
+        _ => false,
+    };
+    outcome.notifications.is_empty() && outcome.recipients.iter().all(repeats)
+}
+
 fn next_of(decisions: &[Decision]) -> Next {
     let times = decisions.iter().filter_map(|decision| match decision {
         Decision::Deferred {
@@ -388,6 +404,32 @@ mod tests {
         let mut decisions = [at(30), Decision::Delivered, at(20)];
         retry_together(&mut decisions);
         assert_eq!(decisions, [at(20), Decision::Delivered, at(20)]);
+    }
+
+    #[test]
+    fn a_deferral_is_repeated_only_for_the_same_reason() {
+        use postino_proto::store::v1::{Deferred, RecipientState};
+        let letter = Letter {
+            recipients: vec![RecipientState {
+                last_reply: "451 down".into(),
+                ..RecipientState::default()
+            }],
+            ..Letter::default()
+        };
+        for (reply, expected) in [("451 down", true), ("451 other", false)] {
+            let deferred = Deferred {
+                reply: reply.into(),
+                ..Deferred::default()
+            };
+            let outcome = LetterOutcome {
+                recipients: vec![RecipientOutcome {
+                    outcome: Some(Outcome::Deferred(deferred)),
+                    ..RecipientOutcome::default()
+                }],
+                ..LetterOutcome::default()
+            };
+            assert_eq!(is_repetition(&letter, &outcome), expected, "{reply}");
+        }
     }
 
     #[test]
