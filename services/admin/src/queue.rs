@@ -336,7 +336,10 @@ fn recipient(
             RecipientStatus::Removed => "removed",
         },
         attempts: state.attempts,
-        next_attempt_ms: state.next_attempt_ms,
+        next_attempt_ms: match state.held || state.suspended {
+            true => 0,
+            false => state.next_attempt_ms,
+        },
         last_attempt_ms: state.last_attempt_ms,
         next_attempt: match state.status() {
             RecipientStatus::Unspecified | RecipientStatus::Pending => {

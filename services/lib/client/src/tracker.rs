@@ -70,7 +70,10 @@ impl Tracker {
     ) {
         event.set_kind(TrackingKind::Accepted);
         line::prepare(&mut event);
-        let is_here = |to: &&Recipient| to.local.as_ref().is_some_and(|it| it.shard == shard.get());
+        // The queue delivers to a recipient that wants a success DSN.
+        let is_here = |to: &&Recipient| {
+            to.local.as_ref().is_some_and(|it| it.shard == shard.get()) && !to.notified().success
+        };
         let delivered = targets.iter().filter(is_here).map(|target| {
             let delivery = TrackingEvent {
                 kind: TrackingKind::Delivered.into(),

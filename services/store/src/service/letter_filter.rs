@@ -52,7 +52,7 @@ impl LetterFilter {
     /// Sender and domain in one spelling, as a suspension stores them.
     pub(super) fn canonical(&self) -> (String, String) {
         let sender = self.sender.as_ref().map(|path| match path.address() {
-            Some(address) => address.to_string().to_lowercase(),
+            Some(address) => address.to_string().to_ascii_lowercase(),
             None => "<>".to_owned(),
         });
         let domain = self.domain.as_ref().map(Domain::to_string);

@@ -81,7 +81,8 @@ impl Control<'_> {
 
     fn select(&self, letter: &Letter) -> Option<RemovedLetter> {
         let mut recipients = self.filter.recipients(letter);
-        if self.action == ControlAction::Reroute {
+        // A local delivery is refused after `store.filed_ttl`, which a hold could outlast.
+        if matches!(self.action, ControlAction::Reroute | ControlAction::Hold) {
             recipients.retain(|recipient| suspensions::is_remote(letter, *recipient));
         }
         (!recipients.is_empty()).then(|| RemovedLetter {
