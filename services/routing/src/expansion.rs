@@ -5,12 +5,16 @@
 //! `+tag`, then the domain's catch-all, then, for a postmaster, the configured postmaster. If all that
 //! reaches nobody, a postmaster's letter goes to the oldest account.
 
-use std::collections::{HashSet, VecDeque};
+mod reach;
+
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use postino_proto::mail::v1::{LocalTarget, Recipient as Target};
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{AccountEntry, AccountState, LookupResponse};
 use postino_types::{EmailAddress, EnhancedStatus, Recipient, Reply};
+
+use self::reach::Reach;
 
 /// What the directory is asked for the oldest account.
 const OLDEST: &str = "@";
@@ -79,15 +83,17 @@ pub struct Expansion<'a> {
     seen: HashSet<String>,
     lookups: usize,
     targets: Vec<Target>,
-    accounts: HashSet<u64>,
+    /// Accounts met so far, each with the folded address that first led to it.
+    accounts: HashMap<u64, String>,
     /// Whether a target has a quota.
     limited: bool,
     refusal: Option<Reply>,
     /// The postmaster of ours that the letter is for, or that an alias leads to.
     postmaster: Option<Open>,
     follows_forwarding: bool,
-    /// The first account that keeps no copy. It gets the message if nobody else does.
-    bypassed: Option<(String, LocalTarget)>,
+    /// Accounts that keep no copy. Each gets the message if its forwarding reaches nobody.
+    bypassed: Vec<(EmailAddress, LocalTarget)>,
+    reach: Reach,
 }
 
 impl<'a> Expansion<'a> {
@@ -101,12 +107,13 @@ impl<'a> Expansion<'a> {
             seen: HashSet::new(),
             lookups: 0,
             targets: Vec::new(),
-            accounts: HashSet::new(),
+            accounts: HashMap::new(),
             limited: false,
             refusal: None,
             postmaster: None,
             follows_forwarding: true,
-            bypassed: None,
+            bypassed: Vec::new(),
+            reach: Reach::default(),
         };
         match rules.starting_point(recipient) {
             Some(address) => expansion.push(address, 0),
@@ -168,10 +175,14 @@ impl<'a> Expansion<'a> {
         if self.lookups > self.rules.targets.saturating_mul(3) && !self.open.is_empty() {
             self.refuse(too_many());
         }
-        if self.open.is_empty() && self.targets.is_empty() && self.refusal.is_none() {
-            match self.bypassed.take() {
-                Some((address, local)) => self.target(address, Some(local)),
-                None => self.last_resort(),
+        if self.open.is_empty() && self.refusal.is_none() {
+            for (address, local) in std::mem::take(&mut self.bypassed) {
+                if !self.reach.has_target(&address.folded()) {
+                    self.target(&address, Some(local));
+                }
+            }
+            if self.targets.is_empty() {
+                self.last_resort();
             }
         }
     }
@@ -183,16 +194,16 @@ impl<'a> Expansion<'a> {
                     account: entry.account,
                     shard: entry.shard,
                 };
-                if !self.accounts.insert(entry.account) {
-                    return;
+                if let Some(first) = self.accounts.get(&entry.account) {
+                    return self.reach.link(open.address.folded(), first.clone());
                 }
+                self.accounts.insert(entry.account, open.address.folded());
                 let forward = entry.forward.as_ref().filter(|_| self.follows_forwarding);
-                let address = open.address.to_string();
                 self.limited |= entry.quota_octets > 0 || entry.quota_messages > 0;
                 if forward.is_some_and(|forward| forward.no_copy) {
-                    self.bypassed.get_or_insert((address, local));
+                    self.bypassed.push((open.address.clone(), local));
                 } else {
-                    self.target(address, Some(local));
+                    self.target(&open.address, Some(local));
                 }
                 if let Some(forward) = forward.filter(|_| self.refusal.is_none()) {
                     self.alias(&open, &forward.targets);
@@ -217,7 +228,7 @@ impl<'a> Expansion<'a> {
         }
         for target in targets {
             match target.parse() {
-                Ok(address) => self.push(address, open.depth + 1),
+                Ok(address) => self.follow(open, address),
                 // The directory checks targets when they are added; one that an older version
                 // let in must not cost the others their copy.
                 Err(error) => tracing::warn!(%error, "an alias has a target that is no address"),
@@ -258,7 +269,7 @@ impl<'a> Expansion<'a> {
     fn postmaster(&mut self, open: &Open) {
         match &self.rules.postmaster {
             // As an alias: it may lead outside. If it was met before, it leads nowhere.
-            Some(address) => self.push(address.clone(), open.depth + 1),
+            Some(address) => self.follow(open, address.clone()),
             None => self.oldest(open),
         }
     }
@@ -302,21 +313,27 @@ impl<'a> Expansion<'a> {
                 "relaying denied: authenticate to send to other domains",
             ));
         }
-        self.target(address.to_string(), None);
+        self.target(address, None);
     }
 
-    fn target(&mut self, address: String, local: Option<LocalTarget>) {
+    fn target(&mut self, address: &EmailAddress, local: Option<LocalTarget>) {
         if self.targets.len() >= self.rules.targets {
             return self.refuse(too_many());
         }
         let original = self.original.clone();
+        self.reach.mark(address.folded());
         self.targets.push(Target {
-            address,
+            address: address.to_string(),
             original,
             local,
             orcpt: String::new(),
             notify: None,
         });
+    }
+
+    fn follow(&mut self, from: &Open, to: EmailAddress) {
+        self.reach.link(from.address.folded(), to.folded());
+        self.push(to, from.depth + 1);
     }
 
     fn push(&mut self, address: EmailAddress, depth: usize) {

@@ -153,6 +153,30 @@ fn forwarding_ends_and_loses_no_message() {
 }
 
 #[test]
+fn forwarding_behind_an_alias_loses_no_message() {
+    let (alice, bob, carl) = ("alice@example.org", "bob@example.org", "carl@example.org");
+    let both = "carl@example.org>5 alice@example.org>1";
+    for (target, expected) in [
+        ("gone@example.org", both),
+        ("loop@example.org", both),
+        ("alice+again@example.org", both),
+        // Bob forwards to Alice, and keeps no copy.
+        (bob, both),
+        (carl, "carl@example.org>5"),
+        ("carl+tag@example.org", "carl@example.org>5"),
+        ("x@far.test", "carl@example.org>5 x@far.test>0"),
+    ] {
+        let directory = directory()
+            .account(carl, 5, AccountState::Active)
+            .alias("pair@example.org", &[alice, carl])
+            .forward(alice, &[target], true)
+            .forward(bob, &[alice], true);
+        let found = resolve_with(&rules(), &directory, "pair@example.org", Relay::Denied);
+        assert_eq!(found, expected, "{target}");
+    }
+}
+
+#[test]
 fn recipients_reach_their_mailboxes() {
     for (to, expected) in [
         ("alice@example.org", "alice@example.org>1"),
