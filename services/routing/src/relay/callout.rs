@@ -40,8 +40,10 @@ pub(super) struct Callout {
 }
 
 impl Callout {
-    /// The answer of the first host that gives one.
+    /// The answer of the first host that gives one. A 4xx reply before `RCPT` defers this recipient
+    /// only: the host is up, and may just be limiting the rate of callouts.
     pub(super) async fn ask(&self, route: &Route, recipient: &EmailAddress) -> Option<Finding> {
+        let mut fallback = None;
         for hop in &route.hops {
             let host = hop.host.as_ref()?;
             let port = u16::try_from(host.port).ok()?;
@@ -49,11 +51,17 @@ impl Callout {
                 let address = SocketAddr::new(address.parse::<IpAddr>().ok()?, port);
                 match self.ask_at(hop, host, address, recipient).await {
                     Ok(finding) => return Some(finding),
-                    Err(error) => tracing::info!(%address, %error, "a callout failed"),
+                    Err(error) => {
+                        tracing::info!(%address, %error, "a callout failed");
+                        if matches!(&error, CalloutError::Refused(reply) if reply.code() / 100 == 4)
+                        {
+                            fallback = Some(Finding::Deferred);
+                        }
+                    }
                 }
             }
         }
-        None
+        fallback
     }
 
     async fn ask_at(

@@ -172,10 +172,14 @@ impl RelayDomains {
         address: &EmailAddress,
         route: impl Future<Output = Result<Route, Reply>>,
     ) -> Finding {
+        let domain = address.domain();
+        if self.down.contains_key(domain) {
+            return Finding::Unreachable;
+        }
         let Ok(Ok(_turn)) = timeout(TURN_TIMEOUT, self.turns.acquire()).await else {
             return Finding::Busy;
         };
-        let domain = address.domain();
+        // An earlier callout may have found this while the recipient waited.
         if self.down.contains_key(domain) {
             return Finding::Unreachable;
         }
@@ -239,6 +243,16 @@ mod tests {
         let address = "x@a.test".parse().expect("an address");
         let refusal = domains.refusal(&address, std::future::pending()).await;
         assert_eq!(refusal.map(|reply| reply.code()), Some(451));
+    }
+
+    #[tokio::test]
+    async fn a_domain_that_is_down_needs_no_turn() {
+        let domains = relay_domains();
+        domains.turns.close();
+        let address: EmailAddress = "x@a.test".parse().expect("an address");
+        domains.down.insert(address.domain().clone(), ());
+        let finding = domains.find(&address, std::future::pending()).await;
+        assert_eq!(finding, Finding::Unreachable);
     }
 
     #[test]
