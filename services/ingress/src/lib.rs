@@ -53,6 +53,12 @@ pub struct IngressListeners {
     pub submission: Option<TcpListener>,
     /// SMTP for users, with TLS from the start (RFC 8314 section 3.3).
     pub submissions: Option<TcpListener>,
+}
+
+/// The ports for clients in listed networks; those that are absent are not served.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct PrivateListeners {
     /// SMTP without AUTH for applications in listed networks.
     pub relay: Option<TcpListener>,
     /// LMTP for mail servers in listed networks.
@@ -60,12 +66,20 @@ pub struct IngressListeners {
 }
 
 impl IngressListeners {
-    /// Takes the ports named "smtp", "submission", "submissions", "relay" and "lmtp".
+    /// Takes the ports named "smtp", "submission" and "submissions".
     pub fn take(listeners: &mut Listeners) -> Self {
         Self {
             smtp: listeners.take("smtp"),
             submission: listeners.take("submission"),
             submissions: listeners.take("submissions"),
+        }
+    }
+}
+
+impl PrivateListeners {
+    /// Takes the ports named "relay" and "lmtp".
+    pub fn take(listeners: &mut Listeners) -> Self {
+        Self {
             relay: listeners.take("relay"),
             lmtp: listeners.take("lmtp"),
         }
@@ -107,14 +121,26 @@ pub async fn run(
     shutdown: Shutdown,
 ) {
     let reports = ReportsConfig::default();
-    run_with_reports(config, reports, listeners, clients, surroundings, shutdown).await;
+    let private = PrivateListeners::default();
+    run_with_reports(
+        config,
+        reports,
+        listeners,
+        private,
+        clients,
+        surroundings,
+        shutdown,
+    )
+    .await;
 }
 
-/// Like [`run`], and counts DMARC results if `reports` turns their sending on.
+/// Like [`run`], but also serves `private`, and counts DMARC results if `reports` turns their
+/// sending on.
 pub async fn run_with_reports(
     config: IngressConfig,
     reports: ReportsConfig,
     listeners: IngressListeners,
+    private: PrivateListeners,
     clients: Clients,
     surroundings: Surroundings,
     shutdown: Shutdown,
@@ -128,8 +154,8 @@ pub async fn run_with_reports(
         (listeners.smtp, Port::Exchange),
         (listeners.submission, Port::Submission),
         (listeners.submissions.filter(|_| tls), Port::Submissions),
-        (listeners.relay, Port::Relay),
-        (listeners.lmtp, Port::Lmtp),
+        (private.relay, Port::Relay),
+        (private.lmtp, Port::Lmtp),
     ] {
         if let Some(listener) = listener {
             tasks.spawn(role(

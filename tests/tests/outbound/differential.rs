@@ -37,7 +37,9 @@ fn differences() -> Vec<(Script, &'static str, &'static str)> {
     let masked = script(&[], |it| {
         (it.greeting, it.helo) = (say(220, "****"), say(451, "use EHLO"))
     });
+    let busy = script(&[], |it| it.ehlo = say(451, "later"));
     vec![
+        (busy, "delivered, 1 transfers", deferred),
         (masked, deferred, "delivered, 1 transfers"),
         (no_hello, bounced, deferred),
         (too_many, bounced, deferred),

@@ -3,10 +3,13 @@
 use std::net::TcpListener;
 
 use anyhow::Result;
-use postino_tests::Postino;
 use postino_tests::dns::Dns;
+use postino_tests::letter::{fresh_id, letter};
 use postino_tests::postfix::Postfix;
+use postino_tests::smtp::Smtp;
 use postino_tests::wait::{seconds, until};
+use postino_tests::{ALICE, BOB, Postino};
+use tokio::io::AsyncWriteExt;
 
 use crate::{FAR, SENDER, rcpt, send, text};
 
@@ -90,5 +93,74 @@ async fn a_backup_mx_keeps_mail_until_a_better_host_is_back() -> Result<()> {
     postino.done(&["queue", "retry", &id]).await?;
     primary.wait_letters(1).await?;
     assert!(worse.accept().is_err(), "a worse host was contacted");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_busy_next_hop_defers_each_recipient() -> Result<()> {
+    let busy = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let postino = Postino::builder()
+        .arguments(["--route", &format!("remote.test={}", busy.local_addr()?)])
+        .set("routing.relay_domains", "remote.test")
+        .start()
+        .await?;
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = busy.accept().await {
+            let _ = stream
+                .write_all(b"421 4.7.0 Too many connections\r\n")
+                .await;
+        }
+    });
+    // Recipients of a domain that is down would be accepted unverified.
+    for recipient in ["one@remote.test", "two@remote.test"] {
+        assert_eq!(rcpt(postino.smtp(), recipient).await?, 451, "{recipient}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_forged_sender_is_not_authenticated_and_gets_no_success_dsn() -> Result<()> {
+    let postfix = Postfix::start("remote.test").await?;
+    let dns = Dns::start(&[
+        r#"example.org. TXT "v=spf1 ~all""#,
+        r#"_dmarc.example.org. TXT "v=DMARC1; p=none""#,
+        r#"remote.test. TXT "v=spf1 ~all""#,
+        r#"_dmarc.remote.test. TXT "v=DMARC1; p=none""#,
+    ])
+    .await?;
+    let postino = Postino::builder()
+        .arguments(["--dns", &dns.address().to_string()])
+        .arguments(["--route", &format!("remote.test={}", postfix.address())])
+        .set("routing.relay_domains", "remote.test")
+        .set("ingress.authentication.dmarc", "enforce")
+        .set("ingress.authentication.exempt", "192.0.2.0/24")
+        .start()
+        .await?;
+    let mut client = Smtp::greet(postino.smtp()).await?;
+    let forged = letter(&fresh_id(), ALICE, FAR, 500);
+    let reply = client.transaction(ALICE, &[FAR], &forged).await?;
+    assert!(
+        reply.code == 550 && reply.text().contains("DMARC"),
+        "{reply:?}"
+    );
+
+    client.expect(&format!("MAIL FROM:<{FAR}>"), 250).await?;
+    client
+        .expect(&format!("RCPT TO:<{BOB}> NOTIFY=SUCCESS"), 250)
+        .await?;
+    client.expect("DATA", 354).await?;
+    client
+        .expect(&format!("From: {FAR}\r\n\r\ntext\r\n."), 250)
+        .await?;
+    postino.until_queue_is_empty(seconds(30)).await?;
+
+    // A relay domain is not ours, so its own mail passes. A DSN would have arrived before it.
+    let id = fresh_id();
+    let reply = client
+        .transaction(FAR, &[FAR], &letter(&id, FAR, FAR, 500))
+        .await?;
+    assert_eq!(reply.code, 250, "{reply:?}");
+    let arrived = postfix.wait_letters(1).await?;
+    assert!(arrived.iter().all(|message| text(message).contains(&id)));
     Ok(())
 }

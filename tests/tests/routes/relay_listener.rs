@@ -5,7 +5,11 @@ use postino_tests::letter::{fresh_id, letter};
 use postino_tests::postfix::Postfix;
 use postino_tests::program::run;
 use postino_tests::smtp::Smtp;
+use postino_tests::wait::seconds;
 use postino_tests::{Postino, process};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use crate::{FAR, SENDER, rcpt, text};
 
@@ -54,6 +58,24 @@ async fn an_application_sends_signed_mail_from_the_listed_domains_only() -> Resu
         let unlisted = Smtp::connect_from([127, 0, 0, 2].into(), postino.address(listener)).await;
         let refusal = unlisted.err().map(|error| error.to_string());
         assert!(refusal.is_some_and(|why| why.contains("554")), "{listener}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_proxy_header_ends_the_session() -> Result<()> {
+    let postino = Postino::builder().start().await?;
+    let version_1 = b"PROXY TCP4 192.0.2.1 192.0.2.2 40000 25\r\n";
+    let version_2 = b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0\r\n";
+    for listener in ["relay", "lmtp"] {
+        for (header, last) in [(&version_1[..], "421 "), (&version_2[..], "221 ")] {
+            let mut stream = TcpStream::connect(postino.address(listener)).await?;
+            stream.write_all(&[header, b"NOOP\r\n"].concat()).await?;
+            let mut replies = String::new();
+            timeout(seconds(30), stream.read_to_string(&mut replies)).await??;
+            let line = replies.lines().last().unwrap_or_default();
+            assert!(line.starts_with(last), "{listener}: {replies}");
+        }
     }
     Ok(())
 }

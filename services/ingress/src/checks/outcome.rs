@@ -56,6 +56,8 @@ pub(crate) struct Outcome {
     pub(crate) edits: Vec<Edit>,
     /// Empty unless DMARC is enforced.
     pub(crate) dmarc_failures: Vec<DmarcFailure>,
+    /// Whether SPF or DMARC suggests that the sender is forged.
+    pub(crate) may_be_forged: bool,
 }
 
 impl From<Verdict> for Outcome {
@@ -74,6 +76,7 @@ pub(crate) fn combine(mut earlier: Outcome, later: Outcome) -> Outcome {
     }
     earlier.edits.extend(later.edits);
     earlier.dmarc_failures.extend(later.dmarc_failures);
+    earlier.may_be_forged |= later.may_be_forged;
     earlier
 }
 

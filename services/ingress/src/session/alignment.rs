@@ -3,9 +3,8 @@
 //! Our SPF records permit our address. The next server therefore gives DMARC an aligned SPF pass if the
 //! envelope sender and the From field are both in a domain of ours (RFC 7489 section 3.1.2).
 
-use postino_proto::routing::v1::ResolveRequest;
-use postino_proto::routing::v1::resolve_response::Verdict as Answer;
-use postino_types::{EnhancedStatus, Reply};
+use postino_proto::store::v1::LookupRequest;
+use postino_types::Reply;
 
 use super::{Session, unavailable};
 use crate::checks::DmarcFailure;
@@ -33,27 +32,19 @@ impl Session {
         Ok(None)
     }
 
-    /// Whether a domain is hosted here or is our hostname. Routing denies relaying to the postmaster
-    /// of every other domain (RFC 5321 section 4.5.1).
+    /// Whether a domain is hosted here or is our hostname. A relay domain is neither.
     async fn is_ours(&self, domain: &str) -> Result<bool, Reply> {
-        let request = ResolveRequest {
-            recipient: format!("postmaster@{domain}"),
-            ..ResolveRequest::default()
-        };
-        let answer = self.server.clients.routing.resolve(request).await;
-        let answer = answer.map_err(|error| {
-            tracing::warn!(%error, "the domain of a forwarded message cannot be looked up");
-            unavailable()
-        })?;
-        match answer.verdict {
-            Some(Answer::Targets(_)) => Ok(true),
-            Some(Answer::Refusal(refusal)) => match Reply::try_from(refusal) {
-                Ok(reply) if reply.code() >= 500 => {
-                    Ok(reply.status() != Some(EnhancedStatus::permanent(7, 1)))
-                }
-                _ => Err(unavailable()),
-            },
-            None => Err(unavailable()),
+        if domain == self.server.surroundings.hostname.as_str() {
+            return Ok(true);
+        }
+        let address = format!("@{domain}");
+        let store = &self.server.clients.store;
+        match store.lookup(LookupRequest { address }).await {
+            Ok(found) => Ok(found.domain_is_local),
+            Err(error) => {
+                tracing::warn!(%error, "the domain of a forwarded message cannot be looked up");
+                Err(unavailable())
+            }
         }
     }
 }

@@ -76,6 +76,9 @@ impl Session {
         self.check_from(transaction, &structure).await?;
         let spam = outcome.verdict == Verdict::Spam;
         let forward_path = self.admit_remote(transaction, &structure, &outcome).await?;
+        if outcome.may_be_forged {
+            super::options::clear_success(&mut transaction.targets);
+        }
         let mut header = letter.header.block();
         let edited = edited(&header, &outcome.edits);
         let mut eight_bit =

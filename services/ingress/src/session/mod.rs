@@ -131,6 +131,9 @@ impl Session {
             accepted_by,
             whole_by: accepted_by,
         };
+        if matches!(port, Port::Relay | Port::Lmtp) {
+            session.machine.refuse_proxy();
+        }
         let extensions = Box::pin(session.server.offer.on(port)).await;
         session.machine.offer(extensions);
         async {

@@ -84,10 +84,7 @@ impl Options {
             None => ReturnContent::Unspecified,
         });
         if envelope.spam || envelope.reverse_path.is_empty() {
-            let targets = envelope.recipients.iter_mut();
-            for notify in targets.filter_map(|target| target.notify.as_mut()) {
-                notify.success = false;
-            }
+            clear_success(&mut envelope.recipients);
         }
         envelope
     }
@@ -102,6 +99,13 @@ impl Options {
             true => TlsOption::Optional,
             false => TlsOption::Unspecified,
         }
+    }
+}
+
+/// Withdraws NOTIFY=SUCCESS. A DSN to a forged sender would be backscatter.
+pub(super) fn clear_success(targets: &mut [Target]) {
+    for notify in targets.iter_mut().filter_map(|it| it.notify.as_mut()) {
+        notify.success = false;
     }
 }
 

@@ -25,6 +25,7 @@ impl Session {
         if self.port == Port::Relay {
             return Ok(String::new());
         }
+        self.check_relayed(transaction, outcome).await?;
         // Mail for a relay domain keeps its sender, and that domain's server decides about spam.
         let mut remote = transaction.targets.iter().filter(|target| {
             target.local.is_none() && (self.user.is_some() || !target.is_relayed())
@@ -55,6 +56,29 @@ impl Session {
             }
         }
         Ok(String::new())
+    }
+
+    /// Refuses a message for a relay domain that fails DMARC here and would pass at the next hop.
+    async fn check_relayed(
+        &self,
+        transaction: &Transaction,
+        outcome: &Outcome,
+    ) -> Result<(), Reply> {
+        if !transaction.targets.iter().any(|target| target.is_relayed()) {
+            return Ok(());
+        }
+        let sender = transaction.reverse_path.to_string();
+        match self.find_aligned(&sender, &outcome.dmarc_failures).await? {
+            None => Ok(()),
+            Some(failure) if failure.is_temporary => Err(unavailable()),
+            Some(failure) => {
+                let text = format!(
+                    "This message fails DMARC for {}, and is not relayed",
+                    failure.domain
+                );
+                Err(Reply::new(550, EnhancedStatus::permanent(7, 1), text))
+            }
+        }
     }
 
     /// The SRS address for a message that `recipient` forwards; empty if the sender stays as it is.

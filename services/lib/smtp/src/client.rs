@@ -21,7 +21,7 @@ use postino_types::{Recipient, ReversePath};
 
 use crate::{BodyKind, ClientName, Internationalized, MailOptions, RecipientOptions, ReplyLimits};
 
-pub use capabilities::Capabilities;
+pub use capabilities::{Capabilities, Extensions};
 pub use machine::Client;
 pub use report::{Outcome, RecipientReport, Report, SessionFailure, Stage};
 

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use anyhow::Result;
-use postino_ingress::{Clients, IngressListeners, Surroundings};
+use postino_ingress::{Clients, IngressListeners, PrivateListeners, Surroundings};
 
 use super::process::Process;
 use super::tiers::Place;
@@ -26,6 +26,7 @@ pub(super) fn bind_for_dev(process: &mut Process) -> Result<()> {
 
 pub(crate) fn start(process: &mut Process) -> Result<()> {
     let listeners = IngressListeners::take(&mut process.listeners);
+    let private = PrivateListeners::take(&mut process.listeners);
     let clients = Clients {
         store: process.store.clone(),
         routing: process.routing.clone(),
@@ -48,6 +49,7 @@ pub(crate) fn start(process: &mut Process) -> Result<()> {
             config,
             reports,
             listeners,
+            private,
             clients,
             surroundings,
             shutdown,

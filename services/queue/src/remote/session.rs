@@ -9,8 +9,8 @@ use futures::FutureExt;
 use postino_net::{ClientTls, ClientTlsError, Connection, Verification, Wire};
 use postino_smtp::ClientName;
 use postino_smtp::client::{
-    Action, Capabilities, Channel, Client, Letter, Options, Report, SessionFailure, Settings,
-    Stage, Wait,
+    Action, Channel, Client, Extensions, Letter, Options, Report, SessionFailure, Settings, Stage,
+    Wait,
 };
 use postino_types::{Domain, EnhancedStatus, Permanence, Reply};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -283,8 +283,8 @@ impl Session {
     }
 
     /// The extensions of the server.
-    pub(super) fn offered(&self) -> &Capabilities {
-        self.machine.capabilities()
+    pub(super) fn offered(&self) -> &Extensions {
+        self.machine.extensions()
     }
 
     /// Whether the server takes eight-bit data (RFC 6152).

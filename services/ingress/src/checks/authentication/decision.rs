@@ -86,6 +86,15 @@ pub(super) fn failures(results: &VerifyResponse, trusted: &[Domain]) -> Vec<Dmar
     results.dmarc.iter().filter_map(failure).collect()
 }
 
+/// Whether SPF fails or softfails, or DMARC fails under any policy.
+pub(super) fn may_be_forged(results: &VerifyResponse) -> bool {
+    matches!(results.spf(), AuthResult::Fail | AuthResult::Softfail)
+        || results
+            .dmarc
+            .iter()
+            .any(|it| it.result() == AuthResult::Fail)
+}
+
 fn for_domain(dmarc: &DmarcVerification, results: &VerifyResponse, trusted: &[Domain]) -> Action {
     let (result, domain) = (dmarc.result(), &dmarc.domain);
     if dmarc.policy() == DmarcPolicy::None
@@ -159,6 +168,21 @@ mod tests {
                 expected,
                 "{domains:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_failure_of_spf_or_dmarc_suggests_a_forgery() {
+        for (spf, dmarc, expected) in [
+            (Pass, Pass, false),
+            (AuthResult::None, AuthResult::None, false),
+            (Fail, Pass, true),
+            (AuthResult::Softfail, AuthResult::None, true),
+            (Pass, Fail, true),
+        ] {
+            let mut results = results(&[(dmarc, DmarcPolicy::None)]);
+            results.set_spf(spf);
+            assert_eq!(may_be_forged(&results), expected, "{spf:?} {dmarc:?}");
         }
     }
 

@@ -157,6 +157,7 @@ impl Shared {
         let failures = decision::failures(&results, &self.trusted_sealers);
         Outcome {
             dmarc_failures: self.enforcement.filter(failures).await,
+            may_be_forged: decision::may_be_forged(&results),
             verdict: action.verdict(),
             edits: field.into_iter().map(Edit::Prepend).collect(),
         }

@@ -179,7 +179,12 @@ impl Ingress {
         };
         let clients = clients(&node, endpoint);
         let shutdown = Shutdown::new(Duration::from_secs(10));
-        let listeners = IngressListeners::take(&mut listeners);
+        // A struct literal, as other crates may write it: a new field would break them.
+        let listeners = IngressListeners {
+            smtp: listeners.take("smtp"),
+            submission: listeners.take("submission"),
+            submissions: listeners.take("submissions"),
+        };
         let service =
             postino_ingress::run(config, listeners, clients, surroundings, shutdown.clone());
         Self {

@@ -19,6 +19,12 @@ pub struct Capabilities {
     pub size: Option<SizeLimit>,
     /// The mechanisms of AUTH (RFC 4954) that this crate speaks.
     pub auth: Vec<Mechanism>,
+}
+
+/// Further extensions that a server offers, beside its [`Capabilities`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Extensions {
     /// DSN (RFC 3461).
     pub dsn: bool,
     /// CHUNKING (RFC 3030).
@@ -57,6 +63,21 @@ impl Capabilities {
                 Some("STARTTLS") => offered.start_tls = true,
                 Some("SIZE") => offered.size = Some(size(words.next())),
                 Some("AUTH") => offered.auth.extend(words.filter_map(Mechanism::by_name)),
+                _ => {}
+            }
+        }
+        offered
+    }
+}
+
+impl Extensions {
+    /// Reads them from the reply to `EHLO` or `LHLO`.
+    pub fn of(reply: &Reply) -> Self {
+        let mut offered = Self::default();
+        for line in reply.lines().iter().skip(1) {
+            let line = line.to_ascii_uppercase();
+            let mut words = line.split_ascii_whitespace();
+            match words.next() {
                 Some("DSN") => offered.dsn = true,
                 Some("CHUNKING") => offered.chunking = true,
                 Some("REQUIRETLS") => offered.require_tls = true,
@@ -105,9 +126,10 @@ mod tests {
         let offered = Capabilities::of(&reply);
         assert!(offered.pipelining && !offered.start_tls);
         assert_eq!(offered.size, Some(SizeLimit::Octets(1000)));
-        assert_eq!(offered.max_recipients, Some(20));
+        let extensions = Extensions::of(&reply);
+        assert_eq!(extensions.max_recipients, Some(20));
         assert_eq!(
-            (offered.max_transactions, offered.max_domains),
+            (extensions.max_transactions, extensions.max_domains),
             (None, None)
         );
         assert_eq!(offered.auth, [Mechanism::Login, Mechanism::Plain]);

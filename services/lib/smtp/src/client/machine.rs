@@ -10,7 +10,9 @@ use super::login::Login;
 use super::replies::Replies;
 use super::report::{SessionFailure, Stage};
 use super::transaction::{FinalDot, Transaction};
-use super::{Action, Capabilities, Channel, Letter, Options, Protocol, Settings, TlsUse, Wait};
+use super::{
+    Action, Capabilities, Channel, Extensions, Letter, Options, Protocol, Settings, TlsUse, Wait,
+};
 use crate::{Command, RcptCommand};
 
 /// The client's side of one connection. See the module's page for how to drive it.
@@ -19,6 +21,7 @@ pub struct Client {
     settings: Settings,
     channel: Channel,
     offered: Capabilities,
+    extensions: Extensions,
     phase: Phase,
     /// Replies that will come, in order.
     awaited: VecDeque<Awaited>,
@@ -75,6 +78,7 @@ impl Client {
             settings,
             channel,
             offered: Capabilities::default(),
+            extensions: Extensions::default(),
             phase: Phase::Opening,
             awaited: VecDeque::from([Awaited::Greeting]),
             transaction: None,
@@ -114,6 +118,11 @@ impl Client {
         &self.offered
     }
 
+    /// The further extensions that the server offered after the last `EHLO`.
+    pub fn extensions(&self) -> &Extensions {
+        &self.extensions
+    }
+
     /// What the bytes travel on.
     pub fn channel(&self) -> Channel {
         self.channel
@@ -148,6 +157,7 @@ impl Client {
             self.input.clear();
             self.channel = Channel::Tls;
             self.offered = Capabilities::default();
+            self.extensions = Extensions::default();
             self.phase = Phase::Opening;
             self.say_hello();
         }
@@ -175,7 +185,7 @@ impl Client {
     /// The same with extensions.
     pub fn send_with(&mut self, letter: Letter, mut options: Options) {
         // Chunks are sent without waiting for their replies.
-        options.chunking &= self.offered.chunking
+        options.chunking &= self.extensions.chunking
             && self.offered.pipelining
             && self.settings.protocol == Protocol::Smtp;
         match self.phase {
@@ -188,7 +198,7 @@ impl Client {
         }
         let mut transaction = Transaction::new(letter);
         transaction.options = options;
-        if let Some(reply) = transaction.hopeless(&self.offered) {
+        if let Some(reply) = transaction.hopeless(&self.offered, &self.extensions) {
             transaction.refuse_rest(Stage::Hello, reply);
             self.actions.push_back(Action::Done(transaction.report("")));
             self.actions.push_back(Action::Ready);
@@ -199,7 +209,7 @@ impl Client {
             Command::Mail(transaction.mail(&self.offered)),
             Awaited::Mail,
         );
-        self.add_parameters(&transaction.mail_parameters(&self.offered));
+        self.add_parameters(&transaction.mail_parameters(&self.extensions));
         let recipients = transaction.letter.recipients.clone();
         self.transaction = Some(transaction);
         if self.offered.pipelining {
@@ -267,11 +277,15 @@ impl Client {
             Awaited::Greeting if reply.is_positive() => self.say_hello(),
             Awaited::Ehlo if reply.is_positive() => {
                 self.offered = Capabilities::of(&reply);
-                self.offered.require_tls &= self.channel == Channel::Tls;
+                self.extensions = Extensions::of(&reply);
+                self.extensions.require_tls &= self.channel == Channel::Tls;
                 self.after_hello();
             }
             // RFC 5321 section 3.2: an old server refuses EHLO, and not always as unknown.
-            Awaited::Ehlo if self.settings.protocol == Protocol::Smtp => {
+            // A 4xx reply defers instead: HELO would give up STARTTLS and the other extensions.
+            Awaited::Ehlo
+                if self.settings.protocol == Protocol::Smtp && reply.code() / 100 != 4 =>
+            {
                 self.command(Command::Helo(self.settings.hello.clone()), Awaited::Helo);
             }
             Awaited::Helo if reply.is_positive() => self.after_hello(),
@@ -515,7 +529,7 @@ impl Client {
             Awaited::Rcpt(index),
         );
         if let Some(transaction) = &self.transaction {
-            let parameters = transaction.recipient_parameters(index, &self.offered);
+            let parameters = transaction.recipient_parameters(index, &self.extensions);
             self.add_parameters(&parameters);
         }
     }

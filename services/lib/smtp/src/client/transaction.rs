@@ -4,7 +4,7 @@ use postino_types::{EnhancedStatus, Reply};
 
 use super::capabilities::SizeLimit;
 use super::report::{Outcome, RecipientReport, Report, Stage};
-use super::{Capabilities, Letter, Options};
+use super::{Capabilities, Extensions, Letter, Options};
 use crate::{BodyKind, Internationalized, MailCommand};
 
 /// "Too many recipients" (RFC 3463 section 3.6).
@@ -38,10 +38,14 @@ impl Transaction {
     }
 
     /// The refusal that the server's announcement already implies; another server may do better.
-    pub(super) fn hopeless(&self, offered: &Capabilities) -> Option<Reply> {
+    pub(super) fn hopeless(
+        &self,
+        offered: &Capabilities,
+        extensions: &Extensions,
+    ) -> Option<Reply> {
         let needs_tls = self.options.mail.require_tls && !self.letter.reverse_path.is_null();
         match offered.size {
-            _ if needs_tls && !offered.require_tls => {
+            _ if needs_tls && !extensions.require_tls => {
                 // RFC 8689 section 4.2.1.
                 let text = "The message needs REQUIRETLS, which the server does not offer";
                 Some(Reply::new(550, EnhancedStatus::permanent(7, 30), text))
@@ -83,7 +87,7 @@ impl Transaction {
     }
 
     /// The options that the server understands, as further parameters of `MAIL`.
-    pub(super) fn mail_parameters(&self, offered: &Capabilities) -> String {
+    pub(super) fn mail_parameters(&self, offered: &Extensions) -> String {
         let mut parameters = match offered.dsn {
             true => self.options.mail.dsn_parameters(),
             false => String::new(),
@@ -95,7 +99,7 @@ impl Transaction {
     }
 
     /// The same for `RCPT` number `index`.
-    pub(super) fn recipient_parameters(&self, index: usize, offered: &Capabilities) -> String {
+    pub(super) fn recipient_parameters(&self, index: usize, offered: &Extensions) -> String {
         let options = self.options.recipients.get(index).filter(|_| offered.dsn);
         options.map(|it| it.dsn_parameters()).unwrap_or_default()
     }

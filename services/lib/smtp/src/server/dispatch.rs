@@ -43,6 +43,9 @@ impl Session {
         if matches!(self.state, State::Sasl(_)) {
             return self.on_sasl_line(&line);
         }
+        if self.refuses_proxy && line.starts_with(b"PROXY ") {
+            return self.close_with(replies::no_proxy(&self.settings.hostname));
+        }
         // RFC 4954 section 4 lets a line of AUTH be longer than others.
         let is_auth = line
             .get(..4)

@@ -105,6 +105,11 @@ pub(super) fn not_smtp(hostname: &str) -> Reply {
     )
 }
 
+pub(super) fn no_proxy(hostname: &str) -> Reply {
+    let text = format!("{hostname} This port may not be used through a proxy");
+    Reply::new(421, EnhancedStatus::temporary(7, 0), text)
+}
+
 pub(super) fn line_too_long() -> Reply {
     Reply::new(500, permanent(5, 2), "Line too long")
 }

@@ -47,6 +47,8 @@ impl Hello {
 /// One session. See the module's page for how to drive it.
 #[derive(Debug)]
 pub struct Session {
+    /// Whether a PROXY header ends the session.
+    pub(super) refuses_proxy: bool,
     pub(super) settings: Arc<Settings>,
     pub(super) channel: Channel,
     pub(super) state: State,
@@ -139,6 +141,7 @@ impl Session {
             counts: Counts::default(),
             syntax: Syntax::Strict,
             protocol: Protocol::Smtp,
+            refuses_proxy: false,
             offered: Extensions::default(),
             given: Box::default(),
             takes_utf8: false,
@@ -168,6 +171,12 @@ impl Session {
     pub fn with_protocol(mut self, protocol: Protocol) -> Self {
         self.protocol = protocol;
         self
+    }
+
+    /// Closes the session on a PROXY header, for a listener that trusts the client's address. The
+    /// signature of version 2 ends any session, because it contains `QUIT`.
+    pub fn refuse_proxy(&mut self) {
+        self.refuses_proxy = true;
     }
 
     /// Keeps each 4xx and 5xx reply until [`take_refusals`](Self::take_refusals) is called.
