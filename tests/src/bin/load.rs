@@ -23,7 +23,7 @@ struct Cli {
 #[derive(Subcommand)]
 enum Command {
     /// Send letters; with --imap, wait until all are in the mailboxes.
-    Smtp(SmtpArgs),
+    Smtp(Box<SmtpArgs>),
     /// Run a mix of IMAP commands.
     Imap(ImapArgs),
     /// Check that every journaled letter is in its mailbox exactly once.
@@ -129,7 +129,7 @@ struct VerifyArgs {
 #[tokio::main]
 async fn main() -> ExitCode {
     let done = match Cli::parse().command {
-        Command::Smtp(arguments) => run_smtp(arguments).await,
+        Command::Smtp(arguments) => run_smtp(*arguments).await,
         Command::Imap(arguments) => run_imap(arguments).await,
         Command::Verify(arguments) => run_verify(arguments).await,
     };
