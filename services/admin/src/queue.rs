@@ -188,6 +188,9 @@ async fn act(action: QueueAction, target: &Target) -> Result<(), AdminError> {
             let result = json!({ "letters": answer.letters });
             let sentence = format!("released; {} letters are due now", answer.letters);
             output::done(target.json, &sentence, &result);
+            output::aside(
+                &"to end a hold from \"queue hold\", give a selection: queue ids, --sender, --domain or --all",
+            );
         }
         QueueAction::Retry { queue_id } => {
             let queue_id = queue_id.unwrap_or_default();

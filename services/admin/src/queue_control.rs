@@ -177,8 +177,16 @@ pub(super) async fn suspend(
 ) -> Result<(), AdminError> {
     admin.suspend_delivery(scope.request(String::new())).await?;
     let result = json!({ "sender": scope.sender, "domain": scope.domain });
-    let sentence = "suspended; matching mail for other servers waits for: postino queue resume";
-    output::done(json, sentence, &result);
+    let flags = [("sender", &scope.sender), ("domain", &scope.domain)];
+    let flags = flags.iter().filter_map(|(name, value)| {
+        let quoted = value.as_ref()?.replace('\'', r"'\''");
+        Some(format!(" --{name} '{quoted}'"))
+    });
+    let flags: String = flags.collect();
+    let sentence = format!(
+        "suspended; matching mail for other servers waits for: postino queue resume{flags}"
+    );
+    output::done(json, &sentence, &result);
     Ok(())
 }
 

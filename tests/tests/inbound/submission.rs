@@ -50,3 +50,62 @@ async fn a_scripts_message_is_completed_and_discloses_nothing() -> Result<()> {
     );
     Ok(())
 }
+
+#[tokio::test]
+async fn a_from_without_a_domain_gets_the_sender_and_is_signed() -> Result<()> {
+    let postfix = Postfix::start("remote.test").await?;
+    let postino = Postino::builder()
+        .set(
+            "routing.routes",
+            format!("[\"remote.test={}\"]", postfix.address()),
+        )
+        .set("ingress.relay.networks", "127.0.0.1/32")
+        .start()
+        .await?;
+    let mut user = smtp::Smtp::greet(postino.address("submission")).await?;
+    assert_eq!(user.authenticate(ALICE, PASSWORD).await?.code, 235);
+    let mut relay = smtp::Smtp::greet(postino.address("relay")).await?;
+    let message = |from: &str| format!("From: {from}\r\nSubject: s\r\n\r\ntext\r\n").into_bytes();
+    let to = ["far@remote.test"];
+    let mut expected = Vec::new();
+    for client in [&mut user, &mut relay] {
+        for (from, name) in [
+            ("root (Cron Daemon)", "\"root (Cron Daemon)\" "),
+            ("=?utf-8?q?J=C3=BC?=\r\nFrom: other", "=?utf-8?q?J=C3=BC?= "),
+            (r#""a\" <ceo@bank.test>""#, "\"a <ceo@bank.test>\" "),
+        ] {
+            assert_eq!(
+                client.transaction(ALICE, &to, &message(from)).await?.code,
+                250,
+                "{from}"
+            );
+            expected.push(format!("{name}<{ALICE}>"));
+        }
+        for from in ["root, ceo@bank.test", "root\r\nFrom: ceo@bank.test"] {
+            assert_eq!(
+                client.transaction(ALICE, &to, &message(from)).await?.code,
+                550,
+                "{from}"
+            );
+        }
+    }
+    assert_eq!(
+        relay.transaction("", &to, &message("root")).await?.code,
+        550
+    );
+
+    let mut found = Vec::new();
+    for copy in postfix.wait_letters(6).await? {
+        let text = String::from_utf8_lossy(&copy);
+        assert!(
+            text.contains("DKIM-Signature:") && text.contains("d=example.org"),
+            "{text}"
+        );
+        let authors = text.lines().filter_map(|line| line.strip_prefix("From: "));
+        found.extend(authors.map(str::to_owned));
+    }
+    found.sort();
+    expected.sort();
+    assert_eq!(found, expected);
+    Ok(())
+}

@@ -233,3 +233,56 @@ async fn a_cluster_suspends_everywhere_and_names_shards_without_a_quorum() -> Re
     assert_eq!((list.code, list.text().trim()), (1, "[]"));
     Ok(())
 }
+
+#[tokio::test]
+async fn trace_shows_held_suspended_and_removed_mail() -> Result<()> {
+    let hop = NextHop::start(Mode::Defer).await?;
+    let postino = start(&hop).await?;
+    let shows = async |to: &str, state: &str| -> Result<()> {
+        let found = async || {
+            let output = postino.done(&["trace", "--json", "--to", to]).await.ok()?;
+            let found: Value = serde_json::from_str(&output).ok()?;
+            (found[0]["state"] == state).then_some(found)
+        };
+        let found = until(state, seconds(30), found).await?;
+        assert_eq!(
+            found[0]["stopped"],
+            json!([{ "recipient": to, "state": state }])
+        );
+        let text = postino.done(&["trace", "--to", to]).await?;
+        assert!(
+            text.trim_end().ends_with(&format!("now {state}: <{to}>")),
+            "{text}"
+        );
+        assert!(!text.contains("next retry"), "{text}");
+        Ok(())
+    };
+    let id = submit(&postino, &["x@a.test"]).await?;
+    tried(&postino, &id, "x@a.test", 1).await?;
+    queue(&postino, &format!("hold {id}")).await?;
+    let bare = postino.command(&["queue", "release"]).await?;
+    assert!(bare.text().starts_with("released; "));
+    assert!(bare.stderr.contains("give a selection"), "{}", bare.stderr);
+    shows("x@a.test", "held").await?;
+    let text = postino.done(&["trace", &id]).await?;
+    assert!(text.contains(&format!("queue release {id}")), "{text}");
+    queue(&postino, &format!("remove {id}")).await?;
+    shows("x@a.test", "removed").await?;
+
+    let text = postino
+        .done(&["queue", "suspend", "--domain", "b.test"])
+        .await?;
+    assert!(text.contains("queue resume --domain 'b.test'"), "{text}");
+    let id = submit(&postino, &["y@b.test"]).await?;
+    shows("y@b.test", "suspended").await?;
+    let text = postino.done(&["trace", &id]).await?;
+    assert!(text.contains("queue resume --domain b.test"), "{text}");
+
+    let wrong = postino.command(&["trace", BOB]).await?;
+    assert!(
+        wrong.code != 0 && wrong.stderr.contains("trace --to"),
+        "{}",
+        wrong.stderr
+    );
+    Ok(())
+}

@@ -249,3 +249,38 @@ async fn a_flood_of_refusals_does_not_push_out_accepted_mail() -> Result<()> {
     assert_eq!(events(&found[0])[0]["event"], "accepted");
     Ok(())
 }
+
+#[tokio::test]
+async fn an_interrupted_message_is_one_refusal() -> Result<()> {
+    let builder = Postino::builder().set("telemetry.format", "json");
+    let postino = builder.set("ingress.letter_timeout", "3s").start().await?;
+    let (lost, timeout) = ("connection lost during DATA", "timeout during DATA");
+    let cases = [
+        ("DATA", lost),
+        ("BDAT 999", lost),
+        ("DATA", timeout),
+        ("BDAT 999", timeout),
+    ];
+    for (number, (command, reason)) in cases.into_iter().enumerate() {
+        let sender = format!("s{number}@remote.test");
+        let mut client = Smtp::greet(postino.smtp()).await?;
+        client.expect(&format!("MAIL FROM:<{sender}>"), 250).await?;
+        client.expect(&format!("RCPT TO:<{BOB}>"), 250).await?;
+        client.send(format!("{command}\r\n").as_bytes()).await?;
+        if command == "DATA" {
+            assert_eq!(client.reply().await?.code, 354);
+        }
+        client.send(b"Subject: s\r\n\r\nhalf").await?;
+        if reason == timeout {
+            assert_eq!(client.reply().await?.code, 421);
+        }
+        drop(client);
+        let found = search(&postino, &["--from", &sender, "--to", BOB]).await?;
+        assert_eq!(values(&found, "state"), ["refused"]);
+        assert_eq!(values(events(&found[0]), "stage"), ["data"]);
+        assert_eq!(values(events(&found[0]), "reason"), [reason]);
+    }
+    let lines = logged(&postino, 4).await?;
+    assert_eq!(values(&lines, "reason"), [lost, lost, timeout, timeout]);
+    Ok(())
+}

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use postino_proto::mail::v1::{Envelope, Origin};
 use postino_proto::store::v1::{Letter, RecipientState, RecipientStatus, StoryEntry};
+use postino_types::QueueId;
 use serde::Serialize;
 
 use crate::output;
@@ -58,7 +59,7 @@ pub(super) fn accepted(envelope: &Envelope) -> Event {
 }
 
 /// What the rows of a letter say that waits, and its story, in the order of time.
-pub(super) fn of_queue(letter: &Letter, story: &[StoryEntry]) -> Vec<Event> {
+pub(super) fn of_queue(id: QueueId, letter: &Letter, story: &[StoryEntry]) -> Vec<Event> {
     let envelope = letter.envelope.clone().unwrap_or_default();
     let mut events = vec![accepted(&envelope)];
     events.extend(of_story(story, &envelope));
@@ -72,7 +73,8 @@ pub(super) fn of_queue(letter: &Letter, story: &[StoryEntry]) -> Vec<Event> {
             true => None,
             false => last_attempt(state, envelope.accepted_ms),
         };
-        let both = last.into_iter().chain(next_attempt(state));
+        let next = next_attempt(id, state, &address(&envelope, state.recipient));
+        let both = last.into_iter().chain(next);
         events.extend(both.map(|event| Event {
             recipient: address(&envelope, state.recipient),
             ..event
@@ -105,7 +107,7 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
 }
 
 /// A recipient's address, or its place if the envelope was not kept.
-fn address(envelope: &Envelope, recipient: u32) -> String {
+pub(super) fn address(envelope: &Envelope, recipient: u32) -> String {
     match envelope.recipient(recipient) {
         Some(recipient) => recipient.address.clone(),
         None => format!("recipient {}", recipient.saturating_add(1)),
@@ -136,18 +138,21 @@ fn last_attempt(state: &RecipientState, accepted_ms: u64) -> Option<Event> {
     })
 }
 
-fn next_attempt(state: &RecipientState) -> Option<Event> {
+fn next_attempt(id: QueueId, state: &RecipientState, address: &str) -> Option<Event> {
     let waits = matches!(
         state.status(),
         RecipientStatus::Pending | RecipientStatus::Unspecified
     );
     waits.then(|| {
         if state.held || state.suspended {
+            let domain = address.rsplit_once('@').map_or("DOMAIN", |parts| parts.1);
             let what = match state.held {
-                true => "held until: postino queue release",
-                false => "suspended until: postino queue resume",
+                true => format!("held until: postino queue release {id}"),
+                false => format!(
+                    "suspended until: postino queue resume --domain {domain} (or --sender; see postino queue stats)"
+                ),
             };
-            return Event::new(state.next_attempt_ms, what.to_owned());
+            return Event::new(state.next_attempt_ms, what);
         }
         let what = format!("attempt {} is due", state.attempts.saturating_add(1));
         Event::new(state.next_attempt_ms, what)

@@ -2,6 +2,7 @@
 
 mod event;
 mod search;
+mod stopped;
 
 use std::collections::HashSet;
 
@@ -49,9 +50,13 @@ struct Story {
 /// Runs `postino trace`.
 pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     let id = queue_id.parse::<QueueId>().map_err(|error| {
-        AdminError::Input(format!(
-            "{queue_id}: {error}; it is in the reply to whoever sent the letter"
-        ))
+        AdminError::Input(match queue_id.contains('@') {
+            true => format!(
+                "{queue_id} is not a queue id; search with --to, --from or --message-id, as in: \
+                 postino trace --to ADDRESS"
+            ),
+            false => format!("{queue_id}: {error}; it is in the reply to whoever sent the letter"),
+        })
     })?;
     let request = TraceLetterRequest {
         queue_id: id.to_string(),
@@ -88,7 +93,7 @@ fn story(id: QueueId, known: &TraceLetterResponse) -> Option<Story> {
         events,
     };
     if let Some(letter) = &known.letter {
-        let events = event::of_queue(letter, &known.story);
+        let events = event::of_queue(id, letter, &known.story);
         return Some(story("queued", trace_id(letter.trace.as_ref()), events));
     }
     // An id is minted when its letter comes.

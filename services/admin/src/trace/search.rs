@@ -12,6 +12,7 @@ use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_types::QueueId;
 use serde::Serialize;
 
+use super::stopped::{self, Present, Stopped};
 use crate::audit::since;
 use crate::events::{summary, unix_ms};
 use crate::target::Target;
@@ -57,6 +58,8 @@ struct Found<'a> {
     trace_id: &'a str,
     truncated: bool,
     events: Vec<EventJson<'a>>,
+    /// The recipients that are held, suspended or removed now.
+    stopped: &'a [Stopped],
 }
 
 /// Runs a search.
@@ -76,12 +79,20 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
     // Lets the events of the last moment reach the history.
     tokio::time::sleep(2 * TRACKING_DELAY).await;
     let response = admin.search_history(request).await?;
+    let timelines = response.timelines.iter();
+    let unfinished = timelines.filter(|timeline| is_unfinished(&timeline.events));
+    let ids = unfinished.filter_map(|timeline| Some(timeline.events.first()?.queue_id.clone()));
+    let present = stopped::look_up(&admin, ids.collect()).await;
     let mut found = Vec::new();
     for timeline in &response.timelines {
         let Some(first) = timeline.events.first() else {
             continue;
         };
-        let state = state(&timeline.events);
+        let now = present.get(&first.queue_id);
+        let state = now
+            .and_then(Present::state)
+            .unwrap_or_else(|| state(&timeline.events));
+        let stopped = now.map_or(&[][..], |now| now.stopped.as_slice());
         match target.json {
             true => found.push(Found {
                 queue_id: &first.queue_id,
@@ -89,8 +100,9 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
                 trace_id: &first.trace_id,
                 truncated: timeline.truncated,
                 events: timeline.events.iter().map(EventJson::from).collect(),
+                stopped,
             }),
-            false => print(first, state, timeline),
+            false => print(first, state, timeline, stopped),
         }
     }
     if target.json {
@@ -102,6 +114,24 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
         output::aside(&"earlier matches are left out: raise --limit, or use --until");
     }
     Ok(())
+}
+
+/// Whether a timeline is of a message with a recipient that is neither delivered nor bounced.
+fn is_unfinished(events: &[TrackingEvent]) -> bool {
+    use TrackingKind::{Bounced, Delivered};
+    match state(events) {
+        "deferred" | "queued" => true,
+        "delivered" | "bounced" => {
+            let ends = events
+                .iter()
+                .filter(|event| matches!(event.kind(), Bounced | Delivered));
+            let names = ends.flat_map(|end| end.recipients.iter().chain([&end.original_recipient]));
+            let ended: HashSet<String> = names.map(|name| name.to_lowercase()).collect();
+            let mut named = events.iter().flat_map(|event| &event.recipients);
+            named.any(|to| !ended.contains(&to.to_lowercase()))
+        }
+        _ => false,
+    }
 }
 
 /// One word for a timeline: the worst of its recipients' latest outcomes.
@@ -137,7 +167,7 @@ fn state(events: &[TrackingEvent]) -> &'static str {
     }
 }
 
-fn print(first: &TrackingEvent, state: &str, timeline: &Timeline) {
+fn print(first: &TrackingEvent, state: &str, timeline: &Timeline, stopped: &[Stopped]) {
     let line = |text: String| output::line(&output::harmless(&text));
     line(
         format!("{} {state}", first.queue_id)
@@ -162,12 +192,20 @@ fn print(first: &TrackingEvent, state: &str, timeline: &Timeline) {
     if timeline.truncated {
         line("  (some events are left out)".to_owned());
     }
+    let is_stopped = |to: &String| stopped.iter().any(|one| one.recipient == *to);
     for event in &timeline.events {
+        let mut event = event.clone();
+        if event.recipients.iter().all(is_stopped) {
+            event.next_attempt_ms = 0;
+        }
         line(format!(
             "  {} {}",
             output::time(event.at_ms),
-            summary(event)
+            summary(&event)
         ));
+    }
+    for Stopped { recipient, state } in stopped {
+        line(format!("  now {state}: <{recipient}>"));
     }
     line(String::new());
 }

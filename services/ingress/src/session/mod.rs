@@ -44,6 +44,8 @@ use rcpt::Resolved;
 use tracking::Tracked;
 pub(crate) use tracking::unserved;
 
+const TIMEOUT_IN_DATA: &str = "timeout during DATA";
+
 /// What one session knows beside its machine.
 pub(crate) struct Session {
     server: Arc<Server>,
@@ -139,6 +141,10 @@ impl Session {
         async {
             if let Err(error) = session.serve(Wire::new(connection)).await {
                 tracing::debug!(%peer, %error, "session ended");
+                session.track_interruption(match error {
+                    SessionError::WriteTimeout => TIMEOUT_IN_DATA,
+                    _ => "connection lost during DATA",
+                });
             }
             session.forget_transaction();
         }
@@ -210,7 +216,7 @@ impl Session {
         };
         // A read that is ready comes before its timeout: who never pauses would stay.
         if latest <= Instant::now() {
-            self.machine.handle(Event::Timeout);
+            self.time_out();
             return Ok(());
         }
         let deadline = deadline.min(latest);
@@ -231,13 +237,22 @@ impl Session {
                     // The machine's buffer is empty as a rule; then this copies nothing.
                     _ => self.machine.input().unsplit(wire.input().split()),
                 },
-                Err(_) => self.machine.handle(Event::Timeout),
+                Err(_) => self.time_out(),
             },
         }
         if shutdown.is_begun() {
             self.machine.handle(Event::Shutdown);
         }
         Ok(())
+    }
+
+    fn time_out(&mut self) {
+        let is_recorded = self.track_interruption(TIMEOUT_IN_DATA);
+        self.machine.handle(Event::Timeout);
+        if is_recorded {
+            // The 421 reply would be a second event.
+            self.machine.take_refusals();
+        }
     }
 
     async fn send(&self, wire: &mut Wire, bytes: &Bytes) -> Result<(), SessionError> {

@@ -108,6 +108,25 @@ impl Session {
         });
     }
 
+    /// Records the end of a session during `DATA` or `BDAT`. False if no message was arriving.
+    pub(super) fn track_interruption(&mut self, reason: &str) -> bool {
+        if !self.machine.is_receiving_letter() || self.tracked.is_none() {
+            return false;
+        }
+        if let Some(header) = self.letter.as_ref().map(|letter| letter.header.block()) {
+            self.track_message(&header);
+        }
+        let event = TrackingEvent {
+            stage: "data".to_owned(),
+            reason: reason.to_owned(),
+            ..self.event(TrackingKind::Refused)
+        };
+        if let Some(tracked) = self.tracked.take() {
+            tracked.span.in_scope(|| self.server.tracker.record(event));
+        }
+        true
+    }
+
     /// Records the machine's refusals, and forgets a transaction that has had its last reply.
     fn track_refusals(&mut self) {
         for (subject, reply) in self.machine.take_refusals() {
