@@ -8,7 +8,7 @@ use postino_tests::letter::{fresh_id, letter};
 use postino_tests::postfix::Postfix;
 use postino_tests::smtp::Smtp;
 use postino_tests::wait::{seconds, until};
-use postino_tests::{ALICE, BOB, Postino};
+use postino_tests::{BOB, Postino};
 use tokio::io::AsyncWriteExt;
 
 use crate::{FAR, SENDER, rcpt, send, text};
@@ -122,8 +122,8 @@ async fn a_busy_next_hop_defers_each_recipient() -> Result<()> {
 async fn a_forged_sender_is_not_authenticated_and_gets_no_success_dsn() -> Result<()> {
     let postfix = Postfix::start("remote.test").await?;
     let dns = Dns::start(&[
-        r#"example.org. TXT "v=spf1 ~all""#,
-        r#"_dmarc.example.org. TXT "v=DMARC1; p=none""#,
+        r#"hosted.test. TXT "v=spf1 ~all""#,
+        r#"_dmarc.hosted.test. TXT "v=DMARC1; p=none""#,
         r#"remote.test. TXT "v=spf1 ~all""#,
         r#"_dmarc.remote.test. TXT "v=DMARC1; p=none""#,
     ])
@@ -136,9 +136,11 @@ async fn a_forged_sender_is_not_authenticated_and_gets_no_success_dsn() -> Resul
         .set("ingress.authentication.exempt", "192.0.2.0/24")
         .start()
         .await?;
+    postino.done(&["domain", "add", "hosted.test"]).await?;
+    let hosted = "ann@hosted.test";
     let mut client = Smtp::greet(postino.smtp()).await?;
-    let forged = letter(&fresh_id(), ALICE, FAR, 500);
-    let reply = client.transaction(ALICE, &[FAR], &forged).await?;
+    let forged = letter(&fresh_id(), hosted, FAR, 500);
+    let reply = client.transaction(hosted, &[FAR], &forged).await?;
     assert!(
         reply.code == 550 && reply.text().contains("DMARC"),
         "{reply:?}"
