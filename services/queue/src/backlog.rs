@@ -52,7 +52,7 @@ impl Backlog {
         let attempts = history(letter, *group.recipients().first()?).attempts;
         let debt_ms = self.wait_ms(schedule, domain, attempts, now)?;
         // A wait below the next backoff would look like `queue retry`, which ends the site's pause.
-        let least = postponed.wait.max(schedule.backoff(attempts + 1));
+        let least = postponed.wait.max(schedule.backoff(attempts));
         let wait_ms = fastrand::u64(debt_ms / 2..=debt_ms).max(millis(least));
         let untried = group.recipients().iter().filter(|one| !end.tried(**one));
         let deferral = |&recipient: &u32| {
