@@ -131,8 +131,8 @@ async fn stores_are_rolled_to_a_higher_level_under_load_and_replicas_stay_equal(
     let rolled = async {
         roll(&cluster, &letters, level).await?;
         risen(&cluster, "store-3", HIGHEST).await?;
-        let all = vec![format!("1-{HIGHEST}"); 3];
-        assert_eq!(supported(&cluster, "store-1").await?, all);
+        // A new leader of the control group knows a store's levels only after its next report.
+        assert_eq!(highest(&cluster, "store-1").await?, HIGHEST);
         letters.grow(20).await?;
         let before = seen.load(Ordering::Relaxed);
         let two_rounds = 2 * (SHARDS as usize + 1);
