@@ -139,7 +139,7 @@ async fn the_txt_record_changes_with_the_policy() -> Result<()> {
     // Another domain gets the server's name as its MX, and a host without an address is pointed out.
     postino.done(&["domain", "add", "second.test"]).await?;
     let second = postino.done(&["domain", "dns", "second.test"]).await?;
-    assert!(second.contains("MX 10 mail.example.org."), "{second}");
+    assert!(second.contains("MX   10 mail.example.org."), "{second}");
     let other_host = [&check[..], &["--hostname", "mx.example.org"]].concat();
     let warning = postino.command(&other_host).await?.stderr;
     assert!(
