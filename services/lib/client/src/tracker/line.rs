@@ -76,6 +76,8 @@ pub(super) fn log(event: &TrackingEvent) {
     };
     let recipients = event.recipients.len();
     let retry_in_s = event.next_attempt_ms.saturating_sub(event.at_ms) / 1000;
+    let accepted = event.kind() == TrackingKind::Accepted;
+    let attempted = event.attempt > 0;
     tracing::info!(
         target: "tracking",
         event = event.kind().name(),
@@ -95,6 +97,12 @@ pub(super) fn log(event: &TrackingEvent) {
         mailbox = given(&event.mailbox),
         reason = event.reason.as_str(),
         trace_id = event.trace_id.as_str(),
+        // The names that log parsers know from release 0.1.0.
+        mail.queue_id = accepted.then_some(event.queue_id.as_str()),
+        mail.size = accepted.then_some(event.size),
+        mail.recipients = accepted.then_some(recipients),
+        outcome = attempted.then(|| event.kind().name()),
+        reply = attempted.then_some(event.reason.as_str()),
         "{message}"
     );
 }
