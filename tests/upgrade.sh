@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Stores of an older build and of this one side by side, rolled from the one to the other under load:
-# tests/tests/upgrade.rs, where otherwise this build stands in for the older one.
+# tests/tests/heavy/upgrade.rs, where otherwise this build stands in for the older one.
 # usage: upgrade.sh [COMMIT]      the older build; left out, the latest release
 # It is built in ~/.cache/postino-older, and kept there until another one is wanted.
 set -euo pipefail
@@ -37,4 +37,4 @@ fi
 # The same target folder: this puts today's binary back in its place there.
 "$top/tests/cargo.sh" build --bin postino
 export POSTINO_OLDER_BUILD=$build
-exec "$top/tests/cargo.sh" test --test upgrade -- --nocapture
+exec "$top/tests/cargo.sh" test --test heavy upgrade:: -- --nocapture

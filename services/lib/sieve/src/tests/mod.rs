@@ -1,4 +1,4 @@
-//! Known answers. tests/tests/sieve/reference compares generated scripts with Dovecot.
+//! Known answers. tests/tests/parallel/sieve/reference compares generated scripts with Dovecot.
 
 mod actions;
 mod conditions;

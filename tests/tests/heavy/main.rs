@@ -1,0 +1,11 @@
+//! End-to-end tests that put Postino under load. Few of them run at a time.
+
+mod backup;
+mod cluster;
+mod crash;
+mod faults;
+mod growth;
+mod large;
+mod moves;
+mod recovery;
+mod upgrade;

@@ -1,0 +1,9 @@
+//! IMAP beside a real Dovecot, and with real clients.
+
+mod capabilities;
+mod clients;
+mod differential;
+mod normal_form;
+mod search;
+mod servers;
+mod session;

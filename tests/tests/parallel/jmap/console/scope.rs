@@ -1,0 +1,297 @@
+//! Callers without a grant, and the administrator of another domain.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, Result};
+use postino_proto::console::v1::Empty;
+use postino_proto::console::v1::console_client::ConsoleClient;
+use postino_tests::{ALICE, BOB, PASSWORD};
+use serde_json::{Value, json};
+
+use super::{Api, Bench};
+use crate::jmap::client::{basic, http, text};
+
+/// The administrator of other.test.
+const OLGA: &str = "olga@other.test";
+
+/// Adds other.test, and logs its administrator in.
+async fn olga(bench: &Bench) -> Result<Api> {
+    let api = &bench.alice;
+    api.call("POST /domains", json!({"name": "other.test"}))
+        .await?;
+    api.add_account(OLGA).await?;
+    let grant = json!({"domains": ["other.test"]});
+    api.call(&format!("PUT /administrators/{OLGA}"), grant)
+        .await?;
+    Api::log_in(api.server, OLGA).await
+}
+
+/// Every route, aimed at example.org and its queued message, with the status that Olga gets.
+fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
+    let (none, named) = (Value::Null, json!({"queueIds": [queue_id]}));
+    let password = json!({"password": "another password"});
+    let account = json!({"address": "new@example.org", "password": PASSWORD});
+    let mut all = vec![
+        ("POST /queue/retry", named.clone(), 404),
+        ("POST /queue/hold", named.clone(), 404),
+        ("POST /queue/release", named.clone(), 404),
+        ("POST /queue/remove", named, 404),
+        ("GET /messages/{queueId}", none.clone(), 404),
+        ("POST /domains", json!({"name": "new.test"}), 403),
+        (
+            "POST /domains/{domain}/keys",
+            json!({"algorithm": "ed25519"}),
+            403,
+        ),
+        ("POST /accounts", account, 403),
+        ("PUT /accounts/{address}/password", password, 403),
+        (
+            "PUT /accounts/{address}/quota",
+            json!({"bytes": 1, "messages": 1}),
+            403,
+        ),
+        (
+            "PUT /accounts/{address}/disabled",
+            json!({"disabled": true}),
+            403,
+        ),
+        ("PUT /aliases/{address}", json!({"targets": [OLGA]}), 403),
+        (
+            "PUT /administrators/{address}",
+            json!({"global": true}),
+            403,
+        ),
+    ];
+    let refused = [
+        "GET /domains/{domain}",
+        "DELETE /domains/{domain}",
+        "GET /domains/{domain}/dns",
+        "DELETE /domains/{domain}/keys/{selector}",
+        "GET /accounts/{address}",
+        "DELETE /accounts/{address}",
+        "DELETE /aliases/{address}",
+        "DELETE /administrators/{address}",
+        "GET /cluster",
+        "GET /backups",
+    ];
+    let filtered = [
+        "GET /me",
+        "GET /administrators",
+        "GET /messages",
+        "GET /flow",
+        "GET /queue",
+        "GET /queue/messages",
+        "GET /domains",
+        "GET /accounts",
+        "GET /aliases",
+        "GET /reports/dmarc",
+        "GET /reports/tls",
+        "GET /audit",
+    ];
+    // The lists come first: her own refused attempts are in her audit log.
+    all.splice(..0, filtered.map(|route| (route, none.clone(), 200)));
+    all.extend(refused.map(|route| (route, none.clone(), 403)));
+    all
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
+    let bench = Bench::start().await?;
+    let (alice, server) = (&bench.alice, bench.alice.server);
+    let olga = olga(&bench).await?;
+    let id = bench.submit(BOB, &[ALICE, "x@remote.test"]).await?;
+    let targets = json!({"targets": [BOB]});
+    alice.call("PUT /aliases/info@example.org", targets).await?;
+    bench.report("example.org", 10).await?;
+    let path = format!("/messages/{id}");
+    alice.until(&path, |it| it["state"] == "deferred").await?;
+    alice.until("/queue", |it| it["recipients"] == 1).await?;
+
+    let document = http(server, "GET", "/api/admin/openapi.json", &[], b"").await?;
+    let mut described = BTreeSet::new();
+    for (path, methods) in document.json()["paths"].as_object().context("paths")? {
+        let path = path.trim_start_matches("/api/admin");
+        let methods = methods.as_object().context("methods")?.keys();
+        described.extend(methods.map(|method| format!("{} {path}", method.to_uppercase())));
+    }
+    let table = routes(&id);
+    assert_eq!(described, table.iter().map(|it| it.0.to_owned()).collect());
+
+    let add = ["account", "app-password", "add", ALICE, "test", "--json"];
+    let added: Value = serde_json::from_str(&bench.postino.done(&add).await?)?;
+    let with = |value: String| Api {
+        server,
+        credential: ("Authorization", value),
+    };
+    let session = Api::log_in(server, ALICE).await?;
+    let body = json!({"password": PASSWORD, "name": "mail", "scope": "mail"}).to_string();
+    let headers = [
+        ("Cookie", session.credential.1.as_str()),
+        ("Content-Type", "application/json"),
+        ("Sec-Fetch-Site", "same-origin"),
+    ];
+    let made = http(
+        server,
+        "POST",
+        "/api/account/tokens",
+        &headers,
+        body.as_bytes(),
+    )
+    .await?;
+    let callers = [
+        ("anonymous", with(String::new()), 401),
+        ("a wrong token", Api::bearer(server, "wrong"), 401),
+        ("a user", Api::log_in(server, BOB).await?, 403),
+        (
+            "an app password",
+            with(basic(ALICE, &text(&added["password"])?)),
+            403,
+        ),
+        (
+            "a mail token",
+            Api::bearer(server, &text(&made.json()["token"])?),
+            403,
+        ),
+    ];
+    for (route, body, status) in &table {
+        let request = route
+            .replace("{queueId}", &id)
+            .replace("{domain}", "example.org")
+            .replace("{selector}", "s1")
+            .replace("{address}", BOB);
+        for (name, caller, status) in &callers {
+            let reply = caller.send(&request, body).await?;
+            assert_eq!(reply.status, *status, "{name}, {request}: {}", reply.text());
+        }
+        let reply = olga.send(&request, body).await?;
+        let answer = reply.text();
+        assert_eq!(reply.status, *status, "{request}: {answer}");
+        let reveals = answer.contains("example.org") || answer.contains("remote.test");
+        assert!(!reveals, "{request}: {answer}");
+    }
+    for list in [
+        "accounts",
+        "aliases",
+        "flow",
+        "reports/dmarc",
+        "reports/tls",
+    ] {
+        let request = format!("GET /{list}?domain=example.org");
+        assert_eq!(olga.send(&request, &Value::Null).await?.status, 403);
+    }
+    assert_eq!(olga.get("/flow").await?["totals"]["received"], 0);
+    assert_eq!(olga.get("/reports/dmarc").await?["reports"], 0);
+    let by_filter = olga.call("POST /queue/remove", json!({"domain": "remote.test"}));
+    assert_eq!(by_filter.await?["messages"], 0);
+    assert_eq!(alice.get("/queue").await?["recipients"], 1);
+    let attempts = alice.column("/audit?q=Admin/SetPassword", "administrator");
+    assert_eq!(attempts.await?, [OLGA]);
+
+    // The store itself refuses a call without a token, also without `grpc.tls`.
+    let store = format!("http://{}", bench.postino.address("admin"));
+    let mut console = ConsoleClient::connect(store).await?;
+    let refusal = console.count_queue(Empty {}).await.err();
+    assert_eq!(
+        refusal.map(|it| it.code()),
+        Some(tonic::Code::Unauthenticated)
+    );
+    let revoke = format!("DELETE /administrators/{OLGA}");
+    alice.call(&revoke, Value::Null).await?;
+    assert_eq!(olga.send("GET /me", &Value::Null).await?.status, 403);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result<()> {
+    const ROOT: &str = "root@other.test";
+    let bench = Bench::start().await?;
+    let (alice, olga) = (&bench.alice, olga(&bench).await?);
+    olga.add_account(ROOT).await?;
+    let wider = json!({"domains": ["other.test", "example.org"]});
+    alice
+        .call(&format!("PUT /administrators/{ROOT}"), wider)
+        .await?;
+    for (request, body) in [
+        (
+            "PUT /accounts/ROOT@Other.test/password",
+            json!({"password": "another password"}),
+        ),
+        (
+            "PUT /accounts/root@other.test/disabled",
+            json!({"disabled": true}),
+        ),
+        ("DELETE /accounts/root@other.test", Value::Null),
+        (
+            "PUT /aliases/in@other.test",
+            json!({"targets": [OLGA, "Bob@EXAMPLE.org"]}),
+        ),
+    ] {
+        assert_eq!(olga.send(request, &body).await?.status, 403, "{request}");
+    }
+    assert_eq!(olga.column("/administrators", "address").await?, [OLGA]);
+    assert_eq!(olga.column("/accounts", "address").await?, [OLGA, ROOT]);
+
+    let targets = json!({"targets": [OLGA, BOB]});
+    alice.call("PUT /aliases/both@other.test", targets).await?;
+    let alias = json!({"address": "both@other.test", "targets": [OLGA], "hiddenTargets": 1});
+    assert_eq!(olga.get("/aliases").await?["items"], json!([alias]));
+    assert!(olga.column("/aliases?q=bob", "address").await?.is_empty());
+    let is_done = |it: &Value| it["items"][0]["result"] == "done";
+    let log = olga.until("/audit?q=both@", is_done).await?;
+    assert!(!log.to_string().contains("example.org"), "{log}");
+
+    // Her message goes to her domain, to another hosted one, to that one's remote target, and away.
+    let targets = json!({"targets": ["secret@remote.test"]});
+    alice.call("PUT /aliases/away@example.org", targets).await?;
+    let to = [ROOT, BOB, "away@example.org", "x@remote.test"];
+    let id = bench.submit(OLGA, &to).await?;
+    let totals = |it: &Value| it["totals"]["deferred"] == 2 && it["totals"]["delivered"] == 2;
+    alice.until("/flow", totals).await?;
+    // The queue records a tracking event before it stores the result of the attempt.
+    let is_stored = |it: &Value| {
+        let pending = &it["items"][0]["recipients"];
+        pending[0]["state"] == "deferred" && pending[2].is_null()
+    };
+    alice.until("/queue/messages", is_stored).await?;
+    let message = olga.get(&format!("/messages/{id}")).await?;
+    assert_eq!(message["recipients"], json!([ROOT, "x@remote.test"]));
+    assert_eq!(message["traceUrl"], Value::Null);
+    let shown = format!("{message} {}", olga.get("/queue/messages").await?);
+    assert!(
+        !shown.contains("@example.org") && !shown.contains("secret"),
+        "{shown}"
+    );
+    for (to, found) in [
+        (BOB, 0),
+        ("example.org", 0),
+        ("secret@remote.test", 0),
+        (ROOT, 1),
+    ] {
+        let path = format!("/messages?to={to}");
+        assert_eq!(olga.column(&path, "queueId").await?.len(), found, "{to}");
+    }
+    let totals = json!({"received": 1, "delivered": 1, "deferred": 1, "bounced": 0, "refused": 0});
+    assert_eq!(olga.get("/flow").await?["totals"], totals);
+    assert_eq!(olga.get("/queue").await?["recipients"], 1);
+
+    let named = json!({"queueIds": [id]});
+    assert_eq!(
+        olga.call("POST /queue/retry", named.clone()).await?["messages"],
+        0
+    );
+    assert_eq!(
+        olga.call("POST /queue/hold", named.clone()).await?["recipients"],
+        1
+    );
+    assert_eq!(
+        olga.call("POST /queue/remove", named).await?["recipients"],
+        1
+    );
+    let left = alice.get("/queue/messages").await?["items"][0]["recipients"].take();
+    assert_eq!(left.as_array().map(Vec::len), Some(1), "{left}");
+    assert_eq!(
+        [&left[0]["address"], &left[0]["state"]],
+        ["secret@remote.test", "deferred"]
+    );
+    Ok(())
+}

@@ -1,0 +1,31 @@
+//! End-to-end tests that mostly wait. Many of them run at a time.
+
+mod archive;
+mod audit;
+mod authentication;
+mod certificates;
+mod dkim;
+mod exporter;
+mod extensions;
+mod far_end;
+mod forwarding;
+mod imap;
+mod inbound;
+mod internet;
+mod interop;
+mod jmap;
+mod logins;
+mod migration;
+mod outbound;
+mod queue_control;
+mod releases;
+mod remote;
+mod reports;
+mod routes;
+mod servers;
+mod setup;
+mod sieve;
+mod spam;
+mod traces;
+mod tracking;
+mod web;

@@ -1,0 +1,151 @@
+//! Certificates from Pebble.
+
+use std::process::Command;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context, Result};
+use postino_tests::Postino;
+use postino_tests::cluster::Cluster;
+use postino_tests::dns::Dns;
+use postino_tests::pebble::{BLOCKED, Pebble};
+use postino_tests::process::{Process, binary, read_ports};
+use postino_tests::wait::{seconds, until};
+
+use crate::web::metric;
+
+const HOST: &str = "mail.example.org";
+const DAY: u64 = 86_400;
+const FAILED: &str = r#"postino_access_acme_orders_total{outcome="failed"}"#;
+const MISSING: &str = "postino_access_acme_missing_names";
+const EXPIRY: &str = r#"postino_certificate_expiry_timestamp_seconds{certificate="mail"}"#;
+/// Without the last one, a name fails.
+const ZONE: [&str; 5] = [
+    "mail.example.org. A 127.0.0.1",
+    "imap.example.org. A 127.0.0.1",
+    "mta-sts.example.org. A 127.0.0.1",
+    "autoconfig.example.org. A 127.0.0.1",
+    "autodiscover.example.org. A 127.0.0.1",
+];
+
+/// TLS-ALPN-01, with one process per role and gRPC certificates.
+#[tokio::test]
+async fn all_listeners_get_the_certificate_and_a_failed_name_follows() -> Result<()> {
+    let dns = Dns::start(&ZONE[..4]).await?;
+    let pebble = Pebble::start(&dns, DAY).await?;
+    let cluster = Cluster::builder().stores(1).tls().arguments(pebble.flags());
+    let cluster = cluster
+        .set("listen.web", pebble.web)
+        .set("web.tls", "always");
+    let cluster = cluster
+        .set("tls.names", r#"["imap.example.org"]"#)
+        .start()
+        .await?;
+    let nodes = cluster.nodes()?;
+    let node = |listener: &str| {
+        let found = nodes
+            .iter()
+            .find(|node| node.addresses.contains_key(listener));
+        found.map(|node| &node.addresses).context("a process")
+    };
+    let (ingress, access) = (node("submissions")?, node("imaps")?);
+    pebble
+        .certificate(pebble.web, "mta-sts.example.org")
+        .await?;
+    pebble
+        .certificate(access["imaps"], "imap.example.org")
+        .await?;
+    pebble.certificate(ingress["submissions"], HOST).await?;
+    let late = "autodiscover.example.org";
+    assert_eq!(pebble.verify(pebble.web, late).await, None);
+    assert!(metric(access["http"], FAILED).await > Some(0));
+    let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+    let expiry = metric(ingress["http"], EXPIRY).await.context("an expiry")?;
+    assert!((now..=now + DAY).contains(&expiry), "{expiry}");
+
+    dns.publish(&ZONE)?;
+    pebble.certificate(ingress["submissions"], late).await?;
+    pebble.certificate(pebble.web, late).await?;
+    let complete = async || (metric(access["http"], MISSING).await? == 0).then_some(());
+    until("no name is missing", seconds(30), complete).await
+}
+
+/// HTTP-01, since the listener is plain.
+#[tokio::test]
+async fn the_certificate_is_renewed_although_the_ca_refuses_a_domain() -> Result<()> {
+    let dns = Dns::start(&ZONE).await?;
+    let pebble = Pebble::start(&dns, 15).await?;
+    let postino = Postino::builder().arguments(pebble.flags());
+    let postino = postino.set("listen.web", pebble.web).start().await?;
+    let imaps = postino.address("imaps");
+    postino.done(&["domain", "add", BLOCKED]).await?;
+    let refused = async || postino.output().find("mta-sts.blocked.test");
+    until("the refusal is logged", seconds(60), refused).await?;
+    let first = pebble
+        .certificate(imaps, "autodiscover.example.org")
+        .await?;
+    let renewed = async || pebble.verify(imaps, HOST).await.filter(|now| *now != first);
+    until("the certificate is renewed", seconds(60), renewed).await?;
+    assert_eq!(metric(postino.address("http"), MISSING).await, Some(3));
+    Ok(())
+}
+
+/// The CA reaches only `dev`, which orders nothing itself.
+#[tokio::test]
+async fn two_processes_order_once_and_a_restart_orders_nothing() -> Result<()> {
+    let dns = Dns::start(&ZONE[..4]).await?;
+    let pebble = Pebble::start(&dns, DAY).await?;
+    let dev = Postino::builder()
+        .set("listen.web", pebble.web)
+        .set("web.tls", "always");
+    let mut dev = dev.start().await?;
+    let store = format!(
+        "store_client.endpoints=[\"http://{}\"]",
+        dev.address("admin")
+    );
+    let directory = tempfile::tempdir()?;
+    let start = async |name: &str| {
+        let data = directory.path().join(name);
+        let mut command = Command::new(binary()?);
+        command.args([
+            "serve",
+            "--roles",
+            "access",
+            "--set",
+            "web.tls=always",
+            "--set",
+            &store,
+        ]);
+        for listener in ["imap", "imaps", "pop3", "pop3s", "web", "http", "admin"] {
+            command.args([&format!("--{listener}"), "127.0.0.1:0"]);
+        }
+        command.args(pebble.flags()).arg("--data").arg(&data);
+        let process = Process::start(&mut command, &data.with_extension("log"))?;
+        let ports = until("ports.json", seconds(60), async || read_ports(&data)).await?;
+        anyhow::Ok((process, ports))
+    };
+    let ((mut one, ports), (mut two, other)) = tokio::try_join!(start("one"), start("two"))?;
+    let first = pebble.certificate(ports["imaps"], HOST).await?;
+    assert_eq!(pebble.certificate(other["imaps"], HOST).await?, first);
+
+    // Once no name is missing, no order is in progress when the processes stop.
+    dns.publish(&ZONE)?;
+    let late = "autodiscover.example.org";
+    let second = pebble.certificate(ports["imaps"], late).await?;
+    assert_eq!(pebble.certificate(other["imaps"], late).await?, second);
+    one.stop(seconds(40)).await?;
+    two.stop(seconds(40)).await?;
+    dev.stop().await?;
+    let (_one, ports) = start("one").await?;
+    assert_eq!(
+        pebble.verify(ports["imaps"], HOST).await,
+        Some(second),
+        "without the store"
+    );
+    dev.start_again().await?;
+    // Failed validations of a new domain show that the process has compared the names.
+    dev.done(&["domain", "add", "new.test"]).await?;
+    let tried = async || (metric(ports["http"], FAILED).await? >= 2).then_some(());
+    until("two orders have failed", seconds(60), tried).await?;
+    assert_eq!(pebble.issued(), 2);
+    Ok(())
+}
