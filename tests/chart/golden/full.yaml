@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -160,10 +160,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -219,10 +219,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -312,10 +312,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -371,10 +371,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -486,10 +486,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -591,10 +591,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -696,10 +696,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -814,10 +814,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -908,10 +908,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -941,10 +941,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -973,10 +973,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -996,10 +996,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1021,10 +1021,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1046,10 +1046,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1071,10 +1071,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1096,10 +1096,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -1119,10 +1119,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     example.org/role: mail
 automountServiceAccountToken: false
@@ -1138,10 +1138,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1644,10 +1644,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1864,9 +1864,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     grafana_dashboard: "1"
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 data:
   postino.json: |
     {
@@ -2226,10 +2226,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 data:
   jaeger.yaml: |
     service:
@@ -2272,10 +2272,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 data:
   actions.conf: reject = 20;
   classifier-bayes.conf: expire = 8640000;
@@ -2294,10 +2294,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 data:
   logging.inc: |
     type = "console";
@@ -2339,10 +2339,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     # `helm uninstall` leaves it, and Argo CD once the chart no longer makes it: it may be all that is left.
     argocd.argoproj.io/sync-options: Prune=false
@@ -2367,10 +2367,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false
@@ -2393,10 +2393,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -2419,10 +2419,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   clusterIP: None
   selector:
@@ -2444,10 +2444,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2468,10 +2468,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2493,8 +2493,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2521,8 +2521,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
     protocol: imap
 spec:
   type: LoadBalancer
@@ -2553,8 +2553,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2581,8 +2581,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2612,8 +2612,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     example.org/address: 192.0.2.25
 spec:
@@ -2645,8 +2645,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2676,8 +2676,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -2701,10 +2701,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -2728,10 +2728,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2752,10 +2752,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2776,10 +2776,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2801,8 +2801,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   strategy:
     type: RollingUpdate
@@ -2820,7 +2820,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
         team: mail
       annotations:
         checksum/config: 1d1e7bf1085a07cc688154b3548cf3d6a264d93af0542343638930b008b0c4f3
@@ -2956,8 +2956,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   strategy:
     type: RollingUpdate
@@ -2975,7 +2975,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
         team: mail
       annotations:
         checksum/config: 7f03a89c501caf70335dbd67aacaee2b5a4a44b0053761a3b090b11f403689d2
@@ -3111,9 +3111,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     edge: "yes"
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     example.org/owner: edge
 spec:
@@ -3133,7 +3133,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
         team: mail
       annotations:
         checksum/config: fdb4235568760bfb920ec93e3deba8e83c033549193660560e72635aab30c1c0
@@ -3286,8 +3286,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   strategy:
     type: RollingUpdate
@@ -3305,7 +3305,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
         team: mail
       annotations:
         checksum/config: fda5156deb8f57c598df22ac2844552c7c2aa16956251579bee92d2192caf6ad
@@ -3454,10 +3454,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -3474,7 +3474,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 60734f174b2035e5b2ba85fef8c648cc0cb18c5995b419d3cd1c025c5b09d0c7
     spec:
@@ -3530,10 +3530,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 2
   strategy:
@@ -3552,7 +3552,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 2bfd1fa35b2ebe2fc11c8d0853fb57faa7c2cbbb1cec7198cc87be26b8c36406
     spec:
@@ -3658,10 +3658,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -3678,7 +3678,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/password: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
     spec:
@@ -3747,8 +3747,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
   name: mail-postino-store
   namespace: post
 spec:
@@ -3775,7 +3775,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
         team: mail
     spec:
       affinity:
@@ -4050,10 +4050,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -4065,7 +4065,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
         team: mail
     spec:
       restartPolicy: OnFailure
@@ -4149,10 +4149,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   activeDeadlineSeconds: 600
   template:
@@ -4163,7 +4163,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
         team: mail
     spec:
       restartPolicy: Never
@@ -4215,10 +4215,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   schedule: "17 2 * * *"
   timeZone: Europe/Vienna
@@ -4237,7 +4237,7 @@ spec:
             app.kubernetes.io/managed-by: Helm
             app.kubernetes.io/name: postino
             app.kubernetes.io/part-of: postino
-            app.kubernetes.io/version: 0.1.0
+            app.kubernetes.io/version: 0.2.0
             team: mail
         spec:
           restartPolicy: Never
@@ -4332,10 +4332,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     example.org/owner: mail
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
@@ -4393,10 +4393,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: tls
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-tls
   issuerRef:
@@ -4433,10 +4433,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-store
   issuerRef:
@@ -4465,10 +4465,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-routing
   issuerRef:
@@ -4497,10 +4497,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-queue
   issuerRef:
@@ -4529,10 +4529,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-ingress
   issuerRef:
@@ -4561,10 +4561,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-access
   issuerRef:
@@ -4593,10 +4593,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-admin
   issuerRef:
@@ -4627,8 +4627,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
     release: prometheus
 spec:
   selector:
@@ -4659,8 +4659,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
     release: prometheus
 spec:
   groups:
@@ -5055,10 +5055,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   scaleTargetRef:
     name: mail-postino-routing
@@ -5095,10 +5095,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   scaleTargetRef:
     name: mail-postino-queue
@@ -5135,10 +5135,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   scaleTargetRef:
     name: mail-postino-ingress
@@ -5181,10 +5181,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   scaleTargetRef:
     name: mail-postino-access
@@ -5221,10 +5221,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5245,10 +5245,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5269,10 +5269,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5293,10 +5293,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5317,10 +5317,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5341,10 +5341,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5365,10 +5365,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5389,10 +5389,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5413,10 +5413,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   parentRefs:
     - name: edge
@@ -5437,10 +5437,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -5527,10 +5527,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

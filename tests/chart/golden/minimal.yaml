@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -101,10 +101,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -188,10 +188,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -247,10 +247,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -319,10 +319,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -406,10 +406,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -488,10 +488,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -587,10 +587,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -610,10 +610,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -635,10 +635,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -660,10 +660,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -685,10 +685,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -710,10 +710,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 automountServiceAccountToken: false
 ---
 # Source: postino/templates/objects.yaml
@@ -727,10 +727,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1001,10 +1001,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1220,10 +1220,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1246,10 +1246,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   clusterIP: None
   selector:
@@ -1271,10 +1271,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -1296,8 +1296,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1326,8 +1326,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1356,8 +1356,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1383,8 +1383,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1413,8 +1413,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 2
   strategy:
@@ -1433,7 +1433,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 2b01e2252b03a34d002247be8624c7d51bfdbbf86c764273ecf7d46177d73475
     spec:
@@ -1473,7 +1473,7 @@ spec:
               app.kubernetes.io/component: routing
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1559,8 +1559,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 2
   strategy:
@@ -1579,7 +1579,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: b85aadfb2e6535992eed31dbbe99b4c0657a40df44d096534ce4d9e7534f8084
     spec:
@@ -1619,7 +1619,7 @@ spec:
               app.kubernetes.io/component: queue
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1705,8 +1705,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 2
   strategy:
@@ -1725,7 +1725,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 34129737831d6c8edb6a0277903ac7e3172eb28fa7468558cec910c7eb1dfd6c
     spec:
@@ -1765,7 +1765,7 @@ spec:
               app.kubernetes.io/component: ingress
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1846,8 +1846,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 2
   strategy:
@@ -1866,7 +1866,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 984275936f8f319f37c1d60634c091405ba206ba98a8d74cfcdf09302208b61c
     spec:
@@ -1906,7 +1906,7 @@ spec:
               app.kubernetes.io/component: access
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, access, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1988,8 +1988,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   serviceName: mail-postino-store
   replicas: 3
@@ -2018,7 +2018,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: d0aa84ad3f33b1da6c77cf6df91d6faba089434604b93e5d56cda25d6f118017
     spec:
@@ -2058,7 +2058,7 @@ spec:
               app.kubernetes.io/component: store
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, store, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -2265,10 +2265,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -2280,7 +2280,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
     spec:
       restartPolicy: OnFailure
       serviceAccountName: mail-postino
@@ -2296,7 +2296,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: cluster-init
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           command: [bash, /scripts/cluster-init.sh]
           securityContext:
@@ -2354,10 +2354,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-authority
   issuerRef: {name: mail-postino-grpc-root, kind: Issuer, group: cert-manager.io}
@@ -2383,10 +2383,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-store
   issuerRef:
@@ -2415,10 +2415,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-routing
   issuerRef:
@@ -2447,10 +2447,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-queue
   issuerRef:
@@ -2479,10 +2479,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-ingress
   issuerRef:
@@ -2511,10 +2511,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-access
   issuerRef:
@@ -2543,10 +2543,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   secretName: mail-postino-grpc-admin
   issuerRef:
@@ -2576,10 +2576,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selfSigned: {}
 ---
@@ -2594,10 +2594,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   ca:
     secretName: mail-postino-grpc-authority
@@ -2613,10 +2613,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2637,7 +2637,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "localhost/postino:0.1.0"
+      image: "localhost/postino:0.2.0"
       imagePullPolicy: IfNotPresent
       command: [bash, /scripts/check.sh]
       securityContext:
@@ -2694,10 +2694,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2719,7 +2719,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: guard
-      image: "localhost/postino:0.1.0"
+      image: "localhost/postino:0.2.0"
       imagePullPolicy: IfNotPresent
       command:
         - bash

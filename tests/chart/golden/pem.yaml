@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -97,10 +97,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -138,10 +138,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -207,10 +207,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -248,10 +248,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -316,10 +316,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -399,10 +399,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -477,10 +477,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -577,10 +577,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -600,10 +600,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -625,10 +625,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -650,10 +650,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -675,10 +675,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -700,10 +700,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 automountServiceAccountToken: false
 ---
 # Source: postino/templates/objects.yaml
@@ -717,10 +717,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: tls
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 type: kubernetes.io/tls
 stringData:
   tls.crt: |
@@ -743,10 +743,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1024,10 +1024,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1243,10 +1243,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1269,10 +1269,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   clusterIP: None
   selector:
@@ -1294,10 +1294,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: mta
@@ -1319,8 +1319,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: NodePort
   externalTrafficPolicy: Cluster
@@ -1349,8 +1349,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1376,8 +1376,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1404,8 +1404,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1436,8 +1436,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 2
   strategy:
@@ -1456,7 +1456,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: e1a8a97feb676f921c6ffda5d439ea5708f7bd5a9c964e4e5846c1c32218ca21
     spec:
@@ -1582,8 +1582,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   strategy:
     type: RollingUpdate
@@ -1601,7 +1601,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 2642199a1989a121e7c3d0c246e006c8c97c56ea8b828368e87b579c4392acf2
     spec:
@@ -1727,8 +1727,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 2
   strategy:
@@ -1747,7 +1747,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 208cc4da127e535b2a7e78d64af91181b352c53d426752723c418e4f78c69f99
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
@@ -1876,8 +1876,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 2
   strategy:
@@ -1896,7 +1896,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 9af7da0a8e4d867a899d4d0c097c9fa9d2e630b35f4dfb2121e041ce067c3f60
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
@@ -2024,10 +2024,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     # So that KEDA takes a ScaledObject in its place: Helm makes that one before it removes this one.
     validations.keda.sh/hpa-ownership: "false"
@@ -2072,8 +2072,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   serviceName: mail-mta-store
   replicas: 3
@@ -2102,7 +2102,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: d64d7433ebd23dd11f7302d56923fa79dcaa7c37c08e7c77e3aa7ac1d835205a
     spec:
@@ -2349,10 +2349,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -2364,7 +2364,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
     spec:
       restartPolicy: OnFailure
       serviceAccountName: mail-mta
@@ -2445,10 +2445,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   schedule: "17 2 * * *"
   concurrencyPolicy: Forbid
@@ -2466,7 +2466,7 @@ spec:
             app.kubernetes.io/managed-by: Helm
             app.kubernetes.io/name: mta
             app.kubernetes.io/part-of: postino
-            app.kubernetes.io/version: 0.1.0
+            app.kubernetes.io/version: 0.2.0
         spec:
           restartPolicy: Never
           serviceAccountName: mail-mta
@@ -2551,10 +2551,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2632,10 +2632,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

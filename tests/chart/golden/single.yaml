@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "16"
@@ -257,10 +257,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -476,10 +476,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -502,10 +502,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   clusterIP: None
   selector:
@@ -527,10 +527,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -552,8 +552,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: ClusterIP
   selector:
@@ -578,8 +578,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: ClusterIP
   selector:
@@ -607,8 +607,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: ClusterIP
   selector:
@@ -633,8 +633,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   type: ClusterIP
   selector:
@@ -659,8 +659,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 1
   strategy:
@@ -679,7 +679,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 81872bebdcd527e00d2820cee2e45d10fa1c90718fbc628b02299adde83bf202
     spec:
@@ -719,7 +719,7 @@ spec:
               app.kubernetes.io/component: routing
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -795,8 +795,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 1
   strategy:
@@ -815,7 +815,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 96339567d54e40b3895ea644776c9d49dde2960f025518f508516b4797082693
     spec:
@@ -855,7 +855,7 @@ spec:
               app.kubernetes.io/component: queue
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -931,8 +931,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 1
   strategy:
@@ -951,7 +951,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: de5b4f6fdc4490f03ff8ca6227a4888084e66107d8b0de0a7ea3483e0026dc02
     spec:
@@ -991,7 +991,7 @@ spec:
               app.kubernetes.io/component: ingress
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1069,8 +1069,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   replicas: 1
   strategy:
@@ -1089,7 +1089,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: d42e2f8fbb71180e186919caaef87b526ba6c6eb7a45a261f126067655e42dd1
     spec:
@@ -1129,7 +1129,7 @@ spec:
               app.kubernetes.io/component: access
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, access, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1209,8 +1209,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.1.0
-    helm.sh/chart: postino-0.1.0
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
 spec:
   serviceName: mail-store
   replicas: 1
@@ -1239,7 +1239,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
       annotations:
         checksum/config: 079323bac2e7c4a0feadf8bcfc01f160ac9f825ed011e2c9ef5862d992d3611c
     spec:
@@ -1279,7 +1279,7 @@ spec:
               app.kubernetes.io/component: store
       containers:
         - name: postino
-          image: "localhost/postino:0.1.0"
+          image: "localhost/postino:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, store, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1375,10 +1375,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1399,7 +1399,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "localhost/postino:0.1.0"
+      image: "localhost/postino:0.2.0"
       imagePullPolicy: IfNotPresent
       command: [bash, /scripts/check.sh]
       securityContext:
@@ -1445,10 +1445,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.1.0
+    helm.sh/chart: postino-0.2.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1470,7 +1470,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: guard
-      image: "localhost/postino:0.1.0"
+      image: "localhost/postino:0.2.0"
       imagePullPolicy: IfNotPresent
       command:
         - bash
