@@ -1,6 +1,7 @@
 """Postino's IMAP beside Dovecot's (mdbox) in one run. A ratio above 1 means that Postino is faster.
 
-Both get the same mailbox, of which a random third is then expunged. The parts:
+Both get the same mailbox, of which a random third is then expunged. Dovecot has a full-text index only in the part
+xapian, so the geometric means leave out text search. The parts:
 
 node       one node: 15 rows, medians of three alternating rounds (append and delete run once)
 xapian     SEARCH BODY beside dovecot-fts-xapian, and the size of both indexes; only if named, since Xapian is slow
@@ -27,6 +28,8 @@ from lab import TOP, Lab, listens, run, until
 
 PARTS = ("node", "xapian", "restart", "idle", "mixed", "replicas")
 ROUNDS = 3
+# Postino answers these rows from its full-text index, while Dovecot scans.
+INDEXED = ("search-subject", "search-body")
 # The last messages are appended one by one, and timed. MULTIAPPEND brings the others.
 APPENDS = 2000
 IDLE_CONNECTIONS = 1000
@@ -62,9 +65,9 @@ class Dovecot:
         until("Dovecot listens", lambda: listens(self.port))
 
 
-def report(part: str, row: str, ours: float, theirs: float) -> float:
+def report(part: str, row: str, ours: float, theirs: float, note: str = "") -> float:
     times = f"Postino {ours * 1000:9.1f} ms  Dovecot {theirs * 1000:9.1f} ms"
-    print(f"{part:9}{row:15}{theirs / ours:8.2f} x  {times}", flush=True)
+    print(f"{part:9}{row:15}{theirs / ours:8.2f} x  {times}{note}", flush=True)
     return theirs / ours
 
 
@@ -109,9 +112,13 @@ class Bench:
         return {"append": medians(clients, appends, 1), "delete": medians(clients, self.workload.delete_a_third(), 1)}
 
     def measure(self, part: str, clients: list[Client], rounds: int, measured: dict[str, list[float]]) -> None:
-        ratios = [report(part, row, *times) for row, times in measured.items()]
+        ratios = [report(part, row, ours, theirs) for row, (ours, theirs) in measured.items()]
         for row, commands in self.rows.items():
-            ratios.append(report(part, row, *medians(clients, commands, rounds)))
+            ours, theirs = medians(clients, commands, rounds)
+            if row in INDEXED:
+                report(part, row, ours, theirs, "  (not in the mean: Dovecot has no full-text index)")
+            else:
+                ratios.append(report(part, row, ours, theirs))
             if row.startswith(("search", "sort")) and hits(clients[0], commands[0]) != hits(clients[1], commands[0]):
                 raise SystemExit(f"the servers disagree on {commands[0]}")
         print(f"{part:9}{'geometric mean':15}{statistics.geometric_mean(ratios):8.2f} x, worst {min(ratios):.2f} x")
@@ -125,7 +132,8 @@ class Bench:
         print(f"xapian   Dovecot indexed for {time.monotonic() - start:.0f} s")
         search = self.workload.rows()["search-body"]
         found = [len(hits(client, search[0])) for client in (ours, theirs)]
-        report("xapian", "search-body", *medians([ours, theirs], search, ROUNDS))
+        our_time, their_time = medians([ours, theirs], search, ROUNDS)
+        report("xapian", "search-body", our_time, their_time)
         with urllib.request.urlopen(f"http://{http}/metrics") as page:
             sizes = re.findall(rb"^postino_store_search_index_bytes\S* (\S+)", page.read(), re.MULTILINE)
         if not sizes:

@@ -6,8 +6,9 @@ inbox    from navigation until the newest message is painted in the list. The br
 search   from Enter until the newest match is painted. Each round searches headers and bodies for another rare word.
 
 The rows are medians of three alternating rounds. Before them, the first login fills both servers' caches, and
-the first search builds Postino's index. Dovecot has no full-text index, as by default. Roundcube lists in arrival
-order, without threads, and runs in PHP's built-in server. CPU time is that of the machine, with the browser.
+the first search builds Postino's index. Dovecot has no full-text index, as by default, so searches get no ratio.
+Roundcube lists in arrival order, without threads, and runs in PHP's built-in server. CPU time is that of the machine,
+with the browser.
 """
 
 import argparse
@@ -162,7 +163,8 @@ def report(row: str, *sides: list[Timing]) -> None:
     ms = [statistics.median(one.ms for one in side) for side in sides]
     cpu = [statistics.median(one.cpu_ms for one in side) for side in sides]
     times = f"Postino {ms[0]:6.0f} ms ({cpu[0]:.0f} CPU ms)  Roundcube {ms[1]:6.0f} ms ({cpu[1]:.0f} CPU ms)"
-    print(f"{row:13}{ms[1] / ms[0]:7.2f} x  {times}", flush=True)
+    ratio = "no ratio" if row.endswith("search") else f"{ms[1] / ms[0]:.2f} x"
+    print(f"{row:13}{ratio:>9}  {times}", flush=True)
 
 
 def main() -> None:
