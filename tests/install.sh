@@ -7,6 +7,7 @@
 #   image   builds deploy/Dockerfile with buildah on a debootstrap base, with this machine's Rust toolchain
 # "cargo" and "image" compile everything, which takes about an hour each on two cores. To reuse compiled
 # dependencies through CARGO_TARGET_DIR and ROCKSDB_LIB_DIR, first run:  eval "$(deploy/cargo-env.sh)"
+# "cargo" always compiles Postino's own crates, and removes them from that directory before and afterwards.
 # The Debian root is kept in $POSTINO_DEBIAN (~/.cache/postino-debian). $DEBIAN_MIRROR names another mirror.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
@@ -25,7 +26,15 @@ done
 "$top/deploy/packages.sh" install
 
 scratch=$(mktemp -d)
+# cargo gives a crate the same files in the target directory whichever checkout it comes from, and assumes that git
+# checkouts never change. So "cargo install" would link our crates from an earlier build, and the next build of the
+# working tree would link those of the installed commit. This removes our crates, and keeps the dependencies.
+clean_our_crates() {
+    cargo clean --release --locked --workspace --manifest-path "$scratch/commit/Cargo.toml" --target-dir "$target"
+}
+target=${CARGO_TARGET_DIR:-$scratch/target}
 finish() {
+    [ ! -d "$scratch/commit" ] || clean_our_crates || true
     [ ! -d "$scratch/images" ] || buildah rm --all >/dev/null || true
     ! mountpoint -q "$scratch/images/overlay" || umount "$scratch/images/overlay"
     rm -rf --one-file-system "$scratch"
@@ -66,7 +75,11 @@ test_deb() {
 
 test_cargo() {
     [ -z "${ROCKSDB_LIB_DIR:-}" ] || export ROCKSDB_STATIC=1
-    cargo install --locked --git "file://$top" --root "$scratch/cargo" postino
+    local commit
+    commit=$(git -C "$top" rev-parse HEAD)
+    git -C "$top" archive --prefix=commit/ "$commit" | tar -x -C "$scratch"
+    clean_our_crates
+    cargo install --locked --git "file://$top" --rev "$commit" --target-dir "$target" --root "$scratch/cargo" postino
     [ "$(ls "$scratch/cargo/bin")" = postino ] || fail "cargo installed: $(ls "$scratch/cargo/bin")"
     isolated dev.sh "$scratch/postino-data" "$scratch/cargo/bin/postino"
 }
