@@ -3,9 +3,10 @@
 # tests. A test is a file under a directory named tests, or named test_*.py. The files in
 # tests/lint-exempt.txt are not checked.
 # Runs tsc and Biome on the front end.
+# Runs buf breaking on the .proto files (tests/proto.sh).
 # Runs actionlint on the workflows, if micromamba exists to install it.
 # usage: lint.sh
-# ruff, mypy and actionlint are installed in $POSTINO_LINT_TOOLS (~/.cache/postino-lint).
+# ruff, mypy, buf and actionlint are installed in $POSTINO_LINT_TOOLS (~/.cache/postino-lint).
 set -euo pipefail
 [ $# -eq 0 ] || { echo "usage: lint.sh" >&2; exit 2; }
 cd "$(dirname "$0")/.."
@@ -71,6 +72,8 @@ done
 ui=services/web/ui
 [ "$ui/node_modules/.package-lock.json" -nt "$ui/package-lock.json" ] || (cd "$ui" && npm ci --ignore-scripts)
 (cd "$ui" && npm run --silent check) || status=1
+
+tests/proto.sh || status=1
 
 actionlint=$tools/actionlint/bin/actionlint
 if [ ! -x "$actionlint" ] && command -v micromamba >/dev/null; then

@@ -1,11 +1,23 @@
 #!/usr/bin/env bash
-# Keeps a small data directory and its backup, as this version writes them, in tests/releases/NAME.tar.gz:
-# once for each release. From then on tests/tests/parallel/releases.rs opens and restores them with every build.
-# usage: release.sh [NAME]      left out, the version. $POSTINO_BIN names another build to write them.
+# Records a release in tests/releases/. Run it once per release, and commit the result.
+# usage: release.sh [NAME [COMMIT]]      defaults: the version, and HEAD
+#   NAME.tar.gz   a small data directory and its backup; tests/tests/parallel/releases.rs opens and restores them
+#   NAME.binpb    the protobuf descriptor set of COMMIT, for tests/proto.sh
+#   latest        NAME and COMMIT: the baseline of tests/proto.sh, tests/api.sh and tests/upgrade.sh
+# This tree's build writes the data. For another COMMIT, set $POSTINO_BIN to its binary.
 set -euo pipefail
+[ $# -le 2 ] || { sed -n '3s/^# //p' "$0" >&2; exit 2; }
 cd "$(dirname "$0")/.."
+name=${1:-$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)}
+commit=$(git rev-parse --verify "${2:-HEAD}^{commit}")
+if [ -z "${POSTINO_BIN:-}" ] && ! git diff --quiet "$commit" -- Cargo.toml Cargo.lock proto services; then
+    echo "this tree differs from $commit: commit the changes, or set POSTINO_BIN" >&2
+    exit 1
+fi
 deploy/packages.sh build
 settings=$(deploy/cargo-env.sh)
 eval "$settings"
 cargo build --release --locked --workspace --bins
-"$CARGO_TARGET_DIR/release/release" "$@"
+"$CARGO_TARGET_DIR/release/release" "$name"
+tests/proto.sh --save "$name" "$commit"
+echo "$name $commit" >tests/releases/latest

@@ -5,7 +5,7 @@
 # It is built in ~/.cache/postino-older, and kept there until another one is wanted.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
-released=193acd2
+read -r _ released <"$top/tests/releases/latest"
 place=${HOME:-/tmp}/.cache/postino-older
 [ $# -le 1 ] || { sed -n '4s/^# //p' "$0" >&2; exit 2; }
 

@@ -150,7 +150,8 @@ async fn stores_are_rolled_to_a_higher_level_under_load_and_replicas_stay_equal(
         cluster.stop("store-2").await?;
         assert!(cluster.start("store-2").await.is_err());
         let log = cluster.log("store-2");
-        let refusal = match is_other {
+        // Builds before feature level 8 word it differently.
+        let refusal = match is_other && level < 8 {
             true => format!("knows levels up to {level} only"),
             false => format!("supports only levels up to {level}"),
         };
