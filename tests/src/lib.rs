@@ -12,6 +12,7 @@ pub mod faults;
 pub mod figures;
 pub mod imap;
 pub mod jail;
+pub mod jmap;
 pub mod letter;
 pub mod load;
 pub mod mta;
@@ -29,6 +30,7 @@ pub mod rspamd;
 pub mod single;
 pub mod smtp;
 pub mod status;
+pub mod totp;
 pub mod wait;
 pub mod zones;
 

@@ -1,36 +1,15 @@
 //! The second factor.
 
-use std::time::UNIX_EPOCH;
-
-use anyhow::{Context, Result};
-use aws_lc_rs::hmac;
+use anyhow::Result;
 use futures::future::try_join_all;
 use postino_tests::imap::Imap;
 use postino_tests::program::run;
+use postino_tests::totp::code;
 use postino_tests::{BOB, PASSWORD, Postino};
 use serde_json::json;
 
 use super::{JMAP, SESSION, User, login, problem};
 use crate::jmap::client::{basic, start, text};
-
-/// The code of a base32 secret, `ahead` steps from now (RFC 6238, RFC 4226 section 5.3).
-fn code(secret: &str, ahead: u64) -> Result<String> {
-    let (mut key, mut bits, mut count) = (Vec::new(), 0_usize, 0);
-    for digit in secret.chars() {
-        let value = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567".find(digit);
-        (bits, count) = (bits << 5 | value.context("base32")?, count + 5);
-        if count >= 8 {
-            count -= 8;
-            key.push((bits >> count).to_le_bytes()[0]);
-        }
-    }
-    let step = UNIX_EPOCH.elapsed()?.as_secs() / 30 + ahead;
-    let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, &key);
-    let tag = hmac::sign(&key, &step.to_be_bytes());
-    let place = usize::from(tag.as_ref()[19] & 15);
-    let number = u32::from_be_bytes(tag.as_ref()[place..place + 4].try_into()?);
-    Ok(format!("{:06}", (number & 0x7fff_ffff) % 1_000_000))
-}
 
 /// Turns TOTP on, and returns the secret and the recovery codes.
 pub(super) async fn enrol(user: &User) -> Result<(String, Vec<String>)> {
