@@ -4044,7 +4044,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-30070bfd
+  name: mail-postino-cluster-init-b233965c
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -4143,7 +4143,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-backup-claim-b170255b
+  name: mail-postino-backup-claim-48f993dc
   namespace: post
   labels:
     app.kubernetes.io/name: postino

@@ -2259,7 +2259,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-9c3f42b8
+  name: mail-postino-cluster-init-bfb83255
   namespace: post
   labels:
     app.kubernetes.io/name: postino

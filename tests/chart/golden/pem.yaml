@@ -2343,7 +2343,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-mta-cluster-init-49cbd9d1
+  name: mail-mta-cluster-init-b576b653
   namespace: post
   labels:
     app.kubernetes.io/name: mta
