@@ -9,6 +9,7 @@
 mod admin;
 mod channel;
 mod cluster;
+#[path = "../../credential/src/lib.rs"]
 pub mod credential;
 mod dial;
 mod directory;
