@@ -4,12 +4,11 @@
 //! process; the stubs are the same. [`StoreClient`] knows the shards and their leaders, follows them, and repeats
 //! exactly those calls that may be repeated. [`RoutingClient`], [`QueueClient`] and [`AdminClient`]
 //! are the other services; [`DirectoryCache`] remembers what the directory said for a moment, and
-//! [`credential`] makes and checks credentials.
+//! [`credential`] checks logins against the store.
 
 mod admin;
 mod channel;
 mod cluster;
-#[path = "../../credential/src/lib.rs"]
 pub mod credential;
 mod dial;
 mod directory;

@@ -4,12 +4,14 @@ mod scram_login;
 
 use std::iter::once;
 use std::net::IpAddr;
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use postino_config::AuthConfig;
-use postino_proto::account::v1::{Proof, RehashPasswordRequest};
-use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{Account, AccountState, Credential, GetCredentialRequest};
+use postino_proto::account::v1::Proof;
+use postino_proto::store::v1::Credential;
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 use tokio::time::timeout;
 
@@ -19,8 +21,7 @@ use super::imported::needs_rehash;
 use super::make::{CredentialError, Params};
 use super::password::prepare;
 use super::throttle::{Claim, Throttle};
-use crate::directory::Answers;
-use crate::{CallError, DIRECTORY_MEMORY, DirectoryCache};
+use crate::Backend;
 
 /// The password of the demo's accounts. Everybody knows it, so it is taken from loopback only.
 pub const DEMO_PASSWORD: &str = "postino-dev";
@@ -30,8 +31,6 @@ pub fn is_demo_password(password: &Secret) -> bool {
     prepare(password).is_some_and(|password| password.as_str() == DEMO_PASSWORD)
 }
 
-/// Credentials that are kept at most.
-const CREDENTIALS: u64 = 100_000;
 /// How long somebody who has logged in waits until it is known whether that still counts.
 const PATIENCE: Duration = Duration::from_secs(1);
 
@@ -95,12 +94,6 @@ pub enum AuthError {
     Unavailable(String),
 }
 
-impl From<CallError> for AuthError {
-    fn from(error: CallError) -> Self {
-        Self::Unavailable(error.to_string())
-    }
-}
-
 impl From<CheckError> for AuthError {
     fn from(error: CheckError) -> Self {
         Self::Unavailable(error.to_string())
@@ -121,24 +114,32 @@ enum Taken {
 /// Authenticates by password; clones share caches and limits.
 #[derive(Clone)]
 pub struct Authenticator {
-    directory: DirectoryCache,
+    backend: Arc<dyn Backend>,
     checker: Checker,
     throttle: Throttle,
-    credentials: Answers<AccountId, Option<Credential>>,
     default_domain: Option<String>,
     /// Set where `auth.scram` is on.
     scram: Option<scram_login::Decoys>,
 }
 
 impl Authenticator {
-    /// Accounts and credentials come from the store behind the directory, which counts wrong
-    /// passwords, too. Computes one hash: not for a task that must not block.
-    pub fn new(directory: DirectoryCache, config: &AuthConfig) -> Result<Self, CredentialError> {
+    /// Checks logins against a backend, such as the client's `DirectoryCache`. Computes one hash: not
+    /// for a task that must not block.
+    pub fn new(
+        backend: impl Into<Arc<dyn Backend>>,
+        config: &AuthConfig,
+    ) -> Result<Self, CredentialError> {
+        Self::with_backend(backend.into(), config)
+    }
+
+    fn with_backend(
+        backend: Arc<dyn Backend>,
+        config: &AuthConfig,
+    ) -> Result<Self, CredentialError> {
         Ok(Self {
             checker: Checker::new(config)?,
-            throttle: Throttle::new(directory.store().clone(), &config.throttle),
-            directory,
-            credentials: Answers::new(CREDENTIALS, DIRECTORY_MEMORY),
+            throttle: Throttle::new(Arc::clone(&backend), &config.throttle),
+            backend,
             default_domain: config.default_domain.clone(),
             scram: scram_login::Decoys::new(config)?,
         })
@@ -178,7 +179,8 @@ impl Authenticator {
         password: &Secret,
         client: IpAddr,
     ) -> Result<Authenticated, AuthError> {
-        Box::pin(self.check(login, password, client, Taken::FirstFactor)).await
+        self.check(login, password, client, Taken::FirstFactor)
+            .await
     }
 
     /// The credential whose password `GetCredential` hides while TOTP is on.
@@ -186,14 +188,8 @@ impl Authenticator {
         &self,
         mut user: Authenticated,
     ) -> Result<Option<(Authenticated, Credential)>, AuthError> {
-        let account = Some(Account::on(user.account, user.shard));
-        let request = GetCredentialRequest { account };
-        let found = self
-            .directory
-            .store()
-            .get_stored_credential(request)
-            .await?;
-        Ok(found.credential.map(|credential| {
+        let found = self.backend.stored_credential(user.account, user.shard);
+        Ok(found.await?.map(|credential| {
             user.password = blake3::hash(main_password(&credential));
             (user, credential)
         }))
@@ -202,7 +198,7 @@ impl Authenticator {
     /// Whether the password is still good with which somebody has logged in: it may have been changed or
     /// revoked. While nobody can tell, it is.
     pub async fn still_takes(&self, user: &Authenticated) -> bool {
-        let credential = self.credential(user.account, user.shard);
+        let credential = self.backend.credential(user.account, user.shard);
         match timeout(PATIENCE, credential).await {
             Ok(Ok(credential)) => {
                 credential.is_some_and(|credential| user.is_known_to(&credential))
@@ -217,7 +213,15 @@ impl Authenticator {
         password: Secret,
         params: &Params,
     ) -> Result<Credential, CredentialError> {
-        self.checker.make(password, params.clone()).await
+        self.make(password, params.clone()).await
+    }
+
+    fn make(
+        &self,
+        password: Secret,
+        params: Params,
+    ) -> BoxFuture<'_, Result<Credential, CredentialError>> {
+        self.checker.make(password, params).boxed()
     }
 
     /// Checks the main password. If the account has an imported hash of it, returns the credential
@@ -230,7 +234,7 @@ impl Authenticator {
         params: &Params,
     ) -> Result<Option<(Authenticated, Credential)>, AuthError> {
         let user = self.check(login, &password, client, Taken::Rehash).await?;
-        let old = self.credential(user.account, user.shard).await?;
+        let old = self.backend.credential(user.account, user.shard).await?;
         let old = old.filter(|old| user.is_known_to(old) && needs_rehash(old, &password));
         let Some(Credential { import_id, .. }) = old else {
             return Ok(None);
@@ -240,36 +244,33 @@ impl Authenticator {
         Ok(Some((user, Credential { import_id, ..new })))
     }
 
-    /// Asks the store to replace an imported hash. The login does not wait; after a failure, a later
-    /// login asks again.
     fn request_rehash(&self, user: &Authenticated, password: &Secret, client: IpAddr) {
-        let proof = Some(Proof {
+        let proof = Proof {
             address: user.address.to_string(),
             password: password.expose().to_owned(),
             client_address: client.to_string(),
-        });
-        let (store, account) = (self.directory.store().clone(), user.account);
-        tokio::spawn(async move {
-            if let Err(error) = store.rehash_password(RehashPasswordRequest { proof }).await {
-                tracing::info!(%account, %error, "imported password hash not replaced");
-            }
-        });
+        };
+        self.backend.request_rehash(user.account, proof);
     }
 
     /// Whoever looks for guessers finds one line for each password that was not taken, whichever protocol
     /// brought it.
-    async fn check(
-        &self,
-        login: &str,
-        password: &Secret,
+    ///
+    /// Boxed, so that the crates that await a login do not compile it again.
+    fn check<'a>(
+        &'a self,
+        login: &'a str,
+        password: &'a Secret,
         client: IpAddr,
         taken: Taken,
-    ) -> Result<Authenticated, AuthError> {
-        let checked = self.find_and_check(login, password, client, taken).await;
-        if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
-            tracing::info!(client.address = %client, %error, "log-in refused");
-        }
-        checked
+    ) -> BoxFuture<'a, Result<Authenticated, AuthError>> {
+        Box::pin(async move {
+            let checked = self.find_and_check(login, password, client, taken).await;
+            if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
+                tracing::info!(client.address = %client, %error, "log-in refused");
+            }
+            checked
+        })
     }
 
     async fn find_and_check(
@@ -290,7 +291,7 @@ impl Authenticator {
         if taken == Taken::FirstFactor
             && let Some((user, _)) = found.take_if(is_hidden)
         {
-            found = Box::pin(self.unhidden(user)).await?;
+            found = self.unhidden(user).await?;
         }
         // Nobody can guess one, so nobody has to wait with it.
         if let (Taken::All, Some((authenticated, credential))) = (taken, &found)
@@ -351,55 +352,20 @@ impl Authenticator {
         let Ok(address) = login.parse::<EmailAddress>() else {
             return Ok(None);
         };
-        let found = self.directory.address(&address).await?;
-        let entry = match &found.entry {
-            Some(Entry::Account(entry)) => match entry.state() {
-                AccountState::Active => Some(entry),
-                AccountState::Creating => {
-                    let why = "the account is being created";
-                    return Err(AuthError::Unavailable(why.to_owned()));
-                }
-                AccountState::Removing | AccountState::Unspecified => None,
-            },
-            Some(Entry::Alias(_)) | None => None,
-        };
-        let Some(entry) = entry else {
-            let shard = claim.shard(self.directory.store().mail_shards().await?);
+        let Some(user) = self.backend.user(address).await? else {
+            let shard = claim.shard(self.backend.mail_shards().await?);
             let nobody = AccountId::new(claim.nobody());
-            return self.credential(nobody, shard).await.map(|_| None);
+            return self.backend.credential(nobody, shard).await.map(|_| None);
         };
-        let (account, shard) = (AccountId::new(entry.account), ShardId::new(entry.shard));
-        let credential = self.credential(account, shard).await?;
+        let credential = self.backend.credential(user.account, user.shard).await?;
         Ok(credential.map(|credential| {
             let authenticated = Authenticated {
-                account,
-                shard,
-                address: entry.address.parse().unwrap_or(address),
+                account: user.account,
+                shard: user.shard,
+                address: user.address,
                 password: blake3::hash(main_password(&credential)),
             };
             (authenticated, credential)
         }))
-    }
-
-    /// The account's credential, at most 1 s old; `None` if the account is gone, disabled or has none.
-    async fn credential(
-        &self,
-        account: AccountId,
-        shard: ShardId,
-    ) -> Result<Option<Credential>, AuthError> {
-        if let Some(credential) = self.credentials.get(&account) {
-            return Ok(credential);
-        }
-        let request = GetCredentialRequest {
-            account: Some(Account::on(account, shard)),
-        };
-        let asked = Instant::now();
-        let credential = match self.directory.store().get_credential(request).await {
-            Ok(found) => found.credential.filter(|credential| !credential.disabled),
-            Err(error) if error.is_not_found() => None,
-            Err(error) => return Err(error.into()),
-        };
-        self.credentials.keep(account, asked, credential.clone());
-        Ok(credential)
     }
 }

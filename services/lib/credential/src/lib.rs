@@ -1,11 +1,12 @@
 //! Credentials: made from a password, and checked (services/ARCHITECTURE.md, "Credentials").
 //!
 //! A record holds an argon2id hash and, if switched on, SCRAM-SHA-256 keys; never the password. It is
-//! checked where the client is, with bounded concurrency and memory. The store counts wrong
-//! passwords, and says who has to wait.
+//! checked where the client is, with bounded concurrency and memory. A [`Backend`] supplies accounts
+//! and credentials, and counts wrong passwords.
 
 mod app_password;
 mod authenticator;
+mod backend;
 mod checker;
 mod imported;
 mod make;
@@ -19,6 +20,7 @@ mod throttle;
 
 pub use app_password::make_app_password;
 pub use authenticator::{AuthError, Authenticated, Authenticator, DEMO_PASSWORD, is_demo_password};
+pub use backend::{Backend, Lookup, User};
 pub use checker::Hashing;
 pub use imported::{GivenPassword, HashError, ImportedHash};
 pub use make::{CredentialError, Params, make};

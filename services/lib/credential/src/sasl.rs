@@ -5,6 +5,8 @@ use std::net::IpAddr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use postino_types::Secret;
 use postino_types::sasl::Plain;
 use zeroize::Zeroizing;
@@ -77,6 +79,15 @@ impl Exchange {
     /// Takes a response in base64, where `=` is an empty one. `None` starts an exchange whose command
     /// has no initial response.
     pub async fn step(&mut self, response: Option<&[u8]>) -> Step {
+        self.boxed_step(response).await
+    }
+
+    /// Boxed, so that the crates that await an exchange do not compile it again.
+    fn boxed_step<'a>(&'a mut self, response: Option<&'a [u8]>) -> BoxFuture<'a, Step> {
+        self.decode(response).boxed()
+    }
+
+    async fn decode(&mut self, response: Option<&[u8]>) -> Step {
         let decoded = match response {
             None if matches!(self.state, State::LoginName) => return challenge("Username:"),
             None => return challenge(""),

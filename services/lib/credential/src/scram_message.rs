@@ -104,7 +104,7 @@ mod tests {
     use std::num::NonZeroU32;
 
     use super::*;
-    use crate::credential::scram;
+    use crate::scram;
 
     const NONCE: &str = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
     const PROOF: &str = "dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";

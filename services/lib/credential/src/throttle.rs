@@ -2,6 +2,7 @@
 //! (services/decisions/log-ins.md).
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use moka::sync::Cache;
@@ -11,7 +12,7 @@ use postino_types::{EmailAddress, Secret, ShardId};
 use tokio::time::timeout;
 
 use super::AuthError;
-use crate::{CallError, StoreClient};
+use crate::Backend;
 
 /// A log-in as it is counted: the store has no use for names and addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +44,7 @@ impl Claim {
 /// wait, it is asked ahead, too, so that guessers do not even cost a hash.
 #[derive(Clone)]
 pub(super) struct Throttle {
-    store: StoreClient,
+    backend: Arc<dyn Backend>,
     config: ThrottleConfig,
     /// Until when accounts have to wait, and wider networks or some in them, as far as this process has
     /// heard.
@@ -51,13 +52,13 @@ pub(super) struct Throttle {
 }
 
 impl Throttle {
-    pub(super) fn new(store: StoreClient, config: &ThrottleConfig) -> Self {
+    pub(super) fn new(backend: Arc<dyn Backend>, config: &ThrottleConfig) -> Self {
         let waiting = Cache::builder()
             .max_capacity(config.entries)
             .time_to_live(config.longest_wait.get())
             .build();
         Self {
-            store,
+            backend,
             config: config.clone(),
             waiting,
         }
@@ -114,7 +115,7 @@ impl Throttle {
             return Ok(());
         }
         let judged = async {
-            let shards = self.store.mail_shards().await?;
+            let shards = self.backend.mail_shards().await?;
             let request = JudgeRequest {
                 shard: claim.shard(shards).get(),
                 account: claim.account,
@@ -122,10 +123,10 @@ impl Throttle {
                 password: password.into(),
                 hash,
             };
-            self.store.judge(request).await
+            self.backend.judge(request).await
         };
         let judged = timeout(self.config.patience.get(), judged).await;
-        let late = |_| CallError::Unavailable("no answer in time".to_owned());
+        let late = |_| AuthError::Unavailable("no answer in time".to_owned());
         let answer = match judged.map_err(late).flatten() {
             Ok(answer) => answer,
             // That nobody counts keeps nobody out.

@@ -7,16 +7,13 @@ use std::sync::{Arc, OnceLock};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use bytes::Bytes;
 use postino_config::AuthConfig;
-use postino_proto::store::v1::{Credential, PutRecordRequest, RecordKind};
+use postino_proto::store::v1::Credential;
 use postino_types::Secret;
 
 use super::{AuthError, Authenticated, Authenticator, DEMO_PASSWORD};
-use crate::credential::make::{CredentialError, SALT};
-use crate::credential::scram;
-use crate::{CallError, StoreClient};
-
-/// The shared record that holds the key of the decoy salts.
-const RECORD: &str = "decoy-key";
+use crate::Backend;
+use crate::make::{CredentialError, SALT};
+use crate::scram;
 
 /// Salts for names without SCRAM keys. A client must not be able to tell them from real ones, so
 /// they are unpredictable, and the same from every process and after a restart.
@@ -42,28 +39,14 @@ impl Decoys {
         }))
     }
 
-    async fn key(&self, store: &StoreClient) -> Result<[u8; 32], CallError> {
+    async fn key(&self, backend: &dyn Backend) -> Result<[u8; 32], AuthError> {
         if let Some(key) = self.shared.get() {
             return Ok(*key);
         }
-        let mut record = store.record(RecordKind::Sasl, RECORD).await?;
-        if record.is_none() {
-            let request = PutRecordRequest {
-                kind: RecordKind::Sasl.into(),
-                key: RECORD.to_owned(),
-                value: self.own.to_vec().into(),
-                if_version: Some(0),
-                ttl_ms: 0,
-            };
-            match store.put_record(request).await {
-                Ok(response) => record = response.record,
-                Err(error) => tracing::debug!(%error, "the SCRAM decoy key is not shared yet"),
-            }
-        }
-        Ok(match record {
-            Some(record) => *self
+        Ok(match backend.decoy_secret(self.own).await? {
+            Some(secret) => *self
                 .shared
-                .get_or_init(|| *blake3::hash(&record.value).as_bytes()),
+                .get_or_init(|| *blake3::hash(&secret).as_bytes()),
             None => *blake3::hash(&self.own).as_bytes(),
         })
     }
@@ -77,13 +60,13 @@ impl Authenticator {
 
     /// The salt and iteration count for a login name. A name without SCRAM keys gets a decoy, after
     /// the same calls.
-    pub(in crate::credential) async fn scram_salt(
+    pub(crate) async fn scram_salt(
         &self,
         login: &str,
         client: IpAddr,
     ) -> Result<(Bytes, u32), AuthError> {
         let decoys = self.scram.as_ref().ok_or(AuthError::Rejected)?;
-        let key = decoys.key(self.directory.store()).await?;
+        let key = decoys.key(&*self.backend).await?;
         let login = &self.qualified(login);
         let claim = self.throttle.claim(login, client);
         let decoy = blake3::keyed_hash(&key, &claim.nobody().to_le_bytes());
@@ -97,7 +80,7 @@ impl Authenticator {
     }
 
     /// Checks the client's proof of an AuthMessage, and returns the server's signature of it.
-    pub(in crate::credential) async fn authenticate_scram(
+    pub(crate) async fn authenticate_scram(
         &self,
         login: &str,
         message: &str,

@@ -1,0 +1,148 @@
+//! The store as the backend of logins.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use postino_credential::{AuthError, Backend, Lookup, User};
+use postino_proto::account::v1::{Proof, RehashPasswordRequest};
+use postino_proto::store::v1::lookup_response::Entry;
+use postino_proto::store::v1::{
+    Account, AccountState, Credential, GetCredentialRequest, JudgeRequest, JudgeResponse,
+    PutRecordRequest, RecordKind,
+};
+use postino_types::{AccountId, EmailAddress, ShardId};
+
+use crate::directory::Answers;
+use crate::{CallError, DIRECTORY_MEMORY, DirectoryCache, StoreClient};
+
+/// Credentials that are kept at most.
+const CREDENTIALS: u64 = 100_000;
+/// The shared record that holds the key of the decoy salts.
+const DECOY_RECORD: &str = "decoy-key";
+
+struct StoreBackend {
+    directory: DirectoryCache,
+    credentials: Answers<AccountId, Option<Credential>>,
+}
+
+/// Accounts and credentials come from the store behind the directory, which also counts wrong passwords.
+impl From<DirectoryCache> for Arc<dyn Backend> {
+    fn from(directory: DirectoryCache) -> Self {
+        Arc::new(StoreBackend {
+            directory,
+            credentials: Answers::new(CREDENTIALS, DIRECTORY_MEMORY),
+        })
+    }
+}
+
+impl From<CallError> for AuthError {
+    fn from(error: CallError) -> Self {
+        Self::Unavailable(error.to_string())
+    }
+}
+
+impl StoreBackend {
+    fn store(&self) -> &StoreClient {
+        self.directory.store()
+    }
+}
+
+fn credential_request(account: AccountId, shard: ShardId) -> GetCredentialRequest {
+    GetCredentialRequest {
+        account: Some(Account::on(account, shard)),
+    }
+}
+
+impl Backend for StoreBackend {
+    fn user(&self, address: EmailAddress) -> Lookup<'_, Option<User>> {
+        Box::pin(async move {
+            let found = self.directory.address(&address).await?;
+            let Some(Entry::Account(entry)) = &found.entry else {
+                return Ok(None);
+            };
+            match entry.state() {
+                AccountState::Active => Ok(Some(User::new(
+                    AccountId::new(entry.account),
+                    ShardId::new(entry.shard),
+                    entry.address.parse().unwrap_or(address),
+                ))),
+                AccountState::Creating => {
+                    let why = "the account is being created";
+                    Err(AuthError::Unavailable(why.to_owned()))
+                }
+                AccountState::Removing | AccountState::Unspecified => Ok(None),
+            }
+        })
+    }
+
+    fn credential(&self, account: AccountId, shard: ShardId) -> Lookup<'_, Option<Credential>> {
+        if let Some(credential) = self.credentials.get(&account) {
+            return Box::pin(std::future::ready(Ok(credential)));
+        }
+        Box::pin(async move {
+            let (request, asked) = (credential_request(account, shard), Instant::now());
+            let credential = match self.store().get_credential(request).await {
+                Ok(found) => found.credential.filter(|credential| !credential.disabled),
+                Err(error) if error.is_not_found() => None,
+                Err(error) => return Err(error.into()),
+            };
+            self.credentials.keep(account, asked, credential.clone());
+            Ok(credential)
+        })
+    }
+
+    fn stored_credential(
+        &self,
+        account: AccountId,
+        shard: ShardId,
+    ) -> Lookup<'_, Option<Credential>> {
+        let request = credential_request(account, shard);
+        Box::pin(async move {
+            Ok(self
+                .store()
+                .get_stored_credential(request)
+                .await?
+                .credential)
+        })
+    }
+
+    fn mail_shards(&self) -> Lookup<'_, u32> {
+        Box::pin(async move { Ok(self.store().mail_shards().await?) })
+    }
+
+    fn judge(&self, attempt: JudgeRequest) -> Lookup<'_, JudgeResponse> {
+        Box::pin(async move { Ok(self.store().judge(attempt).await?) })
+    }
+
+    fn decoy_secret(&self, proposed: [u8; 32]) -> Lookup<'_, Option<Bytes>> {
+        Box::pin(async move {
+            if let Some(record) = self.store().record(RecordKind::Sasl, DECOY_RECORD).await? {
+                return Ok(Some(record.value));
+            }
+            let request = PutRecordRequest {
+                kind: RecordKind::Sasl.into(),
+                key: DECOY_RECORD.to_owned(),
+                value: proposed.to_vec().into(),
+                if_version: Some(0),
+                ttl_ms: 0,
+            };
+            match self.store().put_record(request).await {
+                Ok(response) => Ok(response.record.map(|record| record.value)),
+                Err(error) => {
+                    tracing::debug!(%error, "the SCRAM decoy key is not shared yet");
+                    Ok(None)
+                }
+            }
+        })
+    }
+
+    fn request_rehash(&self, account: AccountId, proof: Proof) {
+        let (store, proof) = (self.store().clone(), Some(proof));
+        tokio::spawn(async move {
+            if let Err(error) = store.rehash_password(RehashPasswordRequest { proof }).await {
+                tracing::info!(%account, %error, "imported password hash not replaced");
+            }
+        });
+    }
+}

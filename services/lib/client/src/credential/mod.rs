@@ -1,0 +1,10 @@
+//! Credentials and logins, from [`postino_credential`], with the store as their backend.
+//!
+//! [`Authenticator::new`] takes a [`DirectoryCache`](crate::DirectoryCache).
+
+mod backend;
+
+pub use postino_credential::{
+    AuthError, Authenticated, Authenticator, CredentialError, DEMO_PASSWORD, GivenPassword,
+    HashError, Hashing, ImportedHash, Params, is_demo_password, make, make_app_password, sasl,
+};

@@ -1,0 +1,65 @@
+//! The source of accounts, credentials and login state.
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use postino_proto::account::v1::Proof;
+use postino_proto::store::v1::{Credential, JudgeRequest, JudgeResponse};
+use postino_types::{AccountId, EmailAddress, ShardId};
+
+use crate::AuthError;
+
+/// The result of a call to a [`Backend`]. An outage is [`AuthError::Unavailable`], never a missing account.
+pub type Lookup<'a, T> = BoxFuture<'a, Result<T, AuthError>>;
+
+/// An account that may log in.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct User {
+    pub(crate) account: AccountId,
+    pub(crate) shard: ShardId,
+    pub(crate) address: EmailAddress,
+}
+
+impl User {
+    /// An account, with its shard and its main address.
+    pub fn new(account: AccountId, shard: ShardId, address: EmailAddress) -> Self {
+        Self {
+            account,
+            shard,
+            address,
+        }
+    }
+}
+
+/// What an [`Authenticator`](crate::Authenticator) needs from outside its process.
+///
+/// The authenticator makes the same calls for an unknown name as for a known one, so that timing does
+/// not reveal which accounts exist.
+pub trait Backend: Send + Sync {
+    /// The active account with this address. An alias is not a login name.
+    fn user(&self, address: EmailAddress) -> Lookup<'_, Option<User>>;
+
+    /// An account's credential, at most 1 s old; `None` if the account is gone, disabled or has none.
+    /// While TOTP is on, its hash matches no password.
+    fn credential(&self, account: AccountId, shard: ShardId) -> Lookup<'_, Option<Credential>>;
+
+    /// The current credential with its real hash, also while TOTP is on.
+    fn stored_credential(
+        &self,
+        account: AccountId,
+        shard: ShardId,
+    ) -> Lookup<'_, Option<Credential>>;
+
+    /// The number of shards over which accounts and failure counts are spread.
+    fn mail_shards(&self) -> Lookup<'_, u32>;
+
+    /// Counts a login attempt, and returns whether it is throttled.
+    fn judge(&self, attempt: JudgeRequest) -> Lookup<'_, JudgeResponse>;
+
+    /// The secret from which all processes derive SCRAM salts for unknown names. Stores `proposed` if
+    /// there is none yet, and returns `None` if that fails.
+    fn decoy_secret(&self, proposed: [u8; 32]) -> Lookup<'_, Option<Bytes>>;
+
+    /// Starts to replace an imported password hash. The login does not wait; after a failure, a later
+    /// login asks again.
+    fn request_rehash(&self, account: AccountId, proof: Proof);
+}
