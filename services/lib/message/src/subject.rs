@@ -3,7 +3,7 @@
 use crate::decode::decode_text;
 
 /// Octets of a subject that are looked at.
-const MAX_SUBJECT: usize = 2000;
+pub(crate) const MAX_SUBJECT: usize = 2000;
 
 /// The base subject of an unfolded `Subject` value: decoded, blanks made one space, without
 /// `Re:`, `Fwd:`, `[list]` and the like. Its case is kept.

@@ -1,21 +1,26 @@
 //! The text that a search sees. The index and the scan both use it, so they agree.
 //!
 //! A message is a list of [`Passage`]s. It contains a needle if the text of one passage contains the
-//! needle's [`casemap`]. All text that this module returns, except that of [`HtmlText`], is casemapped.
+//! needle's [`casemap`]. All text that this module returns, except that of [`HtmlText`] and [`sort_key`],
+//! is casemapped.
 //!
 //! A change of the text makes stored indexes wrong: raise [`VERSION`] with it.
 
 mod casemap;
+mod collation;
 mod header;
 mod html;
 mod passage;
+mod scanner;
 #[cfg(test)]
 mod tests;
 
 pub use casemap::{casemap, push_casemap};
+pub use collation::sort_key;
 pub use header::{MAX_HEADER, push_field_text};
 pub use html::HtmlText;
 pub use passage::{Passage, PassageReader, Scope, passages};
+pub use scanner::{Needle, PassageScan, Place, TextScanner};
 
 /// Identifies the rules by which text is extracted and casemapped.
 pub const VERSION: u32 = 1;

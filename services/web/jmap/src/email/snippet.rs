@@ -6,14 +6,14 @@ use postino_client::CallError;
 use postino_jmap::id::EMAIL;
 use postino_jmap::{Arguments, MethodError, limits};
 use postino_message::decode::TextDecoder;
-use postino_message::text::HtmlText;
+use postino_message::text::{HtmlText, Place};
 use postino_message::{Part, first_field};
 use serde_json::{Value, json};
 
 use super::highlight::Marked;
 use super::query::filter::EmailFilter;
 use super::query::stored::{self, Depth, Stored, unless_gone};
-use super::query::terms::{Place, Term};
+use super::query::terms::Term;
 use crate::call::{Call, Outcome};
 use crate::failure::failed;
 use crate::index::Email;
@@ -68,7 +68,7 @@ impl<'a> Marker<'a> {
     fn new(filter: &'a EmailFilter) -> Self {
         let terms = |place: Place| {
             let mut terms = filter.wanted_terms();
-            terms.retain(|term| term.places.contains(&place) && !term.finder.needle().is_empty());
+            terms.retain(|term| term.needle.places().contains(&place) && !term.needle.is_empty());
             terms
         };
         Self {
@@ -115,7 +115,7 @@ impl<'a> Marker<'a> {
 }
 
 fn mark(text: &str, terms: &[&Term]) -> Option<Marked> {
-    Marked::find(text, terms.iter().map(|term| &term.finder))
+    Marked::find(text, terms.iter().map(|term| term.needle.finder()))
 }
 
 /// The text that a reader sees.

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use postino_jmap::query::{Comparator, Filter, Window, unsupported_filter};
 use postino_jmap::{Arguments, CreatedIds, MethodError, id};
-use postino_message::text::casemap;
+use postino_message::text::{casemap, sort_key};
 use serde_json::{Value, json};
 
 use crate::call::{Call, Outcome};
@@ -97,7 +97,7 @@ impl Query {
         let matches = |is: &&Mailbox| self.filter.matches(&|own| own.holds(index, is));
         let matching: Vec<u64> = all.iter().filter(matches).map(|is| is.number).collect();
         let mut sorted: Vec<(String, &Mailbox)> =
-            all.iter().map(|is| (casemap(&is.name), is)).collect();
+            all.iter().map(|is| (sort_key(&is.name), is)).collect();
         // Stable: equal mailboxes stay in the order of their creation.
         sorted.sort_by(|one, other| self.compare(one, other));
         let mut results: Vec<&Mailbox> = sorted.into_iter().map(|(_, is)| is).collect();

@@ -225,7 +225,7 @@ impl Sieve<'_> {
             sequence,
             row,
             record: Some(record),
-            found: &scan.found,
+            found: scan.found(),
         }))
     }
 

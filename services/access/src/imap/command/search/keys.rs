@@ -2,13 +2,13 @@
 
 use postino_imap::order::Keys;
 use postino_message::decode::decode_text;
-use postino_message::text::casemap;
+use postino_message::text::sort_key;
 use postino_message::{AddressItem, Field, addresses, base_subject, fields, message_ids};
 
 use crate::cache::{Record, Row};
 
-/// Octets of a subject or a name that are compared.
-const MAX_TEXT: usize = 2000;
+/// Octets of a subject from which its base subject is taken.
+const MAX_SUBJECT: usize = 2000;
 
 /// The nearest ancestors that threading uses.
 const MAX_REFERENCES: usize = 100;
@@ -49,7 +49,7 @@ fn of_header(header: &[u8]) -> Keys {
     let base = base_subject(&subject);
     let ((from, display_from), (to, display_to)) = (first_address(&from), first_address(&to));
     Keys {
-        subject: collate(&base),
+        subject: sort_key(&base),
         is_reply: is_reply(&subject, &base),
         from,
         to,
@@ -60,11 +60,6 @@ fn of_header(header: &[u8]) -> Keys {
         references,
         ..Keys::default()
     }
-}
-
-/// i;unicode-casemap orders by upper case, which puts `_` and `[` after the letters.
-fn collate(text: &str) -> String {
-    casemap(&text[..text.floor_char_boundary(MAX_TEXT)]).to_uppercase()
 }
 
 /// The valid message ids of a field. Quoting makes no difference (RFC 5256 section 3).
@@ -79,7 +74,7 @@ fn ids(value: &[u8]) -> Vec<String> {
 
 /// Whether more than leading `[tags]` was removed to get the base subject.
 fn is_reply(subject: &[u8], base: &str) -> bool {
-    let decoded = decode_text(&subject[..subject.len().min(MAX_TEXT)]);
+    let decoded = decode_text(&subject[..subject.len().min(MAX_SUBJECT)]);
     let text = decoded.split_whitespace().collect::<Vec<_>>().join(" ");
     let mut rest = text.as_str();
     while rest != base {
@@ -103,10 +98,12 @@ fn first_address(value: &[u8]) -> (String, String) {
                 (None, Some(domain)) => format!("{local}@{}", text(domain)),
                 (None, None) => local.clone(),
             };
-            (collate(&local), collate(&display))
+            (sort_key(&local), sort_key(&display))
         }
         // ENVELOPE has a group's name in the place of the local part.
-        Some(AddressItem::GroupStart(name)) => (collate(&text(name)), collate(&decode_text(name))),
+        Some(AddressItem::GroupStart(name)) => {
+            (sort_key(&text(name)), sort_key(&decode_text(name)))
+        }
         Some(AddressItem::GroupEnd) | None => Default::default(),
     }
 }

@@ -1,8 +1,7 @@
 //! The texts of a search, and what the store's index says about them.
 
-use memchr::memmem::Finder;
 use postino_imap::search::{Needle, Place};
-use postino_message::text::casemap;
+use postino_message::text;
 use postino_proto::store::v1::{TextMatches, TextNeedle, TextScope};
 use postino_proto::uid_set;
 use roaring::RoaringBitmap;
@@ -11,9 +10,7 @@ use crate::cache::Mailbox;
 
 /// A needle, ready for a scan.
 pub(super) struct Text {
-    pub(super) place: Place,
-    /// Finds it in casemapped text.
-    pub(super) finder: Finder<'static>,
+    pub(super) needle: text::Needle,
     indexed: Option<Indexed>,
 }
 
@@ -30,7 +27,7 @@ impl Text {
 
     /// Whether a message contains it, if that is known without a scan.
     pub(super) fn is_in(&self, uid: u32) -> Option<bool> {
-        if self.finder.needle().is_empty() {
+        if self.needle.is_empty() {
             // An empty text asks only whether a field exists.
             return (!self.is_in_field()).then_some(true);
         }
@@ -42,7 +39,7 @@ impl Text {
     }
 
     pub(super) fn is_in_field(&self) -> bool {
-        matches!(self.place, Place::Field(_))
+        self.needle.is_in_fields()
     }
 }
 
@@ -50,13 +47,12 @@ impl Text {
 /// every message is scanned.
 pub(super) async fn look_up(mailbox: &Mailbox, needles: &[Needle]) -> Vec<Text> {
     let text = |needle: &Needle| Text {
-        place: needle.place.clone(),
-        finder: Finder::new(&casemap(&needle.text)).into_owned(),
+        needle: for_scan(needle),
         indexed: None,
     };
     let mut texts: Vec<Text> = needles.iter().map(text).collect();
     let asked: Vec<usize> = (0..texts.len())
-        .filter(|at| !texts[*at].finder.needle().is_empty())
+        .filter(|at| !texts[*at].needle.is_empty())
         .collect();
     if asked.is_empty() {
         return texts;
@@ -71,6 +67,15 @@ pub(super) async fn look_up(mailbox: &Mailbox, needles: &[Needle]) -> Vec<Text> 
         Err(error) => tracing::debug!(%error, "searching without the index"),
     }
     texts
+}
+
+fn for_scan(needle: &Needle) -> text::Needle {
+    let place = match &needle.place {
+        Place::Field(name) => text::Place::Field(name.to_string()),
+        Place::Body => text::Place::Body,
+        Place::Anywhere => text::Place::Anywhere,
+    };
+    text::Needle::new(&needle.text, vec![place])
 }
 
 fn to_request(needle: &Needle) -> TextNeedle {

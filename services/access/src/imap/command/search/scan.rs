@@ -1,9 +1,8 @@
 //! Looks for texts in the octets of a message.
 
 use bytes::Bytes;
-use postino_imap::search::Place;
-use postino_message::text::{Passage, Scope, passages, push_field_text};
-use postino_message::{ByteRange, fields};
+use postino_message::ByteRange;
+use postino_message::text::{Passage, TextScanner, passages};
 use postino_types::Uid;
 
 use super::needles::Text;
@@ -35,21 +34,20 @@ impl Reader {
 
 /// The search of one message.
 pub(super) struct Scan<'a> {
-    texts: &'a [Text],
     uid: Uid,
-    /// Whether the message contains each text, as far as is known.
-    pub(super) found: Vec<Option<bool>>,
-    buffer: String,
+    scanner: TextScanner<'a>,
 }
 
 impl<'a> Scan<'a> {
     pub(super) fn new(texts: &'a [Text], uid: Uid) -> Self {
-        Self {
-            texts,
-            uid,
-            found: texts.iter().map(|text| text.is_in(uid.get())).collect(),
-            buffer: String::new(),
-        }
+        let known = |text: &'a Text| (&text.needle, text.is_in(uid.get()));
+        let scanner = texts.iter().map(known).collect();
+        Self { uid, scanner }
+    }
+
+    /// Whether the message contains each text, as far as is known.
+    pub(super) fn found(&self) -> &[Option<bool>] {
+        self.scanner.found()
     }
 
     /// Decides the texts that are looked for in header fields.
@@ -58,22 +56,8 @@ impl<'a> Scan<'a> {
         reader: &Reader,
         record: &Record,
     ) -> Result<(), StoreError> {
-        if !self.wants(|place| matches!(place, Place::Field(_))) {
-            return Ok(());
-        }
-        let header = reader.header(self.uid, record).await?;
-        for field in fields(&header) {
-            let is_here = |place: &Place| matches!(place, Place::Field(name) if field.is(name));
-            if self.wants(is_here) {
-                self.buffer.clear();
-                push_field_text(&field, &mut self.buffer);
-                self.search(is_here);
-            }
-        }
-        for (text, found) in self.texts.iter().zip(&mut self.found) {
-            if text.is_in_field() {
-                found.get_or_insert(false);
-            }
+        if self.scanner.wants_header() {
+            self.scanner.header(&reader.header(self.uid, record).await?);
         }
         Ok(())
     }
@@ -87,66 +71,30 @@ impl<'a> Scan<'a> {
     ) -> Result<(), StoreError> {
         let start = octets.or(record.header.as_ref());
         for passage in passages(&record.email) {
-            if !self.wants(|place| sees(place, passage.scope)) {
+            if !self.scanner.wants_passage(&passage) {
                 continue;
             }
-            self.buffer.clear();
             match start.filter(|start| passage.range.end <= start.len() as u64) {
-                Some(start) => passage.push_text(start, &mut self.buffer),
+                Some(start) => self.scanner.passage(&passage, start),
                 None => Box::pin(self.stream(&reader.mailbox, passage)).await?,
             }
-            self.search(|place| sees(place, passage.scope));
         }
-        for found in &mut self.found {
-            found.get_or_insert(false);
-        }
+        self.scanner.finish();
         Ok(())
     }
 
-    /// Searches a passage chunk by chunk, and leaves its end in the buffer.
+    /// Searches a passage chunk by chunk.
     async fn stream(&mut self, mailbox: &Mailbox, passage: Passage<'_>) -> Result<(), StoreError> {
-        let lengths = self.texts.iter().map(|text| text.finder.needle().len());
-        let overlap = lengths.max().unwrap_or(0);
         let reading = mailbox
             .account()
             .read_message(mailbox.id(), self.uid, passage.range);
         let mut chunks = reading.await?;
-        let (mut decoder, mut turn) = (passage.reader(), Turn::start());
+        let (mut scan, mut turn) = (self.scanner.stream(&passage), Turn::start());
         while let Some(chunk) = chunks.message().await? {
-            decoder.feed(&chunk.data, &mut self.buffer);
-            self.search(|place| sees(place, passage.scope));
-            let passed = self.buffer.len().saturating_sub(overlap);
-            let passed = self.buffer.floor_char_boundary(passed);
-            self.buffer.drain(..passed);
+            scan.feed(&chunk.data);
             turn.yield_if_over().await;
         }
-        decoder.finish(&mut self.buffer);
+        scan.finish();
         Ok(())
-    }
-
-    /// Whether an undecided text is looked for here.
-    fn wants(&self, is_here: impl Fn(&Place) -> bool) -> bool {
-        let mut texts = self.texts.iter().zip(&self.found);
-        texts.any(|(text, found)| found.is_none() && is_here(&text.place))
-    }
-
-    /// Looks for the undecided texts in the buffer.
-    fn search(&mut self, is_here: impl Fn(&Place) -> bool) {
-        for (text, found) in self.texts.iter().zip(&mut self.found) {
-            if found.is_none()
-                && is_here(&text.place)
-                && text.finder.find(self.buffer.as_bytes()).is_some()
-            {
-                *found = Some(true);
-            }
-        }
-    }
-}
-
-fn sees(place: &Place, scope: Scope) -> bool {
-    match place {
-        Place::Field(_) => false,
-        Place::Body => scope == Scope::Body,
-        Place::Anywhere => true,
     }
 }

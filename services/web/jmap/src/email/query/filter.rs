@@ -5,10 +5,11 @@ use std::sync::OnceLock;
 
 use postino_jmap::query::{Filter, unsupported_filter};
 use postino_jmap::{Arguments, CreatedIds, MethodError, date};
+use postino_message::text::Place;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::terms::{Place, Term, Terms};
+use super::terms::{Term, Terms, text_places};
 use crate::index::{Email, Index, Keyword};
 
 /// How many emails of a thread must have a keyword.
@@ -100,7 +101,7 @@ impl Parser<'_> {
             "allInThreadHaveKeyword" => thread(Quantifier::All)?,
             "someInThreadHaveKeyword" | "noneInThreadHaveKeyword" => thread(Quantifier::Some)?,
             "hasAttachment" => return Ok(Test(Condition::HasAttachment, typed(name, value)?)),
-            "text" => Condition::Text(self.terms.add(text()?, &Place::of_text())?),
+            "text" => Condition::Text(self.terms.add(text()?, &text_places())?),
             "body" => Condition::Text(self.terms.add(text()?, &[Place::Body])?),
             "from" | "to" | "cc" | "bcc" | "subject" => {
                 Condition::Text(self.terms.add(text()?, &[Place::Field(name.to_owned())])?)

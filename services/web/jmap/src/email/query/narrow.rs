@@ -1,12 +1,13 @@
 //! What the store's full-text index says about the terms of a filter.
 
 use futures::future::{BoxFuture, join_all};
+use postino_message::text::Place;
 use postino_proto::store::v1::{FindTextRequest, TextMatches, TextNeedle, TextScope};
 use postino_proto::uid_set;
 use roaring::RoaringBitmap;
 
 use super::filter::Content;
-use super::terms::{Place, Term};
+use super::terms::Term;
 use crate::call::Call;
 use crate::index::Email;
 
@@ -54,7 +55,7 @@ impl Narrowed {
 }
 
 fn is_asked(term: &Term) -> bool {
-    !term.finder.needle().is_empty()
+    !term.needle.is_empty()
 }
 
 /// The index keeps file names with all other header text. This last needle excludes most messages
@@ -62,7 +63,7 @@ fn is_asked(term: &Term) -> bool {
 fn named_parts(terms: &[Term]) -> Option<TextNeedle> {
     let is_needed = terms
         .iter()
-        .any(|term| term.places.contains(&Place::FileName));
+        .any(|term| term.needle.places().contains(&Place::FileName));
     is_needed.then(|| TextNeedle {
         scope: TextScope::Header.into(),
         text: "name".to_owned(),
@@ -103,8 +104,8 @@ fn by_term(terms: &[Term], mut answers: &[TextMatches]) -> Option<Vec<Option<Mat
             continue;
         }
         let mut matches = Matches::default();
-        let own = answers.split_off(..term.places.len())?;
-        for (place, answer) in term.places.iter().zip(own) {
+        let own = answers.split_off(..term.needle.places().len())?;
+        for (place, answer) in term.needle.places().iter().zip(own) {
             let mut possible = uid_set::decode(&answer.possible).ok()?;
             if *place == Place::FileName {
                 // Never certain: the match may be elsewhere in a header.

@@ -9,7 +9,7 @@ use postino_client::CallError;
 use postino_jmap::query::Comparator;
 use postino_jmap::{Arguments, MethodError};
 use postino_message::decode::decode_text;
-use postino_message::text::casemap;
+use postino_message::text::sort_key;
 use postino_message::{AddressItem, addresses, first_field};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
@@ -32,8 +32,6 @@ pub(crate) const PROPERTIES: [&str; 9] = [
     "someInThreadHaveKeyword",
 ];
 
-/// Bytes of a name or subject that are compared.
-const MAX_TEXT: usize = 128;
 /// Emails whose headers are in memory at the same time.
 const BATCH: usize = 512;
 
@@ -61,12 +59,6 @@ impl SortKeys {
     }
 }
 
-fn collate(text: &str) -> Box<str> {
-    // i;unicode-casemap orders by upper case.
-    let text = casemap(&text[..text.floor_char_boundary(MAX_TEXT)]);
-    text.to_uppercase().into()
-}
-
 /// The name of a field's first address, or else the address.
 fn first_address(header: &[u8], field: &str) -> Box<str> {
     let value = first_field(header, field).map(|field| field.unfolded());
@@ -74,10 +66,10 @@ fn first_address(header: &[u8], field: &str) -> Box<str> {
         if let AddressItem::Mailbox(mailbox) = item {
             let name = mailbox.name.as_deref().map(decode_text).unwrap_or_default();
             if !name.is_empty() {
-                return collate(&name);
+                return sort_key(&name).into();
             }
             let address = [mailbox.local, mailbox.domain.unwrap_or_default()].join(&b'@');
-            return collate(&String::from_utf8_lossy(&address));
+            return sort_key(&String::from_utf8_lossy(&address)).into();
         }
     }
     Box::default()
@@ -89,7 +81,7 @@ impl HeaderKeys {
             sent: stored.record.sent_seconds,
             from: first_address(header, "From"),
             to: first_address(header, "To"),
-            subject: collate(&stored.record.subject_base),
+            subject: sort_key(&stored.record.subject_base).into(),
         }
     }
 

@@ -117,7 +117,7 @@ async fn fetch(
 
 impl Stored {
     /// A range, if it came with the record.
-    pub(super) fn cached(&self, range: ByteRange) -> Option<Bytes> {
+    fn cached(&self, range: ByteRange) -> Option<Bytes> {
         if range.is_empty() {
             return Some(Bytes::new());
         }

@@ -2,9 +2,8 @@
 
 use std::ops::Range;
 
-use memchr::memmem::Finder;
 use postino_jmap::MethodError;
-use postino_message::text::casemap;
+use postino_message::text::{Needle, Place, casemap};
 use postino_proto::store::v1::{TextNeedle, TextScope};
 
 /// Pairs of term and place in one filter: `FindText` takes 256 needles, and `narrow` adds one.
@@ -12,43 +11,31 @@ const MAX_NEEDLES: usize = 255;
 /// Bytes of one condition's text.
 const MAX_TEXT: usize = 4096;
 
-/// Where a term is looked for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Place {
-    /// A header field, by its name in lower case.
-    Field(String),
-    Body,
-    /// The file name of a part.
-    FileName,
-}
-
-impl Place {
-    /// The places of the condition `text`.
-    pub(super) fn of_text() -> Vec<Self> {
-        let fields = ["from", "to", "cc", "bcc", "subject"].map(|is| Self::Field(is.to_owned()));
-        fields
-            .into_iter()
-            .chain([Self::Body, Self::FileName])
-            .collect()
-    }
+/// The places of the condition `text`.
+pub(super) fn text_places() -> Vec<Place> {
+    let fields = ["from", "to", "cc", "bcc", "subject"].map(|is| Place::Field(is.to_owned()));
+    fields
+        .into_iter()
+        .chain([Place::Body, Place::FileName])
+        .collect()
 }
 
 /// A text that one of its places must contain.
 pub(crate) struct Term {
     text: String,
-    /// Finds it in casemapped text. An empty needle asks whether a field exists.
-    pub(crate) finder: Finder<'static>,
-    pub(crate) places: Vec<Place>,
+    /// An empty needle asks whether a field exists.
+    pub(crate) needle: Needle,
 }
 
 impl Term {
     /// The questions for the store's index, one for each place.
     pub(super) fn needles(&self) -> impl Iterator<Item = TextNeedle> {
-        self.places.iter().map(|place| {
+        self.needle.places().iter().map(|place| {
             let (scope, field) = match place {
                 Place::Field(name) => (TextScope::Field, name.clone()),
                 Place::Body => (TextScope::Body, String::new()),
                 Place::FileName => (TextScope::Header, String::new()),
+                _ => (TextScope::All, String::new()),
             };
             TextNeedle {
                 scope: scope.into(),
@@ -105,11 +92,15 @@ impl Terms {
 
     fn push(&mut self, text: String, places: &[Place]) -> Result<(), MethodError> {
         self.0.push(Term {
-            finder: Finder::new(&casemap(&text)).into_owned(),
+            needle: Needle::new(&text, places.to_vec()),
             text,
-            places: places.to_vec(),
         });
-        match self.0.iter().map(|term| term.places.len()).sum::<usize>() {
+        match self
+            .0
+            .iter()
+            .map(|term| term.needle.places().len())
+            .sum::<usize>()
+        {
             ..=MAX_NEEDLES => Ok(()),
             _ => Err(too_much()),
         }
