@@ -7,6 +7,7 @@
 //! - [`Connection`] is one client, in plain text or TLS; [`Wire`] adds buffers that exist only
 //!   while there is something in them, and `STARTTLS`.
 //! - [`tls`] loads certificates or makes one; [`ClientTls`] is the other side, for outbound mail.
+//! - [`http_client`] sends an HTTP request on a [`Connection`].
 //! - [`serve_grpc`] and [`serve_http`] run our own services and the health endpoint. gRPC has TLS of
 //!   its own, with certificates of both sides: `postino_tls`.
 
@@ -19,6 +20,7 @@ mod grpc;
 mod handshake_cause;
 mod health;
 mod http;
+pub mod http_client;
 mod limits;
 mod listener_metrics;
 mod listeners;

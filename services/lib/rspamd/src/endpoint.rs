@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use hyper::Uri;
+use http::Uri;
 use serde::{Deserialize, Serialize};
 
 /// The text is not the URL of a worker.

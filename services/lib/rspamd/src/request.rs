@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
-use http_body_util::{BodyExt, Limited, StreamBody};
-use hyper::body::Frame;
-use hyper::header::HOST;
-use hyper::{HeaderMap, StatusCode};
-use hyper_util::rt::TokioIo;
+use http::header::HOST;
+use http::{HeaderMap, StatusCode};
+use postino_net::Connection;
+use postino_net::http_client::{self, Body};
 use serde::Deserialize;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
@@ -141,33 +140,24 @@ async fn post(
     let stream = TcpStream::connect(endpoint.authority()).await;
     let stream = stream.map_err(broken)?;
     stream.set_nodelay(true).map_err(broken)?;
-    let mut request = hyper::Request::post(path)
+    let connection = Connection::plain(stream).map_err(broken)?;
+    let mut request = http::Request::post(path)
         .header(HOST, endpoint.authority())
-        .body(StreamBody::new(Box::pin(frames(body))))
+        .body(Body::stream(Box::pin(frames(body))))
         .map_err(broken)?;
     request.headers_mut().extend(headers);
-    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
-    let (mut sender, connection) = handshake.await.map_err(broken)?;
-    let response = async {
-        let response = sender.send_request(request).await.map_err(broken)?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), MAX_RESPONSE).collect();
-        let body = body.await.map_err(broken)?.to_bytes();
-        Ok(Response { status, body })
-    };
-    tokio::pin!(response);
-    tokio::select! {
-        response = &mut response => response,
-        // The response, or the error, is still to be read from the closed connection's buffer.
-        _ = connection => response.await,
-    }
+    let response = http_client::send(connection, request, None).await;
+    let response = response.map_err(broken)?;
+    let status = response.status();
+    let body = response.body(MAX_RESPONSE).await.map_err(broken)?;
+    Ok(Response { status, body })
 }
 
 /// The body. It fails if the sender is dropped early, so that rspamd never takes a part for the whole.
-fn frames(chunks: mpsc::Receiver<Option<Bytes>>) -> impl Stream<Item = io::Result<Frame<Bytes>>> {
+fn frames(chunks: mpsc::Receiver<Option<Bytes>>) -> impl Stream<Item = io::Result<Bytes>> {
     futures::stream::unfold(chunks, |mut chunks| async move {
         let frame = match chunks.recv().await {
-            Some(chunk) => Ok(Frame::data(chunk?)),
+            Some(chunk) => Ok(chunk?),
             None => Err(io::ErrorKind::UnexpectedEof.into()),
         };
         Some((frame, chunks))

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hyper::header::HeaderValue;
-use hyper::{HeaderMap, StatusCode};
+use http::header::HeaderValue;
+use http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

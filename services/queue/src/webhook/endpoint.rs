@@ -5,12 +5,10 @@ use std::path::PathBuf;
 
 use aws_lc_rs::hmac;
 use bytes::Bytes;
-use http_body_util::Full;
-use hyper::client::conn::http1;
-use hyper::header::{CONTENT_TYPE, HOST, USER_AGENT};
-use hyper::{Request, Uri};
-use hyper_util::rt::TokioIo;
+use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
+use http::{Request, Uri};
 use postino_config::SecretRef;
+use postino_net::http_client::{self, Body};
 use postino_net::{ClientTls, Connection, Verification};
 use tokio::net::TcpStream;
 
@@ -83,18 +81,14 @@ impl Endpoint {
             .header(CONTENT_TYPE, "application/json")
             .header("postino-timestamp", timestamp)
             .header("postino-signature", format!("v1={signature}"))
-            .body(Full::new(Bytes::from(body)))?;
+            .body(Body::full(Bytes::from(body)))?;
         let stream = TcpStream::connect((url.host.as_str(), url.port)).await?;
         let mut connection = Connection::plain(stream)?;
         if url.is_tls {
             let verification = Verification::Name(url.host.clone());
             connection = self.tls.connect(connection, &verification).await?;
         }
-        let (mut sender, driver) = http1::handshake(TokioIo::new(connection)).await?;
-        // Dropped with this future, which closes the connection.
-        let mut tasks = tokio::task::JoinSet::new();
-        tasks.spawn(driver);
-        let status = sender.send_request(request).await?.status();
+        let status = http_client::send(connection, request, None).await?.status();
         match status.is_success() {
             true => Ok(()),
             false => Err(format!("HTTP status {status}").into()),

@@ -10,9 +10,7 @@ use futures::FutureExt as _;
 use futures::future::select_ok;
 use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, StatusCode};
-use http_body_util::{BodyExt as _, Empty, Limited};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use postino_net::http_client::{self, Body};
 use postino_net::{ClientTls, Connection, Verification};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -79,26 +77,19 @@ async fn connect_after(delay: Duration, address: IpAddr, port: u16) -> std::io::
 }
 
 async fn get(connection: Connection, host: &str) -> Result<Bytes, FetchError> {
-    let (mut sender, driver) = http1::Builder::new()
-        .max_buf_size(MAX_SIZE)
-        .handshake(TokioIo::new(connection))
-        .await?;
-    // Dropped with this future, which closes the connection.
-    let mut tasks = tokio::task::JoinSet::new();
-    tasks.spawn(driver);
     let request = Request::get("/.well-known/mta-sts.txt")
         .header(HOST, host)
         .header(USER_AGENT, "Postino")
-        .body(Empty::<Bytes>::new())?;
-    let (head, body) = sender.send_request(request).await?.into_parts();
-    if head.status != StatusCode::OK {
-        return Err(format!("HTTP status {}", head.status).into());
+        .body(Body::default())?;
+    let response = http_client::send(connection, request, Some(MAX_SIZE)).await?;
+    if response.status() != StatusCode::OK {
+        return Err(format!("HTTP status {}", response.status()).into());
     }
     // RFC 8461 section 3.2: other types may be content that users of the web server control.
-    let media_type = head.headers.get(CONTENT_TYPE);
+    let media_type = response.headers().get(CONTENT_TYPE);
     let media_type = media_type.and_then(|value| value.to_str().ok()?.split(';').next());
     if !media_type.is_some_and(|found| found.trim().eq_ignore_ascii_case("text/plain")) {
         return Err("the media type is not text/plain".into());
     }
-    Ok(Limited::new(body, MAX_SIZE).collect().await?.to_bytes())
+    Ok(response.body(MAX_SIZE).await?)
 }
