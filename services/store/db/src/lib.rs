@@ -3,7 +3,8 @@
 //! [`Db`] is a cheap handle. Everything that belongs to a shard lies under its
 //! [`Space`], so that a shard is a range; everything of one kind lies in its
 //! [`Family`], so that each kind is stored the way it is used. Reads go through
-//! [`Read`], which the database and a consistent [`Snapshot`] share.
+//! [`Read`], which the database and a consistent [`Snapshot`] share. Message bodies are read and
+//! written through [`Bodies`].
 //!
 //! ```
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -31,6 +32,7 @@
 //! order in which they were written.
 
 mod batch;
+mod bodies;
 mod budget;
 mod deleted;
 mod error;
@@ -55,6 +57,7 @@ use rocksdb::DBRecoveryMode;
 use tokio::sync::watch;
 
 pub use batch::WriteBatch;
+pub use bodies::{Bodies, BodyBatch, BodyId};
 use deleted::Deleted;
 pub use error::DbError;
 pub use family::Family;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
-use postino_store_db::{Db, Family, KeyRange, Read, Space, Step};
+use postino_store_db::{Bodies, Db, Family, KeyRange, Read, Space, Step};
 use postino_types::ShardId;
 
 use super::codec;
@@ -155,7 +155,7 @@ impl RaftLogStorage<Config> for LogStore {
         let mut batch = self.db.batch();
         batch.delete_range(Family::Log, &tail);
         // Entries that are truncated were never applied, so nothing refers to their bodies.
-        batch.delete_range(Family::Bodies, &tail);
+        Bodies::of(space).truncate(&mut batch, from);
         self.db.step(Step::Truncate, |db| db.write(batch))?;
         self.retention.truncated(from);
         Ok(())

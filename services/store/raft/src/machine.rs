@@ -83,7 +83,7 @@ pub struct BodyRef {
 }
 
 impl BodyRef {
-    /// Its key in [`Family::Bodies`], in the shard's current space.
+    /// The key of its row, in the shard's current space.
     pub fn key(self, space: Space) -> Key {
         debug_assert_eq!(space.shard(), self.shard);
         rows::body_key(space, self.index, self.number)

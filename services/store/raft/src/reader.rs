@@ -7,7 +7,9 @@ use std::ops::{Bound, RangeBounds};
 use futures::{Stream, stream};
 use openraft::storage::RaftLogReader;
 use openraft::{EntryPayload, OptionalSend};
-use postino_store_db::{Db, DbError, Family, KeyRange, Read, Snapshot, Space, last_u64};
+use postino_store_db::{
+    Bodies, BodyId, Db, DbError, Family, KeyRange, Read, Snapshot, Space, last_u64,
+};
 use postino_types::ShardId;
 
 use super::codec;
@@ -114,8 +116,8 @@ fn join_bodies(view: &Snapshot<'_>, space: Space, entry: &mut Entry) -> io::Resu
     };
     for (number, command) in (0_u32..).zip(&mut batch.commands) {
         if let Body::Stored(len) = command.body {
-            let key = rows::body_key(space, index, number);
-            command.body = match view.get(Family::Bodies, key)? {
+            let id = BodyId::new(index, number);
+            command.body = match Bodies::of(space).get(view, id)? {
                 Some(body) if body.len() as u64 == len => Body::Inline(body),
                 None if applied_index(view, space)? >= index => Body::Gone(len),
                 _ => {

@@ -13,7 +13,7 @@
 //! vote twice in a term. So does the place where the log of a node that has let its
 //! rows go must be again before it votes (`release`).
 
-use postino_store_db::{Family, Key, Space, WriteBatch};
+use postino_store_db::{Bodies, BodyId, Family, Key, Space, WriteBatch};
 use postino_types::ShardId;
 use prost::Message;
 
@@ -34,7 +34,7 @@ pub(crate) fn log_key(space: Space, index: u64) -> Key {
 
 /// Where a body lies; `number` counts the commands of its entry from zero.
 pub fn body_key(space: Space, index: u64, number: u32) -> Key {
-    space.key().u64(index).u32(number)
+    Bodies::of(space).key(BodyId::new(index, number))
 }
 
 pub(crate) fn vote_key(shard: ShardId) -> Key {
@@ -117,7 +117,7 @@ pub(crate) fn put_entry(
             match &command.body {
                 Body::None | Body::Gone(_) => {}
                 Body::Inline(body) => {
-                    batch.put(Family::Bodies, body_key(space, index, number), body);
+                    Bodies::of(space).put(batch, BodyId::new(index, number), body);
                     bodies += body.len() as u64;
                 }
                 // Only the lean reader makes such entries, and it feeds apply alone.

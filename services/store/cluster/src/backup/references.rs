@@ -5,10 +5,10 @@
 //! memory at once; then they are gone through in windows of places, with a pass over the file each.
 
 use bytes::Bytes;
-use postino_store_db::{DbError, Family};
+use postino_store_db::{BodyId, DbError, Family};
 use postino_store_state::model::email::EmailRow;
 use postino_store_state::model::spool::{BodyPart, LetterRow};
-use postino_store_state::model::{RowKind, decode, last_u32, last_u64};
+use postino_store_state::model::{RowKind, decode};
 
 /// References held at once: 24 bytes each.
 const AT_ONCE: usize = 4 << 20;
@@ -147,8 +147,7 @@ fn missing((index, number): Place) -> String {
 
 /// The place in the key of a body.
 pub(super) fn place(key: &[u8]) -> Result<Place, DbError> {
-    let number = last_u32(key)?;
-    Ok((last_u64(&key[..key.len() - 4])?, number))
+    BodyId::of_key(key).map(|id| (id.index, id.number))
 }
 
 /// What a row refers to.

@@ -4,8 +4,8 @@ use std::vec::IntoIter;
 
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::snapshot_part::Part;
+use postino_store_db::{Bodies, DbError, WriteBatch};
 use postino_store_db::{Db, Family, KeyRange, NewGeneration, Read, Snapshot, SortedFiles, Space};
-use postino_store_db::{DbError, WriteBatch};
 use postino_types::ShardId;
 use tokio::sync::mpsc;
 
@@ -115,13 +115,12 @@ fn keep_tail(
         return Ok(());
     }
     let skip = old.key().as_slice().len();
-    for family in [Family::Log, Family::Bodies] {
-        let tail = KeyRange::prefix(old.key()).from(rows::log_key(old, last.index + 1));
-        let mut rows = view.scan_once(family, tail);
-        while let Some((key, value)) = rows.advance()? {
-            batch.put(family, new.key().bytes(&key[skip..]), value);
-        }
+    let tail = KeyRange::prefix(old.key()).from(rows::log_key(old, last.index + 1));
+    let mut rows = view.scan_once(Family::Log, tail);
+    while let Some((key, value)) = rows.advance()? {
+        batch.put(Family::Log, new.key().bytes(&key[skip..]), value);
     }
+    Bodies::of(old).copy_tail(view, last.index + 1, Bodies::of(new), batch)?;
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::snapshot_part::Part;
-use postino_store_db::{Db, Family, KeyRange, Read, Snapshot, Space};
+use postino_store_db::{Bodies, Db, Family, KeyRange, Read, Snapshot, Space};
 use postino_types::ShardId;
 use tokio::sync::{mpsc, oneshot};
 
@@ -113,13 +113,13 @@ fn send(
     let mut writer = PartWriter::new(parts);
     let everything = KeyRange::prefix(space.key());
     // Bodies of entries that are not applied belong to the log.
-    let bodies = everything.clone().below(space.key().u64(last.index + 1));
-    let bodies = match bodies_after {
-        0 => bodies,
-        last => bodies.from(space.key().u64(last.saturating_add(1))),
+    let first = match bodies_after {
+        0 => 0,
+        after => after.saturating_add(1),
     };
+    let bodies = Bodies::of(space).rows(first, last.index);
     let state = Family::STATE.map(|family| (family, everything.clone()));
-    for (family, range) in state.into_iter().chain([(Family::Bodies, bodies)]) {
+    for (family, range) in state.into_iter().chain([bodies]) {
         let skip = space.key().as_slice().len();
         let mut rows = view.scan_once(family, range);
         while let Some((key, value)) = rows.advance()? {

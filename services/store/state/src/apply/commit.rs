@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{RefusalKind, Refused};
-use postino_store_db::{Db, DbError, Family, Key, Space, WriteBatch};
-use postino_store_raft::{ApplyHalt, CommittedEntry, body_key};
+use postino_store_db::{Bodies, BodyId, Db, DbError, Family, Key, Space, WriteBatch};
+use postino_store_raft::{ApplyHalt, CommittedEntry};
 use postino_types::ShardId;
 
 use super::catalog::Pending;
@@ -172,7 +172,7 @@ impl<'a> Commit<'a> {
         }
         self.rows.write_into(batch);
         for (index, number) in self.gone {
-            batch.delete(Family::Bodies, body_key(space, index, number));
+            Bodies::of(space).delete(batch, BodyId::new(index, number));
         }
         self.news
     }

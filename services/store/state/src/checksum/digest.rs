@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use postino_proto::store::v1 as proto;
-use postino_store_db::{DbError, Family, KeyRange, Snapshot, Space};
+use postino_store_db::{Bodies, DbError, Family, KeyRange, Snapshot, Space};
 use postino_store_raft::hash_row;
 
 /// A change of what goes into a checksum raises it.
@@ -60,9 +60,8 @@ pub(super) fn digest(
     let Some(rows) = sum_up(view, space, &state(space), go_on)? else {
         return Ok(None);
     };
-    let end = space.key().u64(bodies_upto.saturating_add(1));
-    let bodies = KeyRange::prefix(space.key()).below(end);
-    let bodies = sum_up(view, space, &[(Family::Bodies, bodies)], go_on)?;
+    let bodies = Bodies::of(space).rows(0, bodies_upto);
+    let bodies = sum_up(view, space, &[bodies], go_on)?;
     Ok(bodies.map(|bodies| Checksum { rows, bodies }))
 }
 
