@@ -36,6 +36,8 @@ fn closed() -> (tokio::net::TcpSocket, std::net::SocketAddr) {
     let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
     let any = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
     socket.bind(any).expect("bound");
+    // A server of the test may listen there later.
+    socket.set_reuseaddr(true).expect("an option");
     let address = socket.local_addr().expect("an address");
     (socket, address)
 }
@@ -464,7 +466,7 @@ async fn an_eight_bit_letter_that_cannot_be_converted_needs_a_server_that_takes_
 
 #[tokio::test]
 async fn a_letter_for_a_dead_site_has_a_reason_and_a_retry_is_tried_at_once() {
-    let (held, address) = closed();
+    let (_held, address) = closed();
     let (store, queue) = start_remote(patient(), &[address]);
     let tried = store.spool("a@example.org", &["x@remote.example"], LETTER);
     let state = |id| store.letter_of(id).recipients.remove(0);
@@ -479,7 +481,6 @@ async fn a_letter_for_a_dead_site_has_a_reason_and_a_retry_is_tried_at_once() {
         "{:?}",
         state(waiting)
     );
-    drop(held);
     let server = MailServer::start_at(address, Manners::default()).await;
     store.retry(tried);
     until("it is settled", || store.is_settled(tried)).await;

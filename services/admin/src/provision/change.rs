@@ -331,10 +331,10 @@ mod tests {
 
     #[tokio::test]
     async fn an_import_stops_when_the_system_is_unreachable() {
-        let closed = std::net::TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap();
+        // Bound but not listening: connections are refused, and no other test gets the port.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let closed = socket.local_addr().unwrap();
         let channels = Channels::new(GrpcConfig::default());
         let admin = AdminClient::new(
             vec![format!("http://{closed}")],
