@@ -4,8 +4,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-/// How often a condition is looked at.
-const INTERVAL: Duration = Duration::from_millis(20);
+/// The shortest pause between two probes.
+const MIN_PAUSE: Duration = Duration::from_millis(20);
+/// The longest pause between two probes.
+const MAX_PAUSE: Duration = Duration::from_millis(200);
 
 /// Asks `probe` until it gives a value; an error names `what` once `limit` has passed.
 pub async fn until<T>(
@@ -17,10 +19,12 @@ pub async fn until<T>(
     while start.elapsed() < limit {
         // A probe that hangs must not outlive the deadline.
         let left = limit.saturating_sub(start.elapsed());
+        let probed = Instant::now();
         if let Ok(Some(value)) = tokio::time::timeout(left, probe()).await {
             return Ok(value);
         }
-        tokio::time::sleep(INTERVAL).await;
+        // A probe that starts a process must leave CPU time to the servers.
+        tokio::time::sleep((probed.elapsed() * 8).clamp(MIN_PAUSE, MAX_PAUSE)).await;
     }
     bail!("not within {limit:?}: {what}")
 }
