@@ -26,17 +26,15 @@ dir=$(mktemp -d)
 chmod 755 "$dir"
 
 postino_pid=
+ports_pid=
 finish() {
     [ -z "$postino_pid" ] || kill "$postino_pid" 2>/dev/null || true
     tests/peers.sh stop "$dir/peer" || true
+    [ -z "$ports_pid" ] || kill "$ports_pid" 2>/dev/null || true
     wait
     rm -rf "$dir"
 }
 trap finish EXIT
-
-free_port() {
-    python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'
-}
 
 # Postino, with as many accounts as the peers have.
 flags=()
@@ -54,7 +52,8 @@ for n in $(seq 0 $((accounts - 1))); do echo "u$n@peer.test,pw"; done >"$dir/acc
 "$bin/postino" account import "$dir/accounts.csv" --data "$dir/postino"
 
 # The peers.
-peer_smtp=$(free_port) peer_imap=$(free_port) peer_lmtp=$(free_port)
+read -r peer_smtp peer_imap peer_lmtp < <(exec python3 tests/chart/ports.py 3)
+ports_pid=$!
 tests/peers.sh start "$dir/peer" "$peer_smtp" "$peer_imap" "$peer_lmtp"
 
 load() { "$bin/load" smtp "$1" --imap "$2" --account-count "$accounts" --messages "$3" "${@:4}"; }

@@ -30,11 +30,9 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT TERM
 
-read -r otlp ui smtp < <(python3 -c '
-import socket
-sockets = [socket.socket() for _ in range(3)]
-for s in sockets: s.bind(("127.0.0.1", 0))
-print(*("127.0.0.1:%d" % s.getsockname()[1] for s in sockets))')
+read -r otlp ui smtp < <(exec python3 tests/chart/ports.py 3)
+pids+=($!)
+otlp=127.0.0.1:$otlp ui=127.0.0.1:$ui smtp=127.0.0.1:$smtp
 "$CARGO_TARGET_DIR/jaeger/debug/postino-jaeger" "$otlp" "$ui" &
 pids+=($!)
 flags=()

@@ -1,8 +1,6 @@
 """The pods of the chart as processes on loopback, with the settings that were rendered for them."""
-import contextlib
 import json
 import os
-import socket
 import subprocess
 import tempfile
 import time
@@ -10,6 +8,7 @@ import urllib.error
 import urllib.request
 
 import binary
+import ports
 
 # For anything that is waited for.
 PATIENCE = 60
@@ -17,13 +16,6 @@ PATIENCE = 60
 ELSEWHERE = "elsewhere.example"
 GRPC = ("store", "routing", "queue")
 CLIENTS = {"ingress": ("smtp", "submission", "submissions"), "access": ("imap", "imaps", "pop3", "pop3s")}
-
-
-def free_ports(count):
-    """Ports that nobody uses now."""
-    with contextlib.ExitStack() as stack:
-        held = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [one.getsockname()[1] for one in held]
 
 
 def until(what, condition, patience=PATIENCE):
@@ -69,7 +61,7 @@ class Processes:
         self.certificates = os.path.join(self.scratch.name, "certificates")
         binary.run("certificates", self.certificates)
         self.running = {}
-        *self.store_ports, self.routing_port, self.queue_port = free_ports(stores + 2)
+        *self.store_ports, self.routing_port, self.queue_port = ports.reserve(stores + 2)
         self.stores = [f"http://127.0.0.1:{port}" for port in self.store_ports]
 
     def start(self, role, number=0):

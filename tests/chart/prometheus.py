@@ -3,6 +3,7 @@ import json
 import subprocess
 import tempfile
 
+import ports
 import processes
 
 
@@ -14,7 +15,7 @@ def start(stack, program, pods, seconds):
     with open(f"{scratch}/prometheus.yml", "w") as file:
         json.dump({"global": {"scrape_interval": f"{seconds}s"},
                    "scrape_configs": [{"job_name": "postino", "static_configs": targets}]}, file)
-    port, = processes.free_ports(1)
+    port, = ports.reserve(1)
     log = stack.enter_context(open(f"{scratch}/log", "w"))
     stack.callback(processes.end, subprocess.Popen(
         [program, f"--config.file={scratch}/prometheus.yml", f"--storage.tsdb.path={scratch}/data",

@@ -20,6 +20,7 @@ import unittest
 
 import api
 import chart
+import ports
 import processes
 
 ENABLED = {"rspamd": {"enabled": True}}
@@ -141,7 +142,7 @@ class Running(unittest.TestCase):
                 "options.inc": 'disable_hyperscan = true; url_tld = "$LOCAL_CONFDIR/local.d/suffixes";',
                 "suffixes": "net\norg\n",
                 "classifier-bayes.conf": "expire = 8640000; min_learns = 1;"}}})
-        cls.scanner, cls.controller, cls.valkey = processes.free_ports(3)
+        cls.scanner, cls.controller, cls.valkey = ports.reserve(3)
         cls.mount_volumes()
         paths = {"LOCAL_CONFDIR": "etc/rspamd", "DBDIR": "var/lib/rspamd", "RUNDIR": "tmp"}
         variables = [f"--var={name}={cls.root / path}" for name, path in paths.items()]
