@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,9 +11,15 @@ use rustix::process::Signal;
 use serde::Deserialize;
 use tempfile::TempDir;
 
+use crate::port::Port;
 use crate::process::{binary, is_alive, signal, tail, top};
 use crate::program::{Output, run};
 use crate::wait::{seconds, until};
+
+/// The roles that `cluster.sh` starts.
+const ROLES: [&str; 5] = ["store", "routing", "queue", "ingress", "access"];
+/// The highest number that a process of a role can have.
+const MAX_PER_ROLE: usize = 20;
 
 /// A process as `cluster.json` describes it.
 #[derive(Debug, Clone, Deserialize)]
@@ -83,7 +89,8 @@ impl Builder {
         self
     }
 
-    /// Where processes run that do not run at 127.0.0.1, as `cluster.sh up --hosts` reads it.
+    /// Where processes run, as `cluster.sh up --hosts` reads it. By default all run at a loopback
+    /// address that only this cluster uses, so the ports of a stopped process stay free.
     pub fn hosts(mut self, lines: &str) -> Self {
         self.hosts = lines.to_owned();
         self
@@ -125,13 +132,15 @@ impl Builder {
         let cluster = Cluster {
             directory,
             environment,
+            port: Port::reserve()?,
         };
-        let mut arguments = Vec::new();
-        if !self.hosts.is_empty() {
-            let path = cluster.path().join("where");
-            fs::write(&path, self.hosts)?;
-            arguments.extend(["--hosts".to_owned(), path.to_string_lossy().into_owned()]);
-        }
+        let hosts = match self.hosts.is_empty() {
+            true => all_at(cluster.port.private_host()),
+            false => self.hosts,
+        };
+        let path = cluster.path().join("where");
+        fs::write(&path, hosts)?;
+        let mut arguments = vec!["--hosts".to_owned(), path.to_string_lossy().into_owned()];
         if let Some(backup) = self.restore {
             arguments.extend([
                 "--restore".to_owned(),
@@ -152,10 +161,18 @@ impl Builder {
     }
 }
 
+/// A hosts file that puts every process at one address.
+fn all_at(host: Ipv4Addr) -> String {
+    let lines = |role| (1..=MAX_PER_ROLE).map(move |n| format!("{role}-{n} {host}\n"));
+    ROLES.into_iter().flat_map(lines).collect()
+}
+
 /// A running cluster. Ended when dropped.
 pub struct Cluster {
     directory: TempDir,
     environment: Vec<String>,
+    /// Reserves the cluster's loopback address.
+    port: Port,
 }
 
 impl Cluster {

@@ -1,7 +1,7 @@
 //! A real DNS server (unbound) on loopback that answers for the zones of a test.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -9,6 +9,7 @@ use anyhow::Result;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
+use crate::port::Port;
 use crate::process::Process;
 use crate::wait::{seconds, until};
 
@@ -17,6 +18,8 @@ pub struct Dns {
     process: Process,
     address: SocketAddr,
     directory: TempDir,
+    /// `None` if the caller chose the address.
+    port: Option<Port>,
 }
 
 impl Dns {
@@ -28,13 +31,18 @@ impl Dns {
 
     /// Serves the zones in `zones`, a part of unbound.conf.
     pub async fn serve(zones: &str) -> Result<Self> {
-        Self::serve_at(free()?, zones).await
+        let port = Port::reserve_with_udp()?;
+        let mut dns = Self::serve_at(port.address(), zones).await?;
+        dns.port = Some(port);
+        Ok(dns)
     }
 
     /// Restarts at the same address with other zones.
     pub async fn serve_again(&mut self, zones: &str) -> Result<()> {
         self.process.kill()?;
+        let port = self.port.take();
         *self = Self::serve_at(self.address, zones).await?;
+        self.port = port;
         Ok(())
     }
 
@@ -70,10 +78,11 @@ impl Dns {
     /// Serves zone files, by the names of their zones, with Knot. Unlike unbound's own zones, it gives
     /// complete DNSSEC proofs.
     pub async fn knot(zones: &[(String, PathBuf)]) -> Result<Self> {
-        let (directory, address) = (TempDir::with_prefix("postino-dns-")?, free()?);
+        let directory = TempDir::with_prefix("postino-dns-")?;
+        let port = Port::reserve_with_udp()?;
         let mut text = format!(
             "server:\n  listen: 127.0.0.1@{}\n  rundir: {dir}\ndatabase:\n  storage: {dir}\nzone:\n",
-            address.port(),
+            port.number(),
             dir = directory.path().display(),
         );
         for (name, file) in zones {
@@ -83,7 +92,8 @@ impl Dns {
         fs::write(&configuration, text)?;
         let mut command = Command::new("/usr/sbin/knotd");
         command.arg("-c").arg(&configuration);
-        let dns = Self::run(command, address, directory).await?;
+        let mut dns = Self::run(command, port.address(), directory).await?;
+        dns.port = Some(port);
         let loaded = async || {
             let count = dns.process.output().matches("] loaded, serial").count();
             (count == zones.len()).then_some(())
@@ -99,6 +109,7 @@ impl Dns {
             process,
             address,
             directory,
+            port: None,
         };
         let process = &mut dns.process;
         let up = until("the name server answers", seconds(20), async || {
@@ -128,17 +139,6 @@ impl Dns {
     /// Where it answers, by UDP and TCP.
     pub fn address(&self) -> SocketAddr {
         self.address
-    }
-}
-
-/// A port that is free now, for TCP and for UDP: unbound cannot bind port 0 and say which it got.
-fn free() -> Result<SocketAddr> {
-    loop {
-        let listener = TcpListener::bind("127.0.0.1:0")?;
-        let address = listener.local_addr()?;
-        if UdpSocket::bind(address).is_ok() {
-            return Ok(address);
-        }
     }
 }
 

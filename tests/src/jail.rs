@@ -89,8 +89,17 @@ impl Jail {
     pub fn copy(&self, outside: &Path, inside: &str) -> Result<()> {
         self.copy_place(inside)?;
         if !self.path(inside).exists() {
-            fs::copy(outside, self.path(inside))
-                .with_context(|| format!("{} to {inside}", outside.display()))?;
+            // Not `fs::copy`: a child that another thread starts would inherit the open file, and
+            // executing the copy could then fail with ETXTBSY.
+            let mut copy = Command::new("cp");
+            copy.arg("--preserve=mode")
+                .arg(outside)
+                .arg(self.path(inside));
+            ensure!(
+                copy.status()?.success(),
+                "{} to {inside}",
+                outside.display()
+            );
         }
         Ok(())
     }

@@ -21,6 +21,7 @@ pub mod otlp;
 pub mod pebble;
 pub mod pki;
 pub mod policy_host;
+pub mod port;
 pub mod postfix;
 pub mod process;
 pub mod program;

@@ -2,7 +2,7 @@
 //! STARTTLS, and hands the mail of `example.org` on to a given host.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Stdio;
 
@@ -10,6 +10,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::certificate;
 use crate::jail::{Jail, SERVER, unpacked};
+use crate::port::Port;
 use crate::process::Process;
 use crate::smtp::Smtp;
 use crate::wait::{seconds, until};
@@ -18,7 +19,7 @@ use crate::wait::{seconds, until};
 pub struct Mta {
     /// Ended before its directory goes.
     process: Process,
-    address: SocketAddr,
+    port: Port,
     jail: Jail,
 }
 
@@ -35,11 +36,11 @@ impl Mta {
         jail.directory("/tls", Some(SERVER))?;
         certificate::make(&jail.path("/tls"), &format!("mx.{domain}")).await?;
         std::os::unix::fs::chown(jail.path("/tls/key.pem"), Some(SERVER), Some(SERVER))?;
-        let address = free()?;
-        jail.write("/etc/exim4/exim4.conf", &exim(domain, address, next))?;
+        let port = Port::reserve()?;
+        jail.write("/etc/exim4/exim4.conf", &exim(domain, port.address(), next))?;
         let mut command = jail.command("/usr/sbin/exim4");
         command.args(["-bdf", "-oP", "/var/spool/exim4/pid"]);
-        Self::start(jail, command, address).await
+        Self::start(jail, command, port).await
     }
 
     /// OpenSMTPD, which takes mail for `far@` and `root@` of `domain`, and gives mail for
@@ -65,23 +66,20 @@ impl Mta {
         jail.directory("/box", Some(103))?;
         jail.directory("/tls", None)?;
         certificate::make(&jail.path("/tls"), &format!("mx.{domain}")).await?;
-        let address = free()?;
+        let port = Port::reserve()?;
         jail.write("/etc/mailname", &format!("mx.{domain}\n"))?;
-        jail.write("/etc/smtpd.conf", &opensmtpd(domain, address, next))?;
+        jail.write("/etc/smtpd.conf", &opensmtpd(domain, port.address(), next))?;
         let mut command = jail.command("/usr/sbin/smtpd");
         command.arg("-d");
-        Self::start(jail, command, address).await
+        Self::start(jail, command, port).await
     }
 
-    async fn start(
-        jail: Jail,
-        mut command: std::process::Command,
-        address: SocketAddr,
-    ) -> Result<Self> {
+    async fn start(jail: Jail, mut command: std::process::Command, port: Port) -> Result<Self> {
         let process = Process::start(&mut command, &jail.path("/log"))?;
+        let address = port.address();
         let mut mta = Self {
             process,
-            address,
+            port,
             jail,
         };
         let process = &mut mta.process;
@@ -97,7 +95,7 @@ impl Mta {
 
     /// Where it listens.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.port.address()
     }
 
     /// What it logged.
@@ -132,11 +130,6 @@ impl Mta {
         ensure!(output.status.success(), "{program}: {said}\n{}", self.log());
         Ok(())
     }
-}
-
-/// A port that is free now: neither server can bind port 0 and say which it got.
-fn free() -> Result<SocketAddr> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
 }
 
 fn exim(domain: &str, address: SocketAddr, next: SocketAddr) -> String {

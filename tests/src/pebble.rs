@@ -1,7 +1,7 @@
 //! Pebble, a test CA, with real validation: it resolves names at the test's name server and connects
 //! to loopback.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -10,6 +10,7 @@ use serde_json::json;
 
 use crate::dns::Dns;
 use crate::pki::Ca;
+use crate::port::Port;
 use crate::process::Process;
 use crate::program::run;
 use crate::wait::{seconds, until};
@@ -26,21 +27,24 @@ pub struct Pebble {
     /// The root of the certificates that it issues.
     pub root: PathBuf,
     https: Ca,
+    ports: Vec<Port>,
 }
 
 impl Pebble {
     /// Starts a CA whose certificates last `validity` seconds.
     pub async fn start(dns: &Dns, validity: u64) -> Result<Self> {
-        let web = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-        Self::start_for(dns, validity, web).await
+        let web = Port::reserve()?;
+        let mut pebble = Self::start_for(dns, validity, web.address()).await?;
+        pebble.ports.push(web);
+        Ok(pebble)
     }
 
     /// The same, validating at the port of `web`.
     pub async fn start_for(dns: &Dns, validity: u64, web: SocketAddr) -> Result<Self> {
         let https = Ca::new().await?;
         let issued = https.issue(&["localhost"]).await?;
-        let free = || TcpListener::bind("127.0.0.1:0")?.local_addr();
-        let (address, management) = (free()?, free()?);
+        let ports = vec![Port::reserve()?, Port::reserve()?];
+        let (address, management) = (ports[0].address(), ports[1].address());
         let config = json!({ "pebble": {
             "listenAddress": address,
             "managementListenAddress": management,
@@ -70,6 +74,7 @@ impl Pebble {
             web,
             root: file("root.pem"),
             https,
+            ports,
         })
     }
 

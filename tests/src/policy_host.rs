@@ -1,7 +1,7 @@
 //! `openssl s_server` as the host of an MTA-STS policy.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::process::Command;
 
 use anyhow::Result;
@@ -9,6 +9,7 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 
 use crate::pki::Issued;
+use crate::port::Port;
 use crate::process::Process;
 use crate::wait::{seconds, until};
 
@@ -22,13 +23,17 @@ pub struct PolicyHost {
     /// Where it listens.
     pub address: SocketAddr,
     directory: TempDir,
+    /// `None` if the caller chose the address.
+    port: Option<Port>,
 }
 
 impl PolicyHost {
     /// Starts it at a free port of loopback.
     pub async fn start(certificate: &Issued) -> Result<Self> {
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-        Self::start_at(certificate, address).await
+        let port = Port::reserve()?;
+        let mut host = Self::start_at(certificate, port.address()).await?;
+        host.port = Some(port);
+        Ok(host)
     }
 
     /// Starts it at a given address.
@@ -47,6 +52,7 @@ impl PolicyHost {
             process,
             address,
             directory,
+            port: None,
         })
     }
 

@@ -2,13 +2,14 @@
 
 use std::collections::HashSet;
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
+use crate::port::Port;
 use crate::program::run;
 use crate::wait::{seconds, until};
 
@@ -22,15 +23,15 @@ const MASTER: [&str; 2] = [
 pub struct Postfix {
     directory: TempDir,
     address: SocketAddr,
+    /// `None` if the caller chose the address.
+    port: Option<Port>,
 }
 
 impl Postfix {
     /// Takes mail for every address of `domain` except `nobody@`, at a free port of loopback.
     /// Needs root, as Postfix does.
     pub async fn start(domain: &str) -> Result<Self> {
-        // The port is free now; Postfix cannot bind port 0 and say which it got.
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-        Self::start_at(domain, address).await
+        Self::launch_anywhere(domain, "").await
     }
 
     /// The same at a given address.
@@ -40,19 +41,25 @@ impl Postfix {
 
     /// The same at a free port, without 8BITMIME and SMTPUTF8.
     pub async fn start_seven_bit(domain: &str) -> Result<Self> {
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-        Self::launch(
-            domain,
-            address,
-            "smtpd_discard_ehlo_keywords = 8bitmime smtputf8\n",
-        )
-        .await
+        let settings = "smtpd_discard_ehlo_keywords = 8bitmime smtputf8\n";
+        Self::launch_anywhere(domain, settings).await
+    }
+
+    async fn launch_anywhere(domain: &str, settings: &str) -> Result<Self> {
+        let port = Port::reserve()?;
+        let mut postfix = Self::launch(domain, port.address(), settings).await?;
+        postfix.port = Some(port);
+        Ok(postfix)
     }
 
     /// Like [`start_at`](Self::start_at), with further lines of main.cf.
     pub async fn launch(domain: &str, address: SocketAddr, settings: &str) -> Result<Self> {
         let directory = TempDir::with_prefix("postino-postfix-")?;
-        let postfix = Self { directory, address };
+        let postfix = Self {
+            directory,
+            address,
+            port: None,
+        };
         postfix.configure(domain, settings)?;
         postfix.postfix("start").await?;
         let greeted = async || crate::smtp::Smtp::connect(address).await.ok();
@@ -64,9 +71,14 @@ impl Postfix {
     /// Like [`start`](Self::start) for `remote.test`, with further lines of main.cf and further files
     /// in its directory. Waits only until the port is open, since the greeting may need TLS.
     pub async fn start_with(main: &str, files: &[(&str, &str)]) -> Result<Self> {
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let port = Port::reserve()?;
+        let address = port.address();
         let directory = TempDir::with_prefix("postino-postfix-")?;
-        let postfix = Self { directory, address };
+        let postfix = Self {
+            directory,
+            address,
+            port: Some(port),
+        };
         postfix.configure("remote.test", main)?;
         for (name, text) in files {
             let path = postfix.path("etc").join(name);

@@ -1,5 +1,6 @@
 //! `postino dev`: everything in one process.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,12 +10,13 @@ use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::port::Port;
 use crate::process::{Ports, Process, binary, read_ports};
 use crate::program::{Output, run};
 use crate::status::{HIGHEST, list};
 use crate::wait::{seconds, until};
 
-/// Every listener of `dev`; the tests give each port 0.
+/// Every listener of `dev`; each gets a reserved port, which stays free during a restart.
 const LISTENERS: [&str; 9] = [
     "smtp",
     "submission",
@@ -27,12 +29,16 @@ const LISTENERS: [&str; 9] = [
     "admin",
 ];
 
+/// The reserved port of each listener.
+type Reserved = BTreeMap<&'static str, Port>;
+
 /// A running `postino dev` with a data directory of its own.
 pub struct Postino {
     process: Process,
     data: PathBuf,
     builder: Builder,
     ports: Ports,
+    reserved: Reserved,
     /// Removed last.
     _directory: TempDir,
 }
@@ -86,19 +92,24 @@ impl Builder {
             let unpack = ["--extract", "--file", &archive, "--directory", &data];
             run("tar", &unpack).await?.success()?;
         }
+        let mut reserved = Reserved::new();
+        for listener in LISTENERS {
+            reserved.insert(listener, Port::reserve()?);
+        }
         let mut postino = Postino {
-            process: self.spawn(&data, &Ports::new())?,
+            process: self.spawn(&data, &reserved)?,
             data,
             builder: self,
             ports: Ports::new(),
+            reserved,
             _directory: directory,
         };
         postino.wait_ready().await?;
         Ok(postino)
     }
 
-    /// Starts the process: at these ports, or at any where none is given.
-    fn spawn(&self, data: &Path, ports: &Ports) -> Result<Process> {
+    /// Starts the process. A listener that the arguments name does not use its reserved port.
+    fn spawn(&self, data: &Path, reserved: &Reserved) -> Result<Process> {
         let binary = binary()?;
         let mut command = match self.wrapper.split_first() {
             Some((program, arguments)) => {
@@ -109,11 +120,10 @@ impl Builder {
             None => Command::new(binary),
         };
         command.arg("dev").arg("--data").arg(data);
-        for listener in LISTENERS {
+        for (listener, port) in reserved {
             let flag = format!("--{listener}");
             if !self.arguments.contains(&flag) {
-                let address = ports.get(listener).map(ToString::to_string);
-                command.args([flag, address.unwrap_or_else(|| "127.0.0.1:0".into())]);
+                command.args([flag, port.address().to_string()]);
             }
         }
         command.args(&self.arguments);
@@ -204,7 +214,7 @@ impl Postino {
 
     /// Starts it again on the same data and the same ports.
     pub async fn start_again(&mut self) -> Result<()> {
-        self.process = self.builder.spawn(&self.data, &self.ports)?;
+        self.process = self.builder.spawn(&self.data, &self.reserved)?;
         self.wait_ready().await
     }
 

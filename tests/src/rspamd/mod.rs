@@ -1,7 +1,6 @@
 //! A real rspamd that scores a message as its `X-Test-Score` field says.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
@@ -11,6 +10,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 
 use crate::dns::Dns;
+use crate::port::Port;
 use crate::process::{Process, top};
 use crate::program::run;
 use crate::wait::{seconds, until};
@@ -18,7 +18,7 @@ use crate::wait::{seconds, until};
 /// Debian's rspamd with the configuration beside this file.
 pub struct Rspamd {
     process: Process,
-    address: SocketAddr,
+    port: Port,
     _directory: TempDir,
 }
 
@@ -44,7 +44,7 @@ impl Rspamd {
         for file in ["languages/en.json", "languages/stop_words"] {
             fs::copy(Path::new("/usr/share/rspamd").join(file), path.join(file))?;
         }
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let port = Port::reserve()?;
         let mut command = Command::new("/usr/bin/rspamd");
         command.args(["--no-fork", "--insecure", "--config"]);
         command.arg(sources.join("rspamd.conf")).process_group(0);
@@ -53,11 +53,11 @@ impl Rspamd {
             format!("--var=RUNDIR={}", path.display()),
             format!("--var=NAMESERVER={}", dns.address()),
             format!("--var=WORKER={worker}"),
-            format!("--var=ADDRESS={address}"),
+            format!("--var=ADDRESS={}", port.address()),
         ]);
         let rspamd = Self {
             process: Process::start(&mut command, &path.join("log"))?,
-            address,
+            port,
             _directory: directory,
         };
         let ping = ["-sf", "--noproxy", "*", &format!("{}/ping", rspamd.url())];
@@ -69,7 +69,7 @@ impl Rspamd {
 
     /// The URL of its worker.
     pub fn url(&self) -> String {
-        format!("http://{}", self.address)
+        format!("http://{}", self.port.address())
     }
 
     /// Its log.

@@ -1,11 +1,12 @@
 //! A Jaeger with in-memory storage, on loopback. `deploy/packages.sh test` installs it.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::process::Command;
 
 use anyhow::{Context, Result};
 use postino_tests::jail::unpacked;
 use postino_tests::otlp::Span;
+use postino_tests::port::Port;
 use postino_tests::process::Process;
 use postino_tests::program::run;
 use postino_tests::wait::{seconds, until};
@@ -31,17 +32,15 @@ pub(crate) struct Jaeger {
     collector: SocketAddr,
     query: SocketAddr,
     process: Process,
+    _ports: [Port; 2],
     _directory: TempDir,
 }
 
 impl Jaeger {
     pub(crate) async fn start() -> Result<Self> {
         let directory = TempDir::with_prefix("postino-jaeger-")?;
-        let free = || TcpListener::bind("127.0.0.1:0");
-        let (collector, query) = {
-            let (one, other) = (free()?, free()?);
-            (one.local_addr()?, other.local_addr()?)
-        };
+        let ports = [Port::reserve()?, Port::reserve()?];
+        let [collector, query] = ports.each_ref().map(Port::address);
         let mut command = Command::new(unpacked("jaeger")?.join("bin/jaeger-all-in-one"));
         command
             .args(UNUSED.map(|flag| format!("--{flag}=127.0.0.1:0")))
@@ -55,6 +54,7 @@ impl Jaeger {
             collector,
             query,
             process: Process::start(&mut command, &directory.path().join("log"))?,
+            _ports: ports,
             _directory: directory,
         };
         let answers = async || jaeger.get("services", &[]).await.ok();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use postino_tests::dns::Dns;
 use postino_tests::letter::{fresh_id, letter};
+use postino_tests::port::Port;
 use postino_tests::postfix::Postfix;
 use postino_tests::program::python;
 use postino_tests::wait::{seconds, until};
@@ -147,9 +148,8 @@ async fn take_out(postino: &Postino, message: &[u8]) -> Result<()> {
 #[tokio::test]
 async fn attempt_and_next_time_survive_a_restart_and_retry_delivers() -> Result<()> {
     // The host is down at first: its port is held, and nobody listens there until Postfix does.
-    let held = tokio::net::TcpSocket::new_v4()?;
-    held.bind("127.0.0.1:0".parse()?)?;
-    let port = held.local_addr()?;
+    let held = Port::reserve()?;
+    let port = held.address();
     let (route, other) = (format!("remote.test={port}"), format!("gone.test={port}"));
     let mut postino = Postino::builder()
         .arguments(["--route", &route, "--route", &other])
@@ -175,7 +175,6 @@ async fn attempt_and_next_time_survive_a_restart_and_retry_delivers() -> Result<
     postino.until_risen().await?;
     take_out(&postino, &message).await?;
 
-    drop(held);
     let postfix = Postfix::start_at("remote.test", port).await?;
     postino.done(&["queue", "retry", &queue_id]).await?;
     let letters = postfix.wait_letters(1).await?;

@@ -1,13 +1,14 @@
 //! A real Dovecot with IMAP, POP3, Maildirs and a passwd-file.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result};
 use postino_tests::imap::Imap;
+use postino_tests::port::Port;
 use postino_tests::process::Process;
 use postino_tests::program::run;
 use postino_tests::wait::{seconds, until};
@@ -18,6 +19,7 @@ pub(crate) struct Dovecot {
     process: Process,
     pub(crate) imap: SocketAddr,
     pub(crate) pop3: SocketAddr,
+    _ports: [Port; 2],
     directory: TempDir,
 }
 
@@ -27,10 +29,8 @@ impl Dovecot {
         let directory = TempDir::with_prefix("postino-dovecot-")?;
         let path = directory.path();
         fs::set_permissions(path, fs::Permissions::from_mode(0o777))?;
-        let free = || TcpListener::bind("127.0.0.1:0");
-        let listeners = (free()?, free()?);
-        let (imap, pop3) = (listeners.0.local_addr()?, listeners.1.local_addr()?);
-        drop(listeners);
+        let ports = [Port::reserve()?, Port::reserve()?];
+        let [imap, pop3] = ports.each_ref().map(Port::address);
         let dir = path.display();
         let mut text = format!(
             "base_dir = {dir}/run\nstate_dir = {dir}/state\nlog_path = /dev/stderr\n\
@@ -58,6 +58,7 @@ impl Dovecot {
             process,
             imap,
             pop3,
+            _ports: ports,
             directory,
         })
     }

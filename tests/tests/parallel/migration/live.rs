@@ -1,13 +1,13 @@
 //! `postino migrate imap` against a real Dovecot.
 
 use std::fs;
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::imap::{Imap, inbox};
 use postino_tests::pki::Ca;
+use postino_tests::port::Port;
 use postino_tests::{ALICE, BOB, PASSWORD, Postino, smtp};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -29,6 +29,7 @@ struct Site {
     postino: Postino,
     imaps: u16,
     managesieve: u16,
+    _ports: [Port; 2],
     ca: Ca,
     files: TempDir,
 }
@@ -45,12 +46,8 @@ impl Site {
         fs::write(format!("{dir}/master"), format!("{MASTER}\n"))?;
         let ca = Ca::new().await?;
         let issued = ca.issue(&["localhost"]).await?;
-        let free = (
-            TcpListener::bind("127.0.0.1:0")?,
-            TcpListener::bind("127.0.0.1:0")?,
-        );
-        let (imaps, managesieve) = (free.0.local_addr()?.port(), free.1.local_addr()?.port());
-        drop(free);
+        let ports = [Port::reserve()?, Port::reserve()?];
+        let [imaps, managesieve] = ports.each_ref().map(Port::number);
         let settings = format!(
             "ssl = yes\nssl_cert = <{}\nssl_key = <{}\nauth_master_user_separator = *\n\
              auth_failure_delay = 0\nservice anvil {{\nunix_listener anvil-auth-penalty {{\nmode = 0\n}}\n}}\n\
@@ -74,6 +71,7 @@ impl Site {
             postino,
             imaps,
             managesieve,
+            _ports: ports,
             ca,
             files,
         })

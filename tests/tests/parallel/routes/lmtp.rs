@@ -1,12 +1,13 @@
 //! LMTP to a real Dovecot, and from a real Postfix.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use anyhow::{Context, Result};
 use postino_tests::letter::{fresh_id, letter};
+use postino_tests::port::Port;
 use postino_tests::postfix::Postfix;
 use postino_tests::process::Process;
 use postino_tests::smtp::{self, Smtp};
@@ -20,6 +21,7 @@ use crate::routes::{FAR, SENDER, rcpt, send, text};
 struct Dovecot {
     process: Process,
     address: SocketAddr,
+    _port: Port,
     directory: TempDir,
 }
 
@@ -28,7 +30,8 @@ impl Dovecot {
         let directory = TempDir::with_prefix("postino-dovecot-")?;
         let path = directory.path();
         fs::set_permissions(path, fs::Permissions::from_mode(0o777))?;
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let reserved = Port::reserve()?;
+        let address = reserved.address();
         let (dir, port) = (path.display(), address.port());
         let users = "far@remote.test:::::::\nfull@remote.test:::::::userdb_quota_rule=*:bytes=1\n";
         fs::write(path.join("users"), users)?;
@@ -52,6 +55,7 @@ impl Dovecot {
         Ok(Self {
             process,
             address,
+            _port: reserved,
             directory,
         })
     }

@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use anyhow::Result;
 use postino_tests::dns::Dns;
 use postino_tests::letter::{fresh_id, letter};
+use postino_tests::port::Port;
 use postino_tests::postfix::Postfix;
 use postino_tests::smtp::Smtp;
 use postino_tests::wait::{seconds, until};
@@ -61,8 +62,8 @@ async fn a_gateway_verifies_recipients_and_keeps_the_sender() -> Result<()> {
 
 #[tokio::test]
 async fn a_backup_mx_keeps_mail_until_a_better_host_is_back() -> Result<()> {
-    let primary = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-    let worse = TcpListener::bind(("127.0.0.3", primary.port()))?;
+    let port = Port::reserve()?;
+    let worse = TcpListener::bind((port.private_host(), port.number()))?;
     worse.set_nonblocking(true)?;
     let dns = Dns::start(&[
         "remote.test. MX 10 primary.remote.test.",
@@ -71,13 +72,13 @@ async fn a_backup_mx_keeps_mail_until_a_better_host_is_back() -> Result<()> {
         "loop.test. MX 10 mx.example.org.",
         "primary.remote.test. A 127.0.0.1",
         "mx.example.org. A 127.0.0.2",
-        "worse.remote.test. A 127.0.0.3",
+        &format!("worse.remote.test. A {}", port.private_host()),
     ])
     .await?;
     let postino = Postino::builder()
         .arguments(["--hostname", "mx.example.org"])
         .arguments(["--dns", &dns.address().to_string()])
-        .set("routing.smtp_port", primary.port())
+        .set("routing.smtp_port", port.number())
         .set("routing.relay_domains", "remote.test,loop.test")
         .start()
         .await?;
@@ -89,7 +90,7 @@ async fn a_backup_mx_keeps_mail_until_a_better_host_is_back() -> Result<()> {
     };
     until("the message is deferred", seconds(30), deferred).await?;
 
-    let primary = Postfix::start_at("remote.test", primary).await?;
+    let primary = Postfix::start_at("remote.test", port.address()).await?;
     postino.done(&["queue", "retry", &id]).await?;
     primary.wait_letters(1).await?;
     assert!(worse.accept().is_err(), "a worse host was contacted");

@@ -1,32 +1,31 @@
 //! The milter of the tests.
 
-use std::net::TcpListener;
 use std::process::Command;
 
 use anyhow::Result;
+use postino_tests::port::Port;
 use postino_tests::process::{Process, top};
 use postino_tests::wait::{seconds, until};
 use tempfile::TempDir;
 use tokio::net::{TcpStream, UnixStream};
-
-fn free_port() -> Result<TcpListener> {
-    Ok(TcpListener::bind("127.0.0.1:0")?)
-}
 
 /// `scripted_milter.py`.
 pub(crate) struct Milter {
     /// Its socket, as `ingress.milters` takes it.
     pub(crate) address: String,
     _process: Process,
+    port: Option<Port>,
     _directory: TempDir,
 }
 
 impl Milter {
     pub(crate) async fn on_tcp() -> Result<Self> {
-        let socket = free_port()?.local_addr()?;
+        let port = Port::reserve()?;
+        let socket = port.address();
         let directory = TempDir::with_prefix("postino-milter-")?;
         let listen = format!("inet:{}@127.0.0.1", socket.port());
-        let milter = Self::spawn(&listen, format!("inet:{socket}"), directory)?;
+        let mut milter = Self::spawn(&listen, format!("inet:{socket}"), directory)?;
+        milter.port = Some(port);
         let listens = async || TcpStream::connect(socket).await.ok();
         until("the milter listens", seconds(30), listens).await?;
         Ok(milter)
@@ -51,6 +50,7 @@ impl Milter {
         Ok(Self {
             address,
             _process: Process::start(&mut command, &directory.path().join("log"))?,
+            port: None,
             _directory: directory,
         })
     }

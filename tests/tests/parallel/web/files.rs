@@ -32,11 +32,16 @@ async fn texts(xml: &str, name: &str) -> Result<String> {
 async fn mail_clients_get_settings_for_hosted_domains_only() -> Result<()> {
     // `dev` starts although its default port is taken.
     let _taken = TcpListener::bind("127.0.0.1:2480");
-    let postino = Postino::builder().arguments(HOSTNAME);
-    let postino = postino
-        .set("web.imap_hostname", "imap.example.org")
-        .start()
-        .await?;
+    let start = || {
+        let postino = Postino::builder().arguments(HOSTNAME);
+        postino.set("web.imap_hostname", "imap.example.org").start()
+    };
+    let mut postino = start().await?;
+    // Another test may have held the port and released it since.
+    let _holder = match postino.address("web").port() {
+        2480 => Some(std::mem::replace(&mut postino, start().await?)),
+        _ => None,
+    };
     let get = async |host, path: &str| ask(&postino, host, path, &[]).await;
     let (status, file) = get("autoconfig.example.org", AUTOCONFIG).await?;
     assert_eq!(status, 200);
