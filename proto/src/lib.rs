@@ -16,6 +16,7 @@ mod secret;
 pub mod sieve;
 mod tracking;
 pub mod uid_set;
+mod unary;
 
 pub use dkim::DKIM_PENDING;
 pub use fault::{Fault, FaultKind};

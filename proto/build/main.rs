@@ -1,5 +1,8 @@
 //! Compiles every `.proto` below `postino/` with protox, so that no `protoc` is needed.
 
+mod unary;
+
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Messages with a password or a key in them. What they print is in `src/secret.rs`.
@@ -31,11 +34,27 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     files.sort();
     println!("cargo:rerun-if-changed=postino");
     let descriptors = protox::compile(&files, ["."])?;
+    let mut unary_methods = BTreeMap::<String, usize>::new();
+    for file in &descriptors.file {
+        let methods = file.service.iter().flat_map(|service| &service.method);
+        let unary = methods.filter(|m| !m.client_streaming() && !m.server_streaming());
+        *unary_methods.entry(file.package().to_owned()).or_default() += unary.count();
+    }
     tonic_prost_build::configure()
         .bytes(".")
         .boxed(".postino.store.v1.Credential.web")
         .skip_debug(SECRET)
         .compile_fds(descriptors)?;
+    let generated = PathBuf::from(std::env::var("OUT_DIR")?);
+    for (package, methods) in unary_methods {
+        let path = generated.join(format!("{package}.rs"));
+        let (source, changed) = unary::share(std::fs::read_to_string(&path)?);
+        if changed != 2 * methods {
+            let advice = "tonic generates other stubs now; update build/unary.rs";
+            return Err(format!("{package}: {advice}").into());
+        }
+        std::fs::write(path, source)?;
+    }
     Ok(())
 }
 

@@ -1,0 +1,131 @@
+//! One copy of tonic's client and server code for all unary methods.
+//!
+//! tonic is generic over the request and the response, so the compiler would generate its framing, limits and
+//! error handling once for each of some 200 methods. Here tonic sees only bytes and a boxed message. The bytes on the
+//! wire, the limits and the status codes are those of tonic's own stubs.
+
+use std::pin::Pin;
+
+use bytes::{Buf, Bytes};
+use prost::{EncodeError, Message};
+use tonic::client::GrpcService;
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::codegen::http::uri::PathAndQuery;
+use tonic::codegen::{Body, StdError, http};
+use tonic::server::UnaryService;
+use tonic::{Request, Response, Status};
+
+/// A message of any type, which encodes itself straight into tonic's buffer.
+pub(crate) trait Outgoing: Send + Sync {
+    fn encode_into(&self, buffer: &mut EncodeBuf<'_>) -> Result<(), EncodeError>;
+}
+
+impl<M: Message> Outgoing for M {
+    fn encode_into(&self, buffer: &mut EncodeBuf<'_>) -> Result<(), EncodeError> {
+        self.encode(buffer)
+    }
+}
+
+fn outgoing<M: Message + 'static>(message: M) -> Box<dyn Outgoing> {
+    Box::new(message)
+}
+
+fn decode<M: Message + Default>(bytes: Bytes) -> Result<M, Status> {
+    M::decode(bytes).map_err(undecodable)
+}
+
+/// gRPC's status codes prescribe INTERNAL for a message that does not parse.
+fn undecodable(error: prost::DecodeError) -> Status {
+    Status::internal(error.to_string())
+}
+
+/// Encodes any message, and leaves decoding to the caller.
+#[derive(Debug, Default)]
+pub(crate) struct SharedCodec;
+
+impl Codec for SharedCodec {
+    type Encode = Box<dyn Outgoing>;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for SharedCodec {
+    type Item = Box<dyn Outgoing>;
+    type Error = Status;
+
+    fn encode(&mut self, message: Self::Item, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        let encoded = message.encode_into(buffer);
+        encoded.map_err(|error| Status::internal(error.to_string()))
+    }
+}
+
+impl Decoder for SharedCodec {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+}
+
+/// Makes a unary call.
+pub(crate) async fn call<T, Q, R>(
+    client: &mut tonic::client::Grpc<T>,
+    request: Request<Q>,
+    path: PathAndQuery,
+    codec: SharedCodec,
+) -> Result<Response<R>, Status>
+where
+    T: GrpcService<tonic::body::Body>,
+    T::ResponseBody: Body + Send + 'static,
+    <T::ResponseBody as Body>::Error: Into<StdError>,
+    Q: Message + 'static,
+    R: Message + Default,
+{
+    let response = client.unary(request.map(outgoing), path, codec).await?;
+    let (metadata, bytes, extensions) = response.into_parts();
+    Ok(Response::from_parts(metadata, decode(bytes)?, extensions))
+}
+
+type Answer = Pin<Box<dyn Future<Output = Result<Response<Box<dyn Outgoing>>, Status>> + Send>>;
+
+/// Any unary method.
+struct Method<'a>(&'a mut (dyn FnMut(Request<Bytes>) -> Result<Answer, Status> + Send));
+
+impl UnaryService<Bytes> for Method<'_> {
+    type Response = Box<dyn Outgoing>;
+    type Future = Answer;
+
+    fn call(&mut self, request: Request<Bytes>) -> Answer {
+        (self.0)(request).unwrap_or_else(|status| Box::pin(std::future::ready(Err(status))))
+    }
+}
+
+/// Answers a unary call.
+pub(crate) async fn serve<S, Q, B>(
+    server: &mut tonic::server::Grpc<SharedCodec>,
+    mut method: S,
+    request: http::Request<B>,
+) -> http::Response<tonic::body::Body>
+where
+    S: UnaryService<Q, Response: Message + 'static, Future: Send + 'static> + Send,
+    Q: Message + Default,
+    B: Body + Send + 'static,
+    B::Error: Into<StdError> + Send,
+{
+    let mut typed = |request: Request<Bytes>| -> Result<Answer, Status> {
+        let (metadata, extensions, bytes) = request.into_parts();
+        let answer = method.call(Request::from_parts(metadata, extensions, decode(bytes)?));
+        Ok(Box::pin(async { Ok(answer.await?.map(outgoing)) }))
+    };
+    server.unary(Method(&mut typed), request).await
+}
