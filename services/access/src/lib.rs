@@ -126,6 +126,7 @@ pub async fn run(
 }
 
 /// Like [`run`], with further ports.
+#[postino_boxed::boxed]
 pub async fn run_with(
     config: AccessConfig,
     listeners: AccessListeners,

@@ -149,6 +149,7 @@ struct Row {
 }
 
 /// Runs `postino account`.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: AccountAction, target: Target) -> Result<(), AdminError> {
     let (missing, existing) = lists(&action);
     let done = act(action, &target).await;
@@ -299,6 +300,7 @@ async fn set_quota(
 }
 
 /// Adds one account with a password.
+#[postino_boxed::boxed(local)]
 pub async fn add(
     admin: &AdminClient,
     address: &str,

@@ -64,6 +64,7 @@ fn lifetime(text: &str) -> Result<Duration, String> {
 }
 
 /// Runs `postino admin`.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: AdministratorAction, target: Target) -> Result<(), AdminError> {
     let missing = match action {
         AdministratorAction::Revoke { .. } => "postino admin list shows the administrators",

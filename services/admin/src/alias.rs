@@ -38,6 +38,7 @@ struct Row {
 }
 
 /// Runs `postino alias`.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: AliasAction, target: Target) -> Result<(), AdminError> {
     // An alias needs its domain, and an address that no account has.
     let (missing, existing) = match &action {

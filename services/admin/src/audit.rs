@@ -69,6 +69,7 @@ struct Row {
 }
 
 /// Runs `postino audit`.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: AuditAction, target: Target) -> Result<(), AdminError> {
     let AuditAction::List { since } = action;
     let rows = acts(records(since, &target).await?);

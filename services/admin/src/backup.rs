@@ -54,6 +54,7 @@ static TELL: &Tell = &|told: Told<'_>| match told {
 };
 
 /// Runs `postino backup`.
+#[postino_boxed::boxed]
 pub async fn run(action: BackupAction, target: Target) -> Result<(), AdminError> {
     let done = backup(action, target).await;
     PROGRESS.end();
@@ -112,6 +113,7 @@ fn result(directory: &Path, manifest: &Manifest) -> Value {
 }
 
 /// Runs `postino restore`.
+#[postino_boxed::boxed(local)]
 pub async fn restore(
     directory: &Path,
     nodes: Vec<String>,

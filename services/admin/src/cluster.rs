@@ -103,6 +103,7 @@ pub enum ClusterAction {
 }
 
 /// Runs `postino cluster`.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: ClusterAction, target: Target) -> Result<(), AdminError> {
     match action {
         ClusterAction::Status { watch: false } => cluster_status::show(&target).await,

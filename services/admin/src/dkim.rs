@@ -185,6 +185,7 @@ pub(crate) async fn list(
 /// Gives a domain an RSA key unless it has a key, and returns its keys. A domain works without one,
 /// and a cluster that is being upgraded cannot store one, so a failure is only reported on standard
 /// error.
+#[postino_boxed::boxed(local)]
 pub async fn provide(admin: &AdminClient, domain: &str) -> Vec<PublicDkimKey> {
     let provided = async {
         let keys = list(admin, domain).await?;

@@ -61,6 +61,7 @@ struct Row {
 }
 
 /// Runs `postino domain`.
+#[postino_boxed::boxed(local)]
 pub async fn run_command(command: DomainCommand, target: Target) -> Result<(), AdminError> {
     let done = match command {
         DomainCommand::Directory(action) => return run(action, target).await,

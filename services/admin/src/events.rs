@@ -37,6 +37,7 @@ pub(crate) fn unix_ms(time: Timestamp) -> u64 {
 }
 
 /// Runs `postino events`.
+#[postino_boxed::boxed(local)]
 pub async fn run(arguments: EventsArgs) -> Result<(), AdminError> {
     let admin = arguments.target.admin()?;
     let is_from_start = arguments.since.is_some() || arguments.no_follow;

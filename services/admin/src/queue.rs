@@ -138,6 +138,7 @@ struct Recipient {
 }
 
 /// Runs `postino queue`.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: QueueAction, target: Target) -> Result<(), AdminError> {
     let done = act(action, &target).await;
     done.map_err(|error| error.or_see(LETTERS, LETTERS))

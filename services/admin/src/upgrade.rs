@@ -49,6 +49,7 @@ struct Store {
 }
 
 /// Runs `postino upgrade`.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: UpgradeAction, target: Target) -> Result<(), AdminError> {
     let UpgradeAction::Check = action;
     let overview = overview(&target.nodes()?, OVERVIEW).await?;

@@ -154,6 +154,7 @@ impl Ingress {
     }
 
     /// Like [`run`], but also serves `private`.
+    #[postino_boxed::boxed]
     pub async fn run(self, listeners: IngressListeners, private: PrivateListeners) {
         let Self { server, counts } = self;
         let tls = server.tls().is_some();

@@ -210,6 +210,7 @@ impl DeliveryQueue {
 
     /// Works the queue until `shutdown` begins; then ends what is under way and gives the leases
     /// back, within the drain time.
+    #[postino_boxed::boxed]
     pub async fn run(self, shutdown: Shutdown) {
         role(Role::Queue, self.run_for_role(shutdown)).await;
     }

@@ -34,7 +34,7 @@ pub struct Planner<D> {
     ourselves: Ourselves,
     bounds: Bounds,
     ttls: Ttls,
-    facts: moka::sync::Cache<Domain, Arc<OnceCell<Facts>>>,
+    facts: postino_cache::Cache<Domain, Arc<OnceCell<Facts>>>,
 }
 
 /// What was looked up for a domain.
@@ -80,8 +80,7 @@ impl<D: Dns> Planner<D> {
         ttls: Ttls,
         domains: u64,
     ) -> Self {
-        let facts = moka::sync::Cache::builder()
-            .max_capacity(domains)
+        let facts = postino_cache::Cache::builder(domains)
             .time_to_live(ttls.max)
             .build();
         Self {
@@ -141,8 +140,7 @@ impl<D: Dns> Planner<D> {
             cell.get()
                 .is_some_and(|facts| facts.valid_until <= Instant::now())
         };
-        let entry = self.facts.entry_by_ref(domain);
-        entry.or_insert_with_if(Arc::default, stale).into_value()
+        self.facts.get_or_replace(domain, Arc::default, stale)
     }
 
     async fn look_up(&self, domain: &Domain) -> Facts {

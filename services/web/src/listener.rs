@@ -106,6 +106,7 @@ enum Protocol {
 }
 
 /// Serves until the process stops and all requests are answered.
+#[postino_boxed::boxed]
 pub async fn serve(config: WebConfig, ports: Ports, around: Surroundings, shutdown: Shutdown) {
     let metrics = Arc::new(Metrics::new(&around.registry));
     let store = around.directory.store();

@@ -50,6 +50,7 @@ impl Site {
     }
 
     /// Writes the record, unless it is current.
+    #[postino_boxed::boxed]
     pub async fn publish(&self, store: &StoreClient) -> Result<(), CallError> {
         let site = WebSite {
             hostname: self.web.clone().unwrap_or_default(),

@@ -192,7 +192,7 @@ fn only_the_replicated_log_names_openraft() -> Result<()> {
 fn dependencies_point_one_way() -> Result<()> {
     let graph = Graph::read()?;
     let layer = |name: &str| match name {
-        "postino-types" | "postino-clock" => 0,
+        "postino-types" | "postino-clock" | "postino-cache" | "postino-boxed" => 0,
         "postino-managesieve" => 1,
         "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" | "postino-milter"
         | "postino-dkim" => 1,

@@ -60,6 +60,7 @@ enum Sink {
 
 /// Writes every mailbox of an account below `directory`, which must be empty or not be there.
 /// What is on disk when it ends is on disk for good.
+#[postino_boxed::boxed(local)]
 pub async fn export(
     address: &str,
     directory: &Path,

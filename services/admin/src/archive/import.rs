@@ -52,6 +52,7 @@ pub struct ImportArgs {
 }
 
 /// Imports the mail at a path and prints a summary. Fails after the summary if mail was left behind.
+#[postino_boxed::boxed(local)]
 pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
     let ImportArgs {
         address,

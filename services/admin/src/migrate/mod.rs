@@ -70,6 +70,7 @@ struct Migration {
 }
 
 /// Runs `postino migrate`. Fails, after the report, if any mail was left behind.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: MigrateAction, target: Target) -> Result<(), AdminError> {
     let MigrateAction::Imap(arguments) = action;
     let server = server(&arguments)?;

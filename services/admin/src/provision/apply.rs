@@ -31,6 +31,7 @@ pub struct ApplyArgs {
 }
 
 /// Runs `postino apply`. If any entry is invalid, nothing is changed.
+#[postino_boxed::boxed(local)]
 pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
     let ApplyArgs {
         file,

@@ -37,6 +37,7 @@ pub struct ReportsArgs {
 }
 
 /// Runs `postino reports`.
+#[postino_boxed::boxed(local)]
 pub async fn run(arguments: ReportsArgs) -> Result<(), AdminError> {
     let (admin, json) = (arguments.target.admin()?, arguments.target.json);
     let millis = |time: Timestamp| time.as_millisecond().max(1).cast_unsigned();

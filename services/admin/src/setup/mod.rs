@@ -98,6 +98,7 @@ struct Client {
 }
 
 /// Runs `postino setup`.
+#[postino_boxed::boxed(local)]
 pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
     let resolver = resolver(&arguments)?;
     let made = match arguments.check {

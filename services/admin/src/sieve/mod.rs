@@ -24,6 +24,7 @@ pub use arguments::{OwnerArgs, SieveAction, TestArgs};
 pub(crate) use remote::AccountScripts;
 
 /// Runs `postino sieve`.
+#[postino_boxed::boxed(local)]
 pub async fn run(action: SieveAction, target: Target) -> Result<(), AdminError> {
     let command = || {
         target.admin().map(|admin| Command {

@@ -48,6 +48,7 @@ struct Story {
 }
 
 /// Runs `postino trace`.
+#[postino_boxed::boxed(local)]
 pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     let id = queue_id.parse::<QueueId>().map_err(|error| {
         AdminError::Input(match queue_id.contains('@') {

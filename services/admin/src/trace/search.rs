@@ -63,6 +63,7 @@ struct Found<'a> {
 }
 
 /// Runs a search.
+#[postino_boxed::boxed(local)]
 pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminError> {
     let client = arguments.client.map(|ip| ip.to_canonical().to_string());
     let request = SearchHistoryRequest {

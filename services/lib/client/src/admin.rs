@@ -1,6 +1,7 @@
 //! The client of the administration service, which every store node serves.
 
 mod administrators;
+mod call;
 mod dkim;
 mod forwards;
 mod queue_control;
@@ -30,11 +31,11 @@ use postino_proto::admin::v1::{
 };
 use postino_proto::admin::v1::{GetPasswordHashRequest, SetDisabledRequest};
 use postino_proto::store::v1::Credential;
-use postino_telemetry::Role;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::timeout_at;
 use tonic::Response;
 
-use crate::retry::{Backoff, Repeat, Verdict, judge};
+use self::call::Call;
+use crate::retry::Repeat;
 use crate::{CallError, Channel, Channels, Items};
 
 /// Letters that one [`AdminClient::remove_letters`] can name: a record of the audit log has no room for more
@@ -175,77 +176,16 @@ impl AdminClient {
         repeat: Repeat,
         attempt: impl AsyncFn(Channel) -> Result<R, tonic::Status>,
     ) -> Result<R, CallError> {
-        let deadline = Instant::now() + self.limit;
-        let mut backoff = Backoff::new();
-        // What was once perhaps done stays so, whatever later attempts say of themselves.
-        let mut lost = None;
+        let mut call = Call::new(self, repeat);
         loop {
-            let failed = match self.round(repeat, deadline, &attempt).await {
-                Ok(answer) => return Ok(answer),
-                Err(failed) => failed,
-            };
-            let error = match failed {
-                Failed::Final(error) => return Err(error),
-                Failed::Passing(error) => error,
-            };
-            if error.is_unknown() {
-                lost = Some(error.clone());
-            }
-            let wait = backoff.wait(fastrand::f64());
-            if Instant::now() + wait >= deadline {
-                return Err(lost.unwrap_or(error));
-            }
-            sleep(wait).await;
-        }
-    }
-
-    /// Asks each endpoint until one answers.
-    async fn round<R>(
-        &self,
-        repeat: Repeat,
-        deadline: Instant,
-        attempt: &impl AsyncFn(Channel) -> Result<R, tonic::Status>,
-    ) -> Result<R, Failed> {
-        let mut down = CallError::Unavailable("no endpoint is configured".to_owned());
-        let mut passing = None;
-        for endpoint in &self.endpoints {
-            let channel = self.channels.get(endpoint, Role::Store);
-            let channel =
-                channel.map_err(|error| Failed::Final(CallError::invalid(error.to_string())))?;
-            let verdict = match timeout_at(deadline, attempt(channel)).await {
+            let channel = call.next_channel().await?;
+            match timeout_at(call.deadline, attempt(channel)).await {
                 Ok(Ok(answer)) => return Ok(answer),
-                Ok(Err(status)) => judge(&status),
-                Err(_) => Verdict::Lost("no answer in time".to_owned()),
-            };
-            match verdict {
-                Verdict::Final(error) => return Err(Failed::Final(error)),
-                Verdict::Lost(text) if repeat == Repeat::Unsubmitted => {
-                    return Err(Failed::Final(CallError::Unknown(text)));
-                }
-                Verdict::Lost(text) => passing = Some(CallError::Unknown(text)),
-                Verdict::Busy(fault) | Verdict::Moving(fault) => {
-                    passing = passing.or(Some(fault.into()))
-                }
-                Verdict::NodeDown(text) => {
-                    down = CallError::Unavailable(format!("{endpoint}: {text}"));
-                }
-                Verdict::Elsewhere(_) => {
-                    let text = "a shard has no leader at the moment";
-                    passing = passing.or(Some(CallError::Unavailable(text.to_owned())));
-                }
+                Ok(Err(status)) => call.failed(Some(status))?,
+                Err(_) => call.failed(None)?,
             }
         }
-        // Where no node is up, waiting does not help.
-        Err(passing.map_or(Failed::Final(down), Failed::Passing))
     }
-}
-
-/// Why a round of all endpoints gave no answer.
-enum Failed {
-    /// The answer is no, or nobody is there.
-    Final(CallError),
-    /// It may work soon.
-    Passing(CallError),
 }
 
 #[cfg(test)]

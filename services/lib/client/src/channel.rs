@@ -14,6 +14,7 @@ use postino_config::GrpcConfig;
 use postino_proto::Fault;
 use postino_telemetry::Role;
 use postino_tls::MutualTls;
+use postino_types::Opaque;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::service::interceptor::InterceptedService;
@@ -89,7 +90,7 @@ pub struct EndpointError {
 /// Connections by endpoint; clones share them.
 #[derive(Clone)]
 pub struct Channels {
-    shared: Arc<Inner>,
+    shared: Opaque<Inner>,
     cluster: OwnCluster,
 }
 
@@ -144,7 +145,7 @@ impl Channels {
 
     fn made(config: GrpcConfig, tls: Option<MutualTls>, program: Option<String>) -> Self {
         Self {
-            shared: Arc::new(Inner {
+            shared: Opaque::new(Inner {
                 config,
                 tls,
                 program,
@@ -158,7 +159,7 @@ impl Channels {
     /// The same connections for somebody who belongs to one cluster, and will be told which.
     pub fn of_one_cluster(&self) -> Self {
         Self {
-            shared: Arc::clone(&self.shared),
+            shared: self.shared.clone(),
             cluster: OwnCluster::default(),
         }
     }

@@ -4,7 +4,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_proto::store::v1::{LookupRequest, LookupResponse};
 use postino_types::{Domain, EmailAddress};
 
@@ -28,10 +28,7 @@ where
     V: Clone + Send + Sync + 'static,
 {
     pub(crate) fn new(entries: u64, lifetime: Duration) -> Self {
-        let known = Cache::builder()
-            .max_capacity(entries)
-            .time_to_live(lifetime)
-            .build();
+        let known = Cache::builder(entries).time_to_live(lifetime).build();
         Self { known, lifetime }
     }
 

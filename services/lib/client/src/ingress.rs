@@ -58,6 +58,7 @@ impl IngressClient {
 
     /// Tries the endpoints in turn until one answers. Fails with [`CallError::Unavailable`], also if
     /// all are of a release without the service.
+    #[postino_boxed::boxed]
     pub async fn connect(&self) -> Result<Submitter, CallError> {
         if self.endpoints.is_empty() {
             let why = "ingress_client.endpoints is not set";
@@ -86,6 +87,7 @@ impl IngressClient {
 
 impl Submitter {
     /// Whether an account may send from an address.
+    #[postino_boxed::boxed]
     pub async fn may_send(&mut self, account: u64, address: String) -> Result<bool, CallError> {
         let call = self
             .stub

@@ -82,6 +82,7 @@ macro_rules! reads {
     ($($(#[$doc:meta])* $stub:ident::$name:ident($request:ty) -> $response:ty;)*) => {
         $(
             $(#[$doc])*
+            #[postino_boxed::boxed]
             pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
                 let max = self.channels.max_message();
                 self.call(|channel| {
@@ -130,6 +131,7 @@ impl RoutingClient {
     }
 
     /// The DNS records of a hosted domain, if the token's grant covers it.
+    #[postino_boxed::boxed]
     pub async fn describe_zone(
         &self,
         token: &AdminToken,

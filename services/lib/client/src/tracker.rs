@@ -177,6 +177,7 @@ impl Tracker {
     }
 
     /// Sends `request` again if it has events, or else the next batch. The error is the time to wait.
+    #[postino_boxed::boxed]
     async fn save(
         &self,
         store: &StoreClient,

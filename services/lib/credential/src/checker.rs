@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use argon2::password_hash::{PasswordHash, PasswordVerifier};
 use argon2::{Algorithm, Argon2, Version};
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_config::AuthConfig;
 use postino_proto::store::v1::Credential;
 use postino_types::{AccountId, Secret};
@@ -105,8 +105,7 @@ impl Checker {
             .saturating_add(waiting)
             .min(Semaphore::MAX_PERMITS);
         let remembered = || {
-            Cache::builder()
-                .max_capacity(config.cache_entries)
+            Cache::builder(config.cache_entries)
                 .time_to_live(config.cache_ttl.get())
                 .build()
         };

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_config::ThrottleConfig;
 use postino_proto::store::v1::{JudgeRequest, PasswordState};
 use postino_types::{EmailAddress, Secret, ShardId};
@@ -53,8 +53,7 @@ pub(super) struct Throttle {
 
 impl Throttle {
     pub(super) fn new(backend: Arc<dyn Backend>, config: &ThrottleConfig) -> Self {
-        let waiting = Cache::builder()
-            .max_capacity(config.entries)
+        let waiting = Cache::builder(config.entries)
             .time_to_live(config.longest_wait.get())
             .build();
         Self {

@@ -120,6 +120,7 @@ impl ClientTls {
     }
 
     /// Shakes hands as the client.
+    #[postino_boxed::boxed]
     pub async fn connect(
         &self,
         connection: Connection,

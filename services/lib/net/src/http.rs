@@ -84,6 +84,7 @@ pub struct HttpService {
 
 /// Serves until `shutdown` has begun. That may be long after the process is no longer ready: who asks
 /// meanwhile is told that it is stopping.
+#[postino_boxed::boxed]
 pub async fn serve_http(listener: TcpListener, service: HttpService, shutdown: Shutdown) {
     let acceptor = Acceptor {
         config: NetConfig {

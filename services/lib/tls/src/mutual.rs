@@ -94,6 +94,7 @@ impl MutualTls {
     }
 
     /// Shakes hands as the server. The client must show a valid certificate that names a party.
+    #[postino_boxed::boxed]
     pub async fn accept(&self, stream: TcpStream) -> Result<Accepted, MutualTlsError> {
         let credentials = self.0.credentials.get();
         let address = stream.peer_addr().ok();
@@ -119,6 +120,7 @@ impl MutualTls {
     /// the server has looked at our certificate (RFC 8446 section 2), and a server of HTTP/2 speaks
     /// at once (RFC 9113 section 3.4). So a refusal fails the connection, and not the first call on
     /// it, of which nobody would know whether it was made.
+    #[postino_boxed::boxed]
     pub async fn connect(
         &self,
         stream: TcpStream,

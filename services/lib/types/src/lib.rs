@@ -8,6 +8,7 @@ mod credential;
 mod flag;
 mod ids;
 mod mailbox_name;
+mod opaque;
 mod queue_id;
 mod reply;
 pub mod sasl;
@@ -19,5 +20,6 @@ pub use ids::{
     AccountId, EmailId, IdError, LeaseEpoch, MailboxId, ModSeq, NodeId, ShardId, Uid, UidValidity,
 };
 pub use mailbox_name::{MailboxName, MailboxNameError, SEPARATOR, SpecialUse};
+pub use opaque::Opaque;
 pub use queue_id::{QueueId, QueueIdError};
 pub use reply::{EnhancedStatus, EnhancedStatusError, Permanence, Reply, StatusClass};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_client::DIRECTORY_MEMORY;
 use postino_dkim::{Selector, SigningKey};
 use postino_proto::store::v1::{DkimKey, DkimKeyState};
@@ -28,8 +28,7 @@ pub(crate) struct Keyring {
 
 impl Keyring {
     pub(crate) fn new(store: Arc<dyn Store>) -> Self {
-        let cache = Cache::builder()
-            .max_capacity(CAPACITY)
+        let cache = Cache::builder(CAPACITY)
             .time_to_live(DIRECTORY_MEMORY)
             .build();
         Self { store, cache }

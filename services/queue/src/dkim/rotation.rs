@@ -22,6 +22,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const CONCURRENCY: usize = 8;
 
 /// Completes DKIM key rotations until `shutdown` begins.
+#[postino_boxed::boxed]
 pub async fn rotate_dkim_keys(store: StoreClient, routing: RoutingClient, shutdown: Shutdown) {
     let rotation = Rotation { store, routing };
     let rounds = async {

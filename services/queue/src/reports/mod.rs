@@ -77,6 +77,7 @@ impl Reporter {
     }
 
     /// Works until `shutdown` begins.
+    #[postino_boxed::boxed]
     pub async fn run(self, shutdown: Shutdown) {
         let saving = async {
             loop {

@@ -86,6 +86,7 @@ impl Webhook {
     }
 
     /// Sends until `shutdown` begins.
+    #[postino_boxed::boxed]
     pub async fn run(self, shutdown: Shutdown) {
         role(Role::Queue, self.keep_sending(shutdown)).await;
     }

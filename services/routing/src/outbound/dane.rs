@@ -58,15 +58,14 @@ type Cell = Arc<OnceCell<(Arc<Dane>, Instant)>>;
 /// Looks up and caches the DANE status of destinations.
 pub(super) struct DaneLookup {
     dnssec: Arc<Dnssec>,
-    cache: moka::sync::Cache<Destination, Cell>,
+    cache: postino_cache::Cache<Destination, Cell>,
     config: RoutingConfig,
     metrics: PolicyMetrics,
 }
 
 impl DaneLookup {
     pub(super) fn new(dnssec: Arc<Dnssec>, config: &RoutingConfig, metrics: PolicyMetrics) -> Self {
-        let cache = moka::sync::Cache::builder()
-            .max_capacity(config.cached_domains)
+        let cache = postino_cache::Cache::builder(config.cached_domains)
             .time_to_live(config.max_ttl.get())
             .build();
         Self {
@@ -87,8 +86,7 @@ impl DaneLookup {
             return Arc::new(Dane::Off);
         }
         let stale = |cell: &Cell| cell.get().is_some_and(|(_, end)| *end <= Instant::now());
-        let entry = self.cache.entry_by_ref(&destination);
-        let cell = entry.or_insert_with_if(Arc::default, stale).into_value();
+        let cell = self.cache.get_or_replace(&destination, Arc::default, stale);
         let (dane, _) = cell.get_or_init(|| self.load(&destination, deadline)).await;
         Arc::clone(dane)
     }

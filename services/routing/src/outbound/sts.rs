@@ -54,7 +54,7 @@ pub(super) struct StsLookup {
     fetcher: Fetcher,
     store: StoreClient,
     /// Each entry with its size in bytes.
-    cache: moka::sync::Cache<String, (Arc<Mutex<Entry>>, u32)>,
+    cache: postino_cache::Cache<String, (Arc<Mutex<Entry>>, u32)>,
     config: RoutingConfig,
     metrics: PolicyMetrics,
 }
@@ -66,9 +66,8 @@ impl StsLookup {
         config: &RoutingConfig,
         metrics: PolicyMetrics,
     ) -> Self {
-        let cache = moka::sync::Cache::builder()
-            .max_capacity(CACHE_SIZE)
-            .weigher(|_: &String, (_, size): &(Arc<Mutex<Entry>>, u32)| *size)
+        let cache = postino_cache::Cache::builder(CACHE_SIZE)
+            .weigher(|(_, size): &(Arc<Mutex<Entry>>, u32)| *size)
             .build();
         Self {
             fetcher,
@@ -82,7 +81,7 @@ impl StsLookup {
     /// Concurrent calls for one domain share one discovery.
     pub(super) async fn status(&self, domain: &str) -> Sts {
         let empty = || (Arc::default(), size(&Entry::default()));
-        let (shared, _) = self.cache.get_with_by_ref(domain, empty);
+        let (shared, _) = self.cache.get_with(domain, empty);
         let mut entry = shared.lock().await;
         if let Some((result, until)) = &entry.result
             && Instant::now() < *until

@@ -7,7 +7,7 @@ mod callout;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_config::outbound::{DomainPattern, OutboundConfig};
 use postino_net::ClientTls;
 use postino_proto::routing::v1::Route;
@@ -124,7 +124,7 @@ impl RelayDomains {
             return Ok(None);
         }
         let domains = config.relay_domains.iter();
-        let down = Cache::builder().max_capacity(CACHED);
+        let down = Cache::builder(CACHED);
         Ok(Some(Self {
             domains: domains
                 .filter_map(|text| DomainPattern::parse(text))
@@ -155,8 +155,9 @@ impl RelayDomains {
         route: impl Future<Output = Result<Route, Reply>>,
     ) -> Option<Reply> {
         let is_stale = |cell: &Cached| cell.get().is_some_and(|(_, end)| *end <= Instant::now());
-        let entry = self.recipients.entry(address.to_string());
-        let cell = entry.or_insert_with_if(Arc::default, is_stale).into_value();
+        let cell = self
+            .recipients
+            .get_or_replace(&address.to_string(), Arc::default, is_stale);
         let found = cell.get_or_init(|| async move {
             let finding = self.find(address, route).await;
             (finding, Instant::now() + finding.lifetime())

@@ -54,6 +54,7 @@ impl Cluster {
 
     /// Makes the node at `endpoint` one of this cluster, without any replica yet. Only on
     /// the leader of the control group.
+    #[postino_boxed::boxed]
     pub async fn take_in(&self, endpoint: &str) -> Result<NodeAddress, Status> {
         let _changing = self.inner.changing.lock().await;
         let member = self.welcome(&self.running()?, url(endpoint)).await?;

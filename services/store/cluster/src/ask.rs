@@ -9,6 +9,7 @@ use tonic::{Response, Status};
 use super::admission::short;
 
 /// Who the node at `endpoint` is, and what it knows of its groups.
+#[postino_boxed::boxed]
 pub async fn status_of(channels: &Channels, endpoint: &str) -> Result<StatusResponse, Status> {
     let channel = channels.get(endpoint, Role::Store);
     let channel = channel.map_err(|error| Status::invalid_argument(error.to_string()))?;

@@ -105,6 +105,7 @@ fn delete_aside(directory: &Path) -> io::Result<()> {
 
 /// Deletes what was put aside once the cluster has removed the nodes that it was, which it does when
 /// others hold all that they held.
+#[postino_boxed::boxed]
 pub async fn clear(cluster: Cluster, directory: PathBuf, endpoint: String, others: Vec<String>) {
     while all_aside(&directory).is_ok_and(|all| !all.is_empty()) {
         if !crate::has_taken_over(&cluster, &endpoint, &others).await {

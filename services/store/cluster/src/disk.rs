@@ -45,6 +45,7 @@ pub async fn watch(
 }
 
 /// Gets the room of deleted mail back from time to time, until the node stops.
+#[postino_boxed::boxed]
 pub async fn reclaim(db: Db, least: u64, stop: CancellationToken) {
     loop {
         tokio::select! {

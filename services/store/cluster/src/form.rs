@@ -23,6 +23,7 @@ const SETTLE: Duration = Duration::from_secs(10);
 /// belongs to none, and takes the others in. What `postino cluster init` does;
 /// repeating it adds the nodes that are missing. `shard_count` 0 takes the first
 /// node's setting. Returns the identity of the first node.
+#[postino_boxed::boxed(local)]
 pub async fn form(
     channels: &Channels,
     members: &[String],

@@ -32,7 +32,7 @@ use std::sync::{Arc, OnceLock};
 use futures::future::BoxFuture;
 use postino_client::Channels;
 use postino_proto::Fault;
-use postino_types::NodeId;
+use postino_types::{NodeId, Opaque};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tonic::Status;
 
@@ -126,7 +126,7 @@ pub enum ClusterError {
 /// This node's part in the cluster. Clones share it.
 #[derive(Clone)]
 pub struct Cluster {
-    inner: Arc<Inner>,
+    inner: Opaque<Inner>,
 }
 
 struct Inner {
@@ -142,12 +142,13 @@ struct Inner {
 
 impl Cluster {
     /// Opens the node: starts its groups if it belongs to a cluster.
+    #[postino_boxed::boxed]
     pub async fn open(parts: ClusterParts) -> Result<Self, ClusterError> {
         let identity = Identity::load(&parts.db, &parts.directory)?;
         let peers = Peers::load(parts.db.clone());
         let newcomer = Newcomer::load(parts.db.clone()).map_err(IdentityError::from)?;
         let cluster = Self {
-            inner: Arc::new(Inner {
+            inner: Opaque::new(Inner {
                 parts,
                 raft_service: RaftService::new(),
                 peers,
@@ -169,6 +170,7 @@ impl Cluster {
     }
 
     /// Makes a new cluster of this one node; `shard_count` 0 takes the setting.
+    #[postino_boxed::boxed]
     pub async fn init(&self, shard_count: u32) -> Result<Identity, ClusterError> {
         let changing = Arc::clone(&self.inner.changing).lock_owned().await;
         let shard_count = match shard_count {

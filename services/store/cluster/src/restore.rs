@@ -61,6 +61,7 @@ pub(super) fn is_under_way(db: &Db) -> Result<bool, DbError> {
 
 impl Cluster {
     /// Starts to take a backup in, on a node that belongs to no cluster.
+    #[postino_boxed::boxed]
     pub async fn begin_restore(&self, shard_count: u32) -> Result<Restoring, RestoreError> {
         let changing = Arc::clone(&self.inner.changing).lock_owned().await;
         let parts = &self.inner.parts;
@@ -120,6 +121,7 @@ impl Restoring {
 
     /// Makes the node the first one of the new cluster, once all shards are in. Goes on to the end,
     /// whether or not anybody waits for it.
+    #[postino_boxed::boxed]
     pub async fn finish(self) -> Result<Identity, RestoreError> {
         let finished = tokio::spawn(self.found()).await;
         finished.map_err(|error| RestoreError::Rows(error.to_string()))?

@@ -33,6 +33,7 @@ pub fn others(nodes: &[String], own: &str) -> Vec<String> {
 }
 
 /// Asks other nodes to take in the one at `endpoint`, until it belongs to a cluster.
+#[postino_boxed::boxed]
 pub async fn seek(cluster: &Cluster, endpoint: &str, others: &[String]) {
     while cluster.node().is_none() && !others.is_empty() {
         // A backup is taken in: that makes a cluster of its own.
@@ -50,6 +51,7 @@ pub async fn seek(cluster: &Cluster, endpoint: &str, others: &[String]) {
 /// Whether the others have a majority of every shard that is up to date, so that nothing is lost if the
 /// node at `endpoint` is, which does not serve. Asks for a while, since an election may be under way.
 /// `silence` is how long a node that does not report is taken to live.
+#[postino_boxed::boxed]
 pub async fn do_without(
     channels: &Channels,
     endpoint: &str,

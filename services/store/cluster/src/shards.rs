@@ -1,6 +1,5 @@
 //! The shards as the services use them: propose, read, on this node or on the one that leads.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,7 +14,7 @@ use postino_store_raft::{Group, Proposal, RaftNode, applied_index};
 use postino_store_state::command;
 use postino_store_state::levels;
 use postino_telemetry::{Role, mark};
-use postino_types::ShardId;
+use postino_types::{Opaque, ShardId};
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
@@ -52,7 +51,7 @@ const ONE_TRY: Duration = Duration::from_secs(3);
 /// Access to the shards. Clones share it.
 #[derive(Clone)]
 pub struct Shards {
-    inner: Arc<Inner>,
+    inner: Opaque<Inner>,
 }
 
 struct Inner {
@@ -66,7 +65,7 @@ impl Shards {
     /// `patience` is the timeout of calls to other nodes.
     pub fn new(db: Db, cluster: Cluster, channels: Channels, patience: Duration) -> Self {
         Self {
-            inner: Arc::new(Inner {
+            inner: Opaque::new(Inner {
                 db,
                 cluster,
                 channels,
@@ -149,6 +148,7 @@ impl Shards {
     }
 
     /// Has a command done by a group that this node leads. A refusal is a status.
+    #[postino_boxed::boxed]
     pub async fn propose(
         &self,
         group: &Group,
@@ -192,6 +192,7 @@ impl Shards {
     }
 
     /// Proposes to the shard's leader, and retries until `patience` has passed.
+    #[postino_boxed::boxed]
     pub async fn propose_until_done(
         &self,
         shard: ShardId,
@@ -229,6 +230,7 @@ impl Shards {
     }
 
     /// Has a command done by a shard, whoever leads it. Tries once.
+    #[postino_boxed::boxed]
     pub async fn propose_once(
         &self,
         shard: ShardId,
@@ -341,7 +343,7 @@ impl Shards {
         }
         match group.is_leader() {
             true => Ok(group.read_index().await.map_err(Fault::from)?),
-            false => Box::pin(self.follow_up(group)).await,
+            false => self.follow_up(group).await,
         }
     }
 
@@ -379,6 +381,7 @@ impl Shards {
     }
 
     /// Returns once this replica has what its leader has, and up to which index that is.
+    #[postino_boxed::boxed]
     async fn follow_up(&self, group: &Group) -> Result<u64, Status> {
         let mut leader = ShardsClient::new(self.leader_channel(group)?);
         let mut request = Request::new(ReadIndexRequest {

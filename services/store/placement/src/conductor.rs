@@ -27,6 +27,7 @@ pub(super) const GIVE_LEAD: Duration = Duration::from_secs(4);
 const SOON: Duration = Duration::from_millis(100);
 
 /// Works for as long as this node leads the control group; the future is dropped then.
+#[postino_boxed::boxed]
 pub async fn conduct(context: &Context, control: &Group) {
     // The rows of earlier terms must be there: a move that has ended must not be driven again.
     while control.read_barrier().await.is_err() {

@@ -22,6 +22,7 @@ pub(super) const ANSWER: Duration = Duration::from_secs(2);
 const TRIES: usize = 6;
 
 /// Reports at every interval, and at once when there is news, until the node stops.
+#[postino_boxed::boxed]
 pub async fn run(context: Context, node: RaftNode, stop: CancellationToken) {
     let interval = context.config.placement.interval.get();
     // A restart does not wait for an answer.

@@ -184,6 +184,7 @@ impl Group {
     /// Takes an exchange of members further, until it is done or `patience` is over. Only
     /// the leader can; when it is the one that leaves it gives the lead away, which is
     /// [`MembershipError::NotLeader`]: the new leader is to be asked then.
+    #[postino_boxed::boxed]
     pub async fn exchange(
         &self,
         exchange: &Exchange,
@@ -197,6 +198,7 @@ impl Group {
 
     /// Calls an exchange off: the learner goes again, unless it has come to vote; a joint
     /// change is completed. Harmless to repeat.
+    #[postino_boxed::boxed]
     pub async fn call_off(&self, exchange: &Exchange) -> Result<(), MembershipError> {
         let members = self.members()?;
         if members.configs.len() > 1 {

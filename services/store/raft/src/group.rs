@@ -9,7 +9,7 @@ use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use postino_store_db::Room;
-use postino_types::{NodeId, ShardId};
+use postino_types::{NodeId, Opaque, ShardId};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use super::address::{AddressBook, NodeAddress};
@@ -161,7 +161,7 @@ pub struct MemberProgress {
 /// One shard on this node. Clones share it.
 #[derive(Clone)]
 pub struct Group {
-    inner: Arc<Inner>,
+    inner: Opaque<Inner>,
 }
 
 struct Inner {
@@ -233,7 +233,7 @@ impl Group {
         let budget = parts.settings.queued_bytes.min(Semaphore::MAX_PERMITS);
         let shares = Shares::new(parts.settings.account_bytes);
         Self {
-            inner: Arc::new(Inner {
+            inner: Opaque::new(Inner {
                 shard: parts.shard,
                 raft: parts.raft,
                 settings: parts.settings,
@@ -400,6 +400,7 @@ impl Group {
     }
 
     /// Returns once this replica has applied `index`.
+    #[postino_boxed::boxed]
     pub async fn applied(&self, index: u64) -> Result<(), ReadError> {
         let mut metrics = self.inner.raft.data_metrics();
         while metrics

@@ -52,6 +52,7 @@ pub(crate) fn forward(
 impl Group {
     /// Makes `node` a voter of this group: adds it as a learner, waits until it has
     /// caught up, promotes it. Harmless to repeat. Only the leader can do it.
+    #[postino_boxed::boxed]
     pub async fn enlist(
         &self,
         node: NodeAddress,
@@ -98,6 +99,7 @@ impl Group {
 
     /// The entry of the membership, if a node is no part of it and it is committed; only the leader
     /// can tell. `None` if the node is a member, or may be.
+    #[postino_boxed::boxed]
     pub async fn without(&self, node: NodeId) -> Result<Option<Place>, MembershipError> {
         self.confirm_leader().await?;
         // The replica itself: its metrics may be older than that.
@@ -110,6 +112,7 @@ impl Group {
 
     /// A node that has ended its replica will begin anew, with nothing: everything is to be sent to it
     /// again. Returns where its log must be before it votes: nothing that it had lies behind that.
+    #[postino_boxed::boxed]
     pub async fn begin_anew(&self, node: NodeId) -> Result<Place, MembershipError> {
         match self.without(node).await? {
             Some(place) => Ok(place),
@@ -154,6 +157,7 @@ impl Group {
     /// Hands the lead to another voter that answers and whose disk has room, one of those that
     /// are furthest, and waits until this node no longer leads. Does nothing if it does not lead,
     /// or if there is nobody else.
+    #[postino_boxed::boxed]
     pub async fn transfer_leadership(&self, deadline: Duration) -> Result<(), MembershipError> {
         let chosen = |tries| {
             let best = self.best_successors();
@@ -167,6 +171,7 @@ impl Group {
 
     /// Hands the lead to this voter, and waits until this node no longer leads. Does
     /// nothing if it does not lead, or if that node does not vote or does not answer.
+    #[postino_boxed::boxed]
     pub async fn give_lead(&self, to: NodeId, deadline: Duration) -> Result<(), MembershipError> {
         let chosen = |_| {
             let others = self.other_voters().into_iter();

@@ -10,7 +10,7 @@ use openraft::type_config::TypeConfigExt;
 use postino_client::Channels;
 use postino_store_db::Db;
 use postino_store_db::identity::Identity;
-use postino_types::ShardId;
+use postino_types::{Opaque, ShardId};
 use tokio::sync::{Semaphore, broadcast};
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tokio_util::sync::CancellationToken;
@@ -37,7 +37,7 @@ const RENEWED: usize = 2048;
 /// Every group of this node. Clones share it.
 #[derive(Clone)]
 pub struct RaftNode {
-    pub(super) inner: Arc<Inner>,
+    pub(super) inner: Opaque<Inner>,
 }
 
 pub(super) struct Inner {
@@ -79,6 +79,7 @@ impl RaftNode {
     ///
     /// `endpoint` is where other nodes reach the [`super::RaftService`] of this one; `channels` connect
     /// it to the others.
+    #[postino_boxed::boxed]
     pub async fn start(
         db: Db,
         identity: Identity,
@@ -124,7 +125,7 @@ impl RaftNode {
             groups.push(RwLock::new(starter.start(shard).await?));
         }
         Ok(Self {
-            inner: Arc::new(Inner {
+            inner: Opaque::new(Inner {
                 identity,
                 endpoint,
                 groups,
@@ -142,6 +143,7 @@ impl RaftNode {
 
     /// Makes this node the only member of every group that has no members yet.
     /// For the first node of a new cluster, and harmless to repeat there.
+    #[postino_boxed::boxed]
     pub async fn initialize(&self) -> Result<(), RaftError> {
         for group in self.groups() {
             let failed = |reason: String| RaftError::Group {
@@ -239,6 +241,7 @@ impl RaftNode {
 
     /// Hands over every lead that another node can take. For an orderly stop,
     /// before [`RaftNode::shutdown`]; gives up at the deadline.
+    #[postino_boxed::boxed]
     pub async fn transfer_leaderships(&self, deadline: Duration) {
         let transfers = self.groups().into_iter().map(|group| async move {
             if let Err(error) = group.transfer_leadership(deadline).await {
@@ -249,6 +252,7 @@ impl RaftNode {
     }
 
     /// Stops every group and the sync thread. What was acknowledged is on disk.
+    #[postino_boxed::boxed]
     pub async fn shutdown(&self) {
         self.inner.network.close();
         let groups = self.groups();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use axum::http::StatusCode;
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_client::credential::{Authenticator, is_demo_password};
 use postino_client::{CallError, DIRECTORY_MEMORY, DirectoryCache, StoreClient};
 use postino_proto::account::v1::{CheckTokenRequest, TokenHolder};
@@ -44,7 +44,7 @@ impl Logins {
         authenticator: Authenticator,
         applications: Applications,
     ) -> Self {
-        let holders = Cache::builder().max_capacity(HOLDERS);
+        let holders = Cache::builder(HOLDERS);
         Self(Arc::new(Inner {
             directory,
             authenticator,

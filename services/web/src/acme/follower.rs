@@ -47,6 +47,7 @@ impl Follower {
     }
 
     /// Reads the store every `interval`. Never returns.
+    #[postino_boxed::boxed]
     pub async fn run(mut self, interval: Duration) {
         let mut delay = POLL;
         loop {

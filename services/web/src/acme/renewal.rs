@@ -76,6 +76,7 @@ impl Renewal {
     }
 
     /// Checks every `interval` whether an order is due. Never returns.
+    #[postino_boxed::boxed]
     pub async fn run(self, interval: Duration) {
         loop {
             match self.check().await {

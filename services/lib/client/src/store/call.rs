@@ -1,8 +1,11 @@
 //! One call: whom it asks, and what it does when there is no answer.
 
+use std::any::Any;
 use std::future::Future;
 use std::time::Duration;
 
+use futures::TryFutureExt;
+use futures::future::BoxFuture;
 use postino_types::ShardId;
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
@@ -16,6 +19,9 @@ const BUSY_ATTEMPTS: u32 = 3;
 /// How long a node that was silent is not asked again while others answer: they name a dead leader until they
 /// have elected another.
 const SILENCE: Duration = Duration::from_secs(1);
+
+type Answer = Box<dyn Any + Send>;
+type Attempt<'a> = BoxFuture<'a, Result<Answer, Status>>;
 
 /// A call, with what its attempts have shown.
 struct Call<'a> {
@@ -46,9 +52,26 @@ impl StoreClient {
         attempt: A,
     ) -> Result<R, CallError>
     where
-        A: Fn(Channel, Duration) -> F,
-        F: Future<Output = Result<R, Status>>,
+        R: Send + 'static,
+        A: Fn(Channel, Duration) -> F + Sync,
+        F: Future<Output = Result<R, Status>> + Send,
     {
+        let untyped = |channel, limit| -> Attempt<'_> {
+            let answer = attempt(channel, limit);
+            Box::pin(answer.map_ok(|answer| -> Answer { Box::new(answer) }))
+        };
+        let answer = self.call_untyped(shard, repeat, limits, &untyped).await?;
+        Ok(*answer.downcast().expect("the answer comes from `attempt`"))
+    }
+
+    /// The retries, which all methods share since they are not generic.
+    async fn call_untyped<'a>(
+        &self,
+        shard: ShardId,
+        repeat: Repeat,
+        limits: Limits,
+        attempt: &(dyn Fn(Channel, Duration) -> Attempt<'a> + Sync),
+    ) -> Result<Answer, CallError> {
         let mut call = Call::new(self, shard, repeat, limits);
         self.refresh_if_old().await;
         loop {

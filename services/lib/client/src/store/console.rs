@@ -64,6 +64,7 @@ macro_rules! calls {
     ($($name:ident($request:ty) -> $response:ty;)*) => {
         $(
             /// The call of this name in `console.proto`.
+            #[postino_boxed::boxed]
             pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
                 let (max, limits) = (self.store.max_message(), self.store.patient());
                 self.store

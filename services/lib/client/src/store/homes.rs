@@ -3,7 +3,7 @@
 
 use std::future::Future;
 
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_proto::store::v1::Account;
 use postino_types::{AccountId, ShardId};
 

@@ -28,7 +28,7 @@ mod web_login;
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -37,7 +37,7 @@ use postino_proto::store::v1::directory_client::DirectoryClient;
 use postino_proto::store::v1::{GetTopologyRequest, Topology};
 use postino_proto::{Fault, FaultKind};
 use postino_telemetry::Role;
-use postino_types::{QueueId, ShardId};
+use postino_types::{Opaque, QueueId, ShardId};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
@@ -68,7 +68,7 @@ const FOREIGN_PAUSE: Duration = Duration::from_secs(60);
 ///
 /// It belongs to the cluster of the first node that answers: nodes of others are of no use to it.
 #[derive(Clone)]
-pub struct StoreClient(Arc<Inner>);
+pub struct StoreClient(Opaque<Inner>);
 
 struct Inner {
     config: StoreClientConfig,
@@ -100,7 +100,7 @@ impl StoreClient {
     /// The store behind the endpoints of `config`. Connects when it is first used, within tokio.
     pub fn new(config: StoreClientConfig, channels: Channels) -> Self {
         let view = Mutex::new(View::new(&config.endpoints));
-        Self(Arc::new(Inner {
+        Self(Opaque::new(Inner {
             config,
             channels: channels.of_one_cluster(),
             view,
@@ -136,6 +136,7 @@ impl StoreClient {
     }
 
     /// What the cluster looks like, asked now.
+    #[postino_boxed::boxed]
     pub async fn topology(&self) -> Result<Topology, CallError> {
         let deadline = Instant::now() + self.0.config.call_timeout.get();
         let mut backoff = Backoff::new();
@@ -270,6 +271,7 @@ impl StoreClient {
     }
 
     /// Asks for the topology, unless that was done a moment ago; the `silent` come last.
+    #[postino_boxed::boxed]
     async fn refresh(&self, silent: &[String]) {
         const PAUSE: Duration = Duration::from_millis(100);
         let mut refreshed = self.0.refreshed.lock().await;
@@ -330,6 +332,7 @@ macro_rules! unary {
         impl StoreClient {
             $(
                 $(#[$doc])*
+                #[postino_boxed::boxed]
                 pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
                     let max = self.max_message();
                     self.placed(request, $place, |request, shard| async move {
@@ -358,6 +361,7 @@ macro_rules! streaming {
         impl StoreClient {
             $(
                 $(#[$doc])*
+                #[postino_boxed::boxed]
                 pub async fn $name(&self, request: $request) -> Result<Items<$item>, CallError> {
                     let max = self.max_message();
                     let patience = self.config().$patience.get();

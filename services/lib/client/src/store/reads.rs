@@ -67,7 +67,7 @@ impl StoreClient {
                 outcome => return outcome,
             }
         }
-        Box::pin(fallback::select(self, request)).await
+        fallback::select(self, request).await
     }
 
     /// The changes of a mailbox, then its messages. Opening is retried, the stream is not.
@@ -82,9 +82,10 @@ impl StoreClient {
                 Err(error) => return Err(error),
             }
         }
-        Box::pin(fallback::fetch(self.clone(), request)).await
+        fallback::fetch(self.clone(), request).await
     }
 
+    #[postino_boxed::boxed]
     async fn call_select(&self, request: SelectRequest) -> Result<SelectResponse, CallError> {
         let max = self.max_message();
         let place = Place::Account(|r: &mut SelectRequest| &mut r.account);
@@ -103,6 +104,7 @@ impl StoreClient {
         .await
     }
 
+    #[postino_boxed::boxed]
     async fn call_fetch(&self, request: FetchRequest) -> Result<Items<FetchPage>, CallError> {
         let (max, timeout) = (self.max_message(), self.config().read_timeout.get());
         let place = Place::Account(|r: &mut FetchRequest| &mut r.account);

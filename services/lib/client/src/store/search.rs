@@ -14,6 +14,7 @@ impl StoreClient {
     /// The messages of a mailbox that may contain each needle. Waits up to 10 s for a mailbox that is
     /// being indexed. Against a store without the index ([`CallError::is_unknown_method`]), the caller
     /// scans all messages.
+    #[postino_boxed::boxed]
     pub async fn find_text(&self, request: FindTextRequest) -> Result<FindTextResponse, CallError> {
         for _ in 1..MAX_CALLS {
             let response = self.find_text_once(request.clone()).await?;

@@ -79,14 +79,25 @@ pub async fn serve_grpc(
     config: &GrpcConfig,
     shutdown: Shutdown,
 ) -> Result<(), ServeError> {
+    serve_port(listener, tls, service.into(), config, shutdown).await
+}
+
+#[postino_boxed::boxed]
+async fn serve_port(
+    listener: TcpListener,
+    tls: Option<MutualTls>,
+    service: GrpcService,
+    config: &GrpcConfig,
+    shutdown: Shutdown,
+) -> Result<(), ServeError> {
     match tls {
         Some(tls) => {
             let incoming = incoming::accepted(listener, tls);
-            serve(incoming, Guard::Table, service.into(), config, shutdown).await
+            serve(incoming, Guard::Table, service, config, shutdown).await
         }
         None => {
             let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
-            serve(incoming, Guard::Open, service.into(), config, shutdown).await
+            serve(incoming, Guard::Open, service, config, shutdown).await
         }
     }
 }

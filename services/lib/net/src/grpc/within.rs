@@ -8,9 +8,10 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
-use tower::{Layer as _, ServiceExt as _};
+use tonic::service::Routes;
+use tower::{Layer, ServiceExt as _};
 
-use super::GrpcService;
+use super::{GrpcMetrics, GrpcService};
 use crate::Shutdown;
 
 /// Serves calls such as `postino_client::InProcessListener` gives, each with the place for its answer,
@@ -29,22 +30,34 @@ pub async fn serve_grpc_in_process(
         {
             // Dropped before the rest is waited for, so that further calls fail as on a closed port.
             let mut calls = pin!(calls.take_until(shutdown.begun()));
-            while let Some((request, mut answer)) = calls.next().await {
+            while let Some((request, answer)) = calls.next().await {
                 // Collected here, so that the end of a call does not wake this task.
                 while running.try_join_next().is_some() {}
-                let served = service.clone().oneshot(request);
-                running.spawn(async move {
-                    let served = tokio::select! {
-                        served = served => served,
-                        () = answer.closed() => return,
-                    };
-                    let Ok(response) = served;
-                    // The caller may have gone away just now.
-                    let _ = answer.send(response.map(Body::new));
-                });
+                start(&mut running, &service, request, answer);
             }
         }
         while running.join_next().await.is_some() {}
     };
     shutdown.drain(serve).await;
+}
+
+type Layered = <ServerTraceLayer as Layer<<GrpcMetrics as Layer<Routes>>::Service>>::Service;
+
+/// Not generic, so that it is compiled in this crate and not in the less optimised binary.
+fn start(
+    running: &mut JoinSet<()>,
+    service: &Layered,
+    request: Request<Body>,
+    mut answer: oneshot::Sender<Response<Body>>,
+) {
+    let served = service.clone().oneshot(request);
+    running.spawn(async move {
+        let served = tokio::select! {
+            served = served => served,
+            () = answer.closed() => return,
+        };
+        let Ok(response) = served;
+        // The caller may have gone away just now.
+        let _ = answer.send(response.map(Body::new));
+    });
 }

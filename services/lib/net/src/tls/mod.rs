@@ -113,6 +113,7 @@ impl TlsAcceptor {
     }
 
     /// Shakes hands as the server.
+    #[postino_boxed::boxed]
     pub async fn accept(&self, connection: Connection) -> Result<Connection, TlsError> {
         let (stream, peer, local) = connection.into_plain().ok_or(TlsError::AlreadyActive)?;
         let acceptor = tokio_rustls::TlsAcceptor::from(self.server_config());

@@ -37,6 +37,7 @@ const OPENED_AT_ONCE: usize = 16;
 /// empty or not be there. With `earlier`, the directory of a backup of the same cluster, only bodies
 /// that came since are read, and the earlier files are linked or copied. What it has written when it
 /// ends is on disk for good.
+#[postino_boxed::boxed]
 pub async fn create(
     channels: &Channels,
     endpoint: &str,

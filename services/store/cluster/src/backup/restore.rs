@@ -18,6 +18,7 @@ const AHEAD: usize = 2;
 /// Verifies the backup in `directory`, and makes a new cluster of the nodes at `members` that begins
 /// with it; the first one, which must belong to no cluster, takes the state in, and the others get
 /// it as any node does. Returns the new cluster's id, in hexadecimal digits.
+#[postino_boxed::boxed(local)]
 pub async fn restore(
     channels: &Channels,
     directory: &Path,

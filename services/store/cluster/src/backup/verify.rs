@@ -9,6 +9,7 @@ use super::{BackupError, Tell, Told, size};
 
 /// Reads the backup in `directory`: the sums and counts of all files, and that every body that a row
 /// refers to is there.
+#[postino_boxed::boxed]
 pub async fn verify(directory: &Path, tell: &'static Tell) -> Result<Manifest, BackupError> {
     let directory = directory.to_owned();
     let read = tokio::task::spawn_blocking(move || read_back(&directory, tell));

@@ -20,6 +20,7 @@ const RANGES: usize = 10_000;
 const EMAILS: usize = 128;
 
 /// Always answers with the UIDs.
+#[postino_boxed::boxed]
 pub(super) async fn select(
     client: &StoreClient,
     request: SelectRequest,
@@ -52,6 +53,7 @@ pub(super) async fn select(
 }
 
 /// Leaves all bodies to `ReadMessage`.
+#[postino_boxed::boxed]
 pub(super) async fn fetch(
     client: StoreClient,
     request: FetchRequest,
