@@ -18,9 +18,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::census::{self, Census};
+use crate::directory::accounts::Accounts;
 use crate::reaper::Reaper;
 use crate::scrub::{self, Scrubber};
-use crate::service::{Accounts, Leases, expire_history};
+use crate::spool::lease::Leases;
+use crate::spool::tracking::expire_history;
 
 /// How often accounts that are under way are looked for.
 const SAGAS: Duration = Duration::from_secs(5);

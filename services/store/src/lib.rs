@@ -9,25 +9,34 @@
 //! goes back, and `notify` tells the watchers. Reads pass a barrier and look at a snapshot. [`backup`]
 //! takes all shards out as files, and in again.
 
+mod admin;
 mod census;
-mod greylist;
+mod directory;
+mod filter;
+mod identities;
 mod lead;
-mod logins;
+mod mailbox;
 mod metrics;
 mod reaper;
+mod request;
 mod scrub;
+mod search;
 mod service;
+mod spool;
 mod store;
 #[cfg(test)]
 mod tests;
 mod upkeep;
 
+pub use admin::console::AdminConsole;
+pub use identities::account::OwnAccounts;
+pub use identities::rehash::Rehasher;
 pub use postino_store_cluster::config::{
     DatabaseConfig, PlacementConfig, RaftConfig, StoreConfig, TrackingConfig,
 };
 pub use postino_store_db::identity;
 pub use postino_store_state::levels::Levels;
-pub use service::{AdminConsole, OwnAccounts, Rehasher, SameCluster};
+pub use request::same_cluster::SameCluster;
 pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.

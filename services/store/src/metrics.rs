@@ -2,6 +2,7 @@
 //! and errors of what letters need here (the log and its sync, proposals, apply, memory, the disk),
 //! then how replicas and the cluster are, and what waits in the queue.
 
+use postino_clock::now_ms;
 use postino_store_db::{Db, Family};
 use postino_store_raft::{GroupStatus, RaftNode};
 use postino_store_state::model::Rows;
@@ -9,7 +10,7 @@ use postino_store_state::model::directory::{self, ControlRow};
 use postino_telemetry::metric::{Durations, Exposition};
 use postino_types::ShardId;
 
-use crate::service::{Context, now_ms};
+use crate::service::Context;
 
 const UNLABELLED: &[(&str, &str)] = &[];
 

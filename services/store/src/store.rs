@@ -16,10 +16,10 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{AllocateNodeCommand, NodeState};
 use postino_store_cluster::config::StoreConfig;
-use postino_store_cluster::damage;
-use postino_store_cluster::disk;
 use postino_store_cluster::shards::Shards;
-use postino_store_cluster::{self as cluster, Cluster, ClusterError, ClusterParts, NodeIds};
+use postino_store_cluster::{
+    self as cluster, Cluster, ClusterError, ClusterParts, NodeIds, damage, disk,
+};
 use postino_store_db::{Db, DbError, Family, RoomWatch};
 use postino_store_placement as placement;
 use postino_store_raft::{Applied, CounterSnapshot, Group, Proposal, ProposeError, RaftNode};
@@ -36,9 +36,12 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
-use crate::lead;
-use crate::metrics;
-use crate::service::{AdminConsole, Context, OwnAccounts, Rehasher, SameCluster};
+use crate::admin::console::AdminConsole;
+use crate::identities::account::OwnAccounts;
+use crate::identities::rehash::Rehasher;
+use crate::request::same_cluster::SameCluster;
+use crate::service::Context;
+use crate::{lead, metrics};
 
 /// How long a lead that comes to a node which stops may take to go again.
 const SHUN: Duration = Duration::from_secs(1);

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use postino_client::Channels;
+use postino_clock::now_ms;
 use postino_config::{AuthConfig, Duration as Setting, GrpcConfig};
 use postino_proto::admin::v1::read_step::{Go, Open, Step};
 use postino_proto::admin::v1::shard_part::Part;
@@ -34,7 +35,6 @@ use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::transport::{Channel, Server};
 use tonic::{Code, Status};
 
-use crate::service::now_ms;
 use crate::{Store, StoreConfig};
 
 const DEADLINE: Duration = Duration::from_secs(30);

@@ -1,0 +1,101 @@
+//! `Mailboxes`: what operators do with the mail of accounts. Each call is made once more, on the node
+//! that has the account, by the client that other services use.
+
+use futures::TryStreamExt;
+use postino_client::CallError;
+use postino_proto::admin::v1::mailboxes_server::Mailboxes;
+use postino_proto::store::v1::append_request::Step;
+use postino_proto::store::v1::*;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::audit::Caller;
+use crate::request::pages::Pages;
+use crate::service::Context;
+
+#[tonic::async_trait]
+impl Mailboxes for Context {
+    async fn lookup(
+        &self,
+        request: Request<LookupRequest>,
+    ) -> Result<Response<LookupResponse>, Status> {
+        let found = self.everywhere.lookup(request.into_inner()).await?;
+        Ok(Response::new(found))
+    }
+
+    async fn list_mailboxes(
+        &self,
+        request: Request<ListMailboxesRequest>,
+    ) -> Result<Response<ListMailboxesResponse>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "ReadMessage", request.account)
+            .await?;
+        let mailboxes = self.everywhere.list_mailboxes(request).await?;
+        Ok(Response::new(mailboxes))
+    }
+
+    async fn create_mailbox(
+        &self,
+        request: Request<CreateMailboxRequest>,
+    ) -> Result<Response<CreateMailboxResponse>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "Append", request.account).await?;
+        let created = self.everywhere.create_mailbox(request).await?;
+        Ok(Response::new(created))
+    }
+
+    type ListMessagesStream = Pages<MessagePage>;
+
+    async fn list_messages(
+        &self,
+        request: Request<ListMessagesRequest>,
+    ) -> Result<Response<Self::ListMessagesStream>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "ReadMessage", request.account)
+            .await?;
+        let pages = self.everywhere.list_messages(request).await?;
+        let pages: Self::ListMessagesStream = Box::pin(pages.map_err(Status::from));
+        Ok(Response::new(pages))
+    }
+
+    type ReadMessageStream = Pages<BodyChunk>;
+
+    async fn read_message(
+        &self,
+        request: Request<ReadMessageRequest>,
+    ) -> Result<Response<Self::ReadMessageStream>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "ReadMessage", request.account)
+            .await?;
+        let chunks = self.everywhere.read_message(request).await?;
+        let chunks: Self::ReadMessageStream = Box::pin(chunks.map_err(Status::from));
+        Ok(Response::new(chunks))
+    }
+
+    async fn append(
+        &self,
+        request: Request<Streaming<AppendRequest>>,
+    ) -> Result<Response<AppendResponse>, Status> {
+        let _work = self.begin_work();
+        let caller = Caller::of(&request);
+        let mut steps = request.into_inner();
+        let Some(Step::Begin(begin)) = steps.message().await?.and_then(|first| first.step) else {
+            return Err(Status::invalid_argument("an append starts with begin"));
+        };
+        self.record_use(caller, "Append", begin.account).await?;
+        let mut upload = self.everywhere.append(begin)?;
+        let finish = loop {
+            match steps.message().await?.and_then(|next| next.step) {
+                Some(Step::Chunk(chunk)) => upload.chunk(chunk).await.map_err(CallError::from)?,
+                Some(Step::Finish(finish)) => break finish,
+                Some(Step::Begin(_)) => return Err(Status::invalid_argument("a second begin")),
+                None => return Err(Status::cancelled("the message ended without finish")),
+            }
+        };
+        let appended = upload.finish(finish).await.map_err(CallError::from)?;
+        Ok(Response::new(appended))
+    }
+}

@@ -1,0 +1,356 @@
+//! The audit log: what operators do is recorded by the node that takes their call, before it is done,
+//! and again when it is over.
+//!
+//! What operators call is served by [`Audited`], which records the call and hands it on to who does the
+//! work. Its tables say of each method whether it is an act. Whose mail is read or filed is recorded by
+//! `archive`. Records are lines of the log target `audit`, always, and rows of the control group from
+//! feature level 4 on.
+
+mod act;
+mod arguments;
+mod caller;
+mod records;
+
+use postino_proto::admin::v1::accounts_server::Accounts;
+use postino_proto::admin::v1::admin_server::Admin;
+use postino_proto::admin::v1::administrators_server::Administrators;
+use postino_proto::admin::v1::audit_server::Audit;
+use postino_proto::admin::v1::backup_server::Backup;
+use postino_proto::admin::v1::dkim_server::Dkim;
+use postino_proto::admin::v1::formation_server::Formation;
+use postino_proto::admin::v1::forwards_server::Forwards;
+use postino_proto::admin::v1::nodes_server::Nodes;
+use postino_proto::admin::v1::queue_control_server::QueueControl;
+use postino_proto::admin::v1::sieve_server::Sieve;
+use postino_proto::admin::v1::tracking_server::Tracking;
+use postino_proto::admin::v1::*;
+use postino_proto::cluster::v1::placement_server::Placement;
+use postino_proto::cluster::v1::*;
+use postino_proto::store::v1::{
+    ChangeScriptsResponse, CompareRequest, CompareResponse, EventPage, GetScriptResponse,
+    ReadEventsRequest, ScriptSet,
+};
+use tonic::{Request, Response, Status, Streaming};
+
+use crate::request::pages::Pages;
+use crate::service::Context;
+use act::Act;
+pub(super) use act::How;
+pub(crate) use act::Noted;
+pub(super) use arguments::Arguments;
+pub(super) use caller::Caller;
+
+/// The services of operators, with every act recorded.
+#[derive(Clone)]
+pub(crate) struct Audited(pub(crate) Context);
+
+impl Audited {
+    fn context(&self) -> &Context {
+        &self.0
+    }
+
+    fn placer(&self) -> &postino_store_placement::Context {
+        &self.0.placer
+    }
+
+    fn backups(&self) -> &super::backup::Backups {
+        &self.0.backups
+    }
+
+    fn cluster(&self) -> &postino_store_cluster::Cluster {
+        self.0.shards.cluster()
+    }
+}
+
+/// Implements a service by handing each call on to who `by` gives: one of `acts` is recorded each time,
+/// one of `polls` once for each connection, since it is made over and over for one purpose; one of `pages`
+/// each time that it begins, and not where it goes on after a queue-id; `others` change nothing that
+/// operators decide on.
+macro_rules! audited {
+    ($service:ident by $server:ident {
+        $(type $stream:ident = $item:ty;)*
+        acts { $($act:ident($act_asked:ty) -> $act_answer:ty;)* }
+        polls { $($poll:ident($poll_asked:ty) -> $poll_answer:ty;)* }
+        $(pages { $($page:ident($page_asked:ty) -> $page_answer:ty;)* })?
+        others { $($other:ident($other_asked:ty) -> $other_answer:ty;)* }
+    }) => {
+        #[tonic::async_trait]
+        impl $service for Audited {
+            $(type $stream = $item;)*
+            $(
+                async fn $act(
+                    &self,
+                    request: Request<$act_asked>,
+                ) -> Result<Response<$act_answer>, Status> {
+                    let name = (stringify!($service), stringify!($act));
+                    let act = Act::new(self.context(), name, &request, How::EachTime);
+                    let act = act.begin().await?;
+                    act.end($service::$act(self.$server(), request).await)
+                }
+            )*
+            $(
+                async fn $poll(
+                    &self,
+                    request: Request<$poll_asked>,
+                ) -> Result<Response<$poll_answer>, Status> {
+                    let name = (stringify!($service), stringify!($poll));
+                    let act = Act::new(self.context(), name, &request, How::Once);
+                    let act = act.begin().await?;
+                    act.end($service::$poll(self.$server(), request).await)
+                }
+            )*
+            $($(
+                async fn $page(
+                    &self,
+                    request: Request<$page_asked>,
+                ) -> Result<Response<$page_answer>, Status> {
+                    let name = (stringify!($service), stringify!($page));
+                    let how = match request.get_ref().after_queue_id.is_empty() {
+                        true => How::Anew,
+                        false => How::Once,
+                    };
+                    let act = Act::new(self.context(), name, &request, how);
+                    let act = act.begin().await?;
+                    act.end($service::$page(self.$server(), request).await)
+                }
+            )*)?
+            $(
+                async fn $other(
+                    &self,
+                    request: Request<$other_asked>,
+                ) -> Result<Response<$other_answer>, Status> {
+                    $service::$other(self.$server(), request).await
+                }
+            )*
+        }
+    };
+}
+
+audited! {
+    Admin by context {
+        type ListQueueStream = Pages<ListQueueResponse>;
+        acts {
+            add_domain(AddDomainRequest) -> AddDomainResponse;
+            remove_domain(RemoveDomainRequest) -> RemoveDomainResponse;
+            add_account(AddAccountRequest) -> AddAccountResponse;
+            remove_account(RemoveAccountRequest) -> RemoveAccountResponse;
+            set_password(SetPasswordRequest) -> SetPasswordResponse;
+            set_quota(SetQuotaRequest) -> SetQuotaResponse;
+            add_app_password(AddAppPasswordRequest) -> AddAppPasswordResponse;
+            revoke_app_password(RevokeAppPasswordRequest) -> RevokeAppPasswordResponse;
+            move_account(MoveAccountRequest) -> MoveAccountResponse;
+            call_off_account_move(CallOffAccountMoveRequest) -> CallOffAccountMoveResponse;
+            add_alias(AddAliasRequest) -> AddAliasResponse;
+            remove_alias(RemoveAliasRequest) -> RemoveAliasResponse;
+            retry_queue(RetryQueueRequest) -> RetryQueueResponse;
+            release_queue(ReleaseQueueRequest) -> ReleaseQueueResponse;
+        }
+        polls {
+            show_letter(ShowLetterRequest) -> ShowLetterResponse;
+            trace_letter(TraceLetterRequest) -> TraceLetterResponse;
+        }
+        pages {
+            remove_letters(RemoveLettersRequest) -> RemoveLettersResponse;
+        }
+        others {
+            list_domains(ListDomainsRequest) -> ListDomainsResponse;
+            get_credential_cost(GetCredentialCostRequest) -> CredentialCost;
+            list_accounts(ListAccountsRequest) -> ListAccountsResponse;
+            list_app_passwords(ListAppPasswordsRequest) -> ListAppPasswordsResponse;
+            list_account_moves(ListAccountMovesRequest) -> ListAccountMovesResponse;
+            list_aliases(ListAliasesRequest) -> ListAliasesResponse;
+            list_queue(ListQueueRequest) -> Self::ListQueueStream;
+        }
+    }
+}
+
+audited! {
+    QueueControl by context {
+        type SurveyQueueStream = Pages<SurveyQueueResponse>;
+        acts {
+            suspend_delivery(SuspensionRequest) -> SuspendDeliveryResponse;
+        }
+        polls {}
+        pages {
+            hold_messages(ControlMessagesRequest) -> ControlMessagesResponse;
+            release_messages(ControlMessagesRequest) -> ControlMessagesResponse;
+            reroute_messages(ControlMessagesRequest) -> ControlMessagesResponse;
+            resume_delivery(SuspensionRequest) -> ControlMessagesResponse;
+        }
+        others {
+            survey_queue(SurveyQueueRequest) -> Self::SurveyQueueStream;
+        }
+    }
+}
+
+audited! {
+    Tracking by context {
+        type FollowEventsStream = Pages<EventPage>;
+        acts {}
+        polls {
+            search_history(SearchHistoryRequest) -> SearchHistoryResponse;
+            follow_events(ReadEventsRequest) -> Self::FollowEventsStream;
+        }
+        others {}
+    }
+}
+
+audited! {
+    Dkim by context {
+        acts {
+            generate_key(GenerateDkimKeyRequest) -> DkimKeyList;
+            import_key(ImportDkimKeyRequest) -> DkimKeyList;
+            rotate_key(GenerateDkimKeyRequest) -> DkimKeyList;
+            retire_key(RetireDkimKeyRequest) -> DkimKeyList;
+        }
+        polls {}
+        others {
+            list_keys(ListDkimKeysRequest) -> DkimKeyList;
+        }
+    }
+}
+
+audited! {
+    Forwards by context {
+        acts {
+            set_forward(SetForwardRequest) -> SetForwardResponse;
+            add_domain_alias(AddDomainAliasRequest) -> AddDomainAliasResponse;
+            remove_domain_alias(RemoveDomainAliasRequest) -> RemoveDomainAliasResponse;
+        }
+        polls {}
+        others {
+            get_forward(GetForwardRequest) -> GetForwardResponse;
+            list_domain_aliases(ListDomainAliasesRequest) -> ListDomainAliasesResponse;
+        }
+    }
+}
+
+audited! {
+    Accounts by context {
+        acts {
+            set_disabled(SetDisabledRequest) -> SetDisabledResponse;
+        }
+        polls {
+            get_password_hash(GetPasswordHashRequest) -> GetPasswordHashResponse;
+        }
+        others {}
+    }
+}
+
+audited! {
+    Administrators by context {
+        acts {
+            grant_administrator(GrantAdministratorRequest) -> GrantAdministratorResponse;
+            revoke_administrator(RevokeAdministratorRequest) -> RevokeAdministratorResponse;
+            create_admin_token(CreateAdminTokenRequest) -> CreateAdminTokenResponse;
+            reset_totp(ResetTotpRequest) -> ResetTotpResponse;
+        }
+        polls {}
+        others {
+            list_administrators(ListAdministratorsRequest) -> ListAdministratorsResponse;
+        }
+    }
+}
+
+audited! {
+    Sieve by context {
+        acts {
+            change_account_scripts(ChangeAccountScriptsRequest) -> ChangeScriptsResponse;
+            set_domain_script(SetDomainScriptRequest) -> SetDomainScriptResponse;
+        }
+        polls {
+            get_account_script(GetAccountScriptRequest) -> GetScriptResponse;
+        }
+        others {
+            list_account_scripts(ListAccountScriptsRequest) -> ScriptSet;
+            get_domain_scripts(GetDomainScriptsRequest) -> DomainScripts;
+        }
+    }
+}
+
+audited! {
+    Backup by backups {
+        type ReadStream = Pages<ShardPart>;
+        acts {
+            hold(HoldRequest) -> HoldResponse;
+            complete(CompleteRequest) -> CompleteResponse;
+            restore(Streaming<RestoreStep>) -> RestoreResponse;
+        }
+        polls {
+            read(Streaming<ReadStep>) -> Self::ReadStream;
+        }
+        others {
+            end_hold(EndHoldRequest) -> EndHoldResponse;
+        }
+    }
+}
+
+audited! {
+    Formation by cluster {
+        acts {
+            init(InitRequest) -> InitResponse;
+            add_member(AddMemberRequest) -> AddMemberResponse;
+        }
+        polls {}
+        others {
+            get_status(StatusRequest) -> StatusResponse;
+        }
+    }
+}
+
+audited! {
+    Nodes by context {
+        acts {
+            join(JoinRequest) -> JoinResponse;
+            drain(DrainRequest) -> DrainResponse;
+            remove(RemoveRequest) -> RemoveResponse;
+            move_replica(MoveReplicaRequest) -> MoveReplicaResponse;
+            repair_replica(RepairReplicaRequest) -> RepairReplicaResponse;
+        }
+        polls {
+            rebalance(RebalanceRequest) -> RebalanceResponse;
+        }
+        others {
+            get_overview(GetOverviewRequest) -> Overview;
+            compare(CompareRequest) -> CompareResponse;
+        }
+    }
+}
+
+// Nodes hand on what operators asked them, which is recorded already, if their certificates say that they
+// are nodes. One that joins by itself is not.
+audited! {
+    Placement by placer {
+        acts {
+            join(JoinRequest) -> JoinResponse;
+            drain(DrainRequest) -> DrainResponse;
+            remove(RemoveRequest) -> RemoveResponse;
+            move_replica(MoveReplicaRequest) -> MoveReplicaResponse;
+            repair_replica(RepairReplicaRequest) -> RepairReplicaResponse;
+        }
+        polls {
+            rebalance(RebalanceRequest) -> RebalanceResponse;
+        }
+        others {
+            report(ReportRequest) -> ReportResponse;
+            get_overview(GetOverviewRequest) -> Overview;
+            give_lead(GiveLeadRequest) -> GiveLeadResponse;
+            advance_move(AdvanceMoveRequest) -> AdvanceMoveResponse;
+            confirm_left(ConfirmLeftRequest) -> ConfirmLeftResponse;
+            begin_anew(BeginAnewRequest) -> BeginAnewResponse;
+        }
+    }
+}
+
+audited! {
+    Audit by context {
+        acts {}
+        polls {}
+        others {
+            list_records(ListRecordsRequest) -> ListRecordsResponse;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

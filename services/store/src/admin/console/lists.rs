@@ -1,0 +1,248 @@
+//! Reads of the directory: domains, accounts, aliases, administrators and nodes.
+
+use bytes::Bytes;
+use postino_proto::admin::v1::administrators_server::Administrators;
+use postino_proto::admin::v1::dkim_server::Dkim;
+use postino_proto::admin::v1::nodes_server::Nodes;
+use postino_proto::admin::v1::web_server::Web;
+use postino_proto::admin::v1::{
+    AdministratorEntry, GetWebSiteRequest, ListAdministratorsRequest, ListAdministratorsResponse,
+    ListDkimKeysRequest,
+};
+use postino_proto::cluster::v1::{GetOverviewRequest, Overview};
+use postino_proto::console::v1::{
+    AccountPage, Alias, AliasPage, DomainDetails, DomainEntry, DomainPage, Empty, Listing, Name,
+};
+use postino_proto::store::v1::AccountEntry;
+use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Family, Space};
+use postino_store_state::model::directory::{self, AddressRow, DomainRow};
+use postino_store_state::model::{Flow, Rows, decode};
+use tonic::Status;
+
+use super::view::{Side, View};
+use super::{Session, bad_cursor, cut, local, page_size, until_past};
+use crate::identities::administrators::Scope;
+use crate::request::lookup::account_entry;
+use crate::request::names::{Folded, address, alias_address, domain};
+
+/// A checked [`Listing`] of accounts or aliases.
+struct Addresses {
+    /// Sorted; `None`: all.
+    domains: Option<Vec<String>>,
+    after: Option<Folded>,
+    /// In lower case.
+    text: String,
+    limit: usize,
+}
+
+impl Addresses {
+    fn has_text(&self, value: &str) -> bool {
+        value.to_lowercase().contains(&self.text)
+    }
+
+    /// The entries that `select` makes of the rows, up to one more than the limit.
+    fn scan<T>(
+        &self,
+        (rows, space): (&impl Rows, Space),
+        select: impl Fn(AddressRow) -> Result<Option<T>, DbError>,
+    ) -> Result<Vec<T>, DbError> {
+        let ranges = match &self.domains {
+            None => vec![(None, directory::addresses(space))],
+            Some(domains) => {
+                let domains = domains.iter();
+                let ranges = domains.map(|it| (Some(it), directory::addresses_of(space, it)));
+                ranges.collect()
+            }
+        };
+        let mut found = Vec::new();
+        for (domain, mut range) in ranges {
+            if let Some(after) = &self.after {
+                if domain.is_some_and(|domain| *domain < after.domain) {
+                    continue;
+                }
+                if domain.is_none_or(|domain| *domain == after.domain) {
+                    range =
+                        range.after(directory::address(space, &after.domain, &after.local_part));
+                }
+            }
+            rows.visit(Family::Directory, &range, &mut |_, value| {
+                found.extend(select(decode(Bytes::copy_from_slice(value))?)?);
+                Ok(until_past(found.len(), self.limit))
+            })?;
+            if found.len() > self.limit {
+                break;
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn alias(view: &View, row: AddressRow) -> Alias {
+    let (mut targets, all) = (row.targets.clone(), row.targets.len());
+    targets.retain(|target| view.side(target) != Side::Other);
+    Alias {
+        address: row.address,
+        hidden_targets: u32::try_from(all - targets.len()).unwrap_or(u32::MAX),
+        targets,
+    }
+}
+
+fn domain_entry(scope: &Scope, name: String, row: DomainRow) -> DomainEntry {
+    let alias_of = Some(row.alias_of).filter(|target| scope.covers(target));
+    let alias_of = alias_of.unwrap_or_default();
+    DomainEntry { name, alias_of }
+}
+
+impl Session {
+    fn addresses(&self, listing: &Listing) -> Result<Addresses, Status> {
+        let mut domains = match (listing.domain.as_str(), &self.person.scope) {
+            ("", Scope::Global) => None,
+            ("", Scope::Domains(domains)) => Some(domains.clone()),
+            (domain, _) => Some(vec![self.own_domain(domain)?]),
+        };
+        domains.iter_mut().for_each(|domains| domains.sort());
+        Ok(Addresses {
+            domains,
+            after: match listing.after.as_str() {
+                "" => None,
+                text => Some(alias_address(text).map_err(|_| bad_cursor())?),
+            },
+            text: listing.text.to_lowercase(),
+            limit: page_size(listing.limit),
+        })
+    }
+
+    pub(super) async fn list_accounts(&self, listing: Listing) -> Result<AccountPage, Status> {
+        let list = self.addresses(&listing)?;
+        let shards = &self.context.shards;
+        let page = shards.read(&self.group, move |snapshot, space| {
+            let found = list.scan((snapshot, space), |row| {
+                match row.account != 0 && list.has_text(&row.address) {
+                    true => account_entry(snapshot, space, row.account),
+                    false => Ok(None),
+                }
+            });
+            let mut accounts = found.map_err(broken)?;
+            let next = cut(&mut accounts, list.limit, |it| it.address.clone());
+            Ok(AccountPage { accounts, next })
+        });
+        page.await
+    }
+
+    pub(super) async fn get_account(&self, request: Name) -> Result<AccountEntry, Status> {
+        self.own_domain(&address(&request.name)?.domain)?;
+        self.context.find_account(&self.group, &request.name).await
+    }
+
+    pub(super) async fn list_aliases(&self, listing: Listing) -> Result<AliasPage, Status> {
+        let (list, view) = (self.addresses(&listing)?, self.view("").await?);
+        let shards = &self.context.shards;
+        let page = shards.read(&self.group, move |snapshot, space| {
+            let found = list.scan((snapshot, space), |row| {
+                let alias = (row.account == 0).then(|| alias(&view, row));
+                Ok(alias.filter(|alias| {
+                    list.has_text(&alias.address)
+                        || alias.targets.iter().any(|to| list.has_text(to))
+                }))
+            });
+            let mut aliases = found.map_err(broken)?;
+            let next = cut(&mut aliases, list.limit, |it| it.address.clone());
+            Ok(AliasPage { aliases, next })
+        });
+        page.await
+    }
+
+    pub(super) async fn list_domains(&self, listing: Listing) -> Result<DomainPage, Status> {
+        let after = match listing.after.as_str() {
+            "" => None,
+            text => Some(domain(text).map_err(|_| bad_cursor())?),
+        };
+        let (text, limit) = (listing.text.to_lowercase(), page_size(listing.limit));
+        let scope = self.person.scope.clone();
+        let shards = &self.context.shards;
+        let page = shards.read(&self.group, move |snapshot, space| {
+            let mut range = directory::domains(space);
+            if let Some(after) = &after {
+                range = range.after(directory::domain(space, after));
+            }
+            let mut domains = Vec::new();
+            let visited = snapshot.visit(Family::Directory, &range, &mut |key, value| {
+                let name = directory::parse_domain(space, key)?;
+                if scope.covers(&name) && name.contains(&text) {
+                    let row = decode(Bytes::copy_from_slice(value))?;
+                    domains.push(domain_entry(&scope, name, row));
+                }
+                Ok(until_past(domains.len(), limit))
+            });
+            visited.map_err(broken)?;
+            let next = cut(&mut domains, limit, |it| it.name.clone());
+            Ok(DomainPage { domains, next })
+        });
+        page.await
+    }
+
+    pub(super) async fn get_domain(&self, request: Name) -> Result<DomainDetails, Status> {
+        let name = self.own_domain(&request.name)?;
+        let domain = name.clone();
+        let keys = Dkim::list_keys(&self.context, local(ListDkimKeysRequest { domain })).await?;
+        let site = Web::get_site(&self.context, local(GetWebSiteRequest {})).await?;
+        let mut details = DomainDetails {
+            keys: keys.into_inner().keys,
+            site: site.into_inner().site,
+            ..DomainDetails::default()
+        };
+        let scope = self.person.scope.clone();
+        let shards = &self.context.shards;
+        let details = shards.read(&self.group, move |snapshot, space| {
+            let range = directory::addresses_of(space, &name);
+            let visited = snapshot.visit(Family::Directory, &range, &mut |_, value| {
+                match decode::<AddressRow>(Bytes::copy_from_slice(value))?.account {
+                    0 => details.aliases += 1,
+                    _ => details.accounts += 1,
+                }
+                Ok(Flow::Continue(()))
+            });
+            visited.map_err(broken)?;
+            let row = snapshot.row::<DomainRow>(Family::Directory, directory::domain(space, &name));
+            let row = row.map_err(broken)?.unwrap_or_default();
+            details.domain = Some(domain_entry(&scope, name, row));
+            Ok(details)
+        });
+        details.await
+    }
+
+    pub(super) async fn get_administrator(&self, _: Empty) -> Result<AdministratorEntry, Status> {
+        Ok(AdministratorEntry {
+            address: self.person.address.clone(),
+            global: self.person.scope == Scope::Global,
+            domains: match &self.person.scope {
+                Scope::Global => Vec::new(),
+                Scope::Domains(domains) => domains.clone(),
+            },
+        })
+    }
+
+    pub(super) async fn list_administrators(
+        &self,
+        _: Empty,
+    ) -> Result<ListAdministratorsResponse, Status> {
+        let request = local(ListAdministratorsRequest {});
+        let list = Administrators::list_administrators(&self.context, request).await?;
+        let (mut list, view) = (list.into_inner(), self.view("").await?);
+        list.administrators.retain(|entry| {
+            let scope = match entry.global {
+                true => Scope::Global,
+                false => Scope::Domains(entry.domains.clone()),
+            };
+            let is_own = view.side(&entry.address) == Side::Own;
+            entry.address == self.person.address || (is_own && self.person.scope.includes(&scope))
+        });
+        Ok(list)
+    }
+
+    pub(super) async fn get_overview(&self, _: Empty) -> Result<Overview, Status> {
+        let overview = Nodes::get_overview(&self.context, local(GetOverviewRequest::default()));
+        Ok(overview.await?.into_inner())
+    }
+}

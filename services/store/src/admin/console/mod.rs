@@ -1,0 +1,250 @@
+//! `Console`: admin calls that the web process makes with an administrator's token.
+//!
+//! Every call first becomes a [`Session`], which needs a valid token. The table below says who may make
+//! each call; the session's methods limit it to the administrator's domains, and leave the work to the
+//! services behind the `postino` commands. Only the leader of the control group serves these calls, and it
+//! never forwards them, so no other node acts without the token.
+
+mod actions;
+mod backups;
+mod changes;
+mod history;
+mod lists;
+mod queue;
+mod reports;
+mod view;
+
+use std::collections::HashSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use postino_client::AdminToken;
+use postino_client::credential::Authenticator;
+use postino_config::AuthConfig;
+use postino_proto::admin::v1 as admin;
+use postino_proto::cluster::v1::Overview;
+use postino_proto::console::v1::console_server::{Console, ConsoleServer};
+use postino_proto::console::v1::*;
+use postino_proto::store::v1::AccountEntry;
+use postino_store_cluster::shards::{FORWARDED, broken};
+use postino_store_db::Family;
+use postino_store_raft::Group;
+use postino_store_state::model::{Flow as Step, Rows, directory};
+use postino_types::ShardId;
+use tonic::metadata::MetadataValue;
+use tonic::service::interceptor::InterceptedService;
+use tonic::{Request, Response, Status};
+
+use super::audit::Caller;
+use super::tracking::flow::Flows;
+use crate::identities::account::OwnAccounts;
+use crate::identities::administrators::Scope;
+use crate::request::names;
+use crate::request::same_cluster::SameCluster;
+use crate::service::Context;
+pub(super) use view::View;
+
+const DEFAULT_PAGE: usize = 50;
+const PAGE: usize = 200;
+
+/// The service.
+#[derive(Clone)]
+pub struct AdminConsole {
+    context: Context,
+    /// Checks and hashes new passwords.
+    passwords: OwnAccounts,
+    flows: Arc<Flows>,
+}
+
+/// The administrator who makes a call.
+pub(super) struct Person {
+    pub(super) address: String,
+    pub(super) scope: Scope,
+    /// As the web process reports it.
+    pub(super) client: IpAddr,
+    /// The web process.
+    pub(super) process: Caller,
+}
+
+/// One authenticated call, on the leader of the control group.
+struct Session {
+    context: Context,
+    passwords: OwnAccounts,
+    flows: Arc<Flows>,
+    group: Group,
+    person: Person,
+}
+
+impl Context {
+    pub(crate) fn console(
+        &self,
+        authenticator: Authenticator,
+        auth: &AuthConfig,
+    ) -> InterceptedService<ConsoleServer<AdminConsole>, SameCluster> {
+        let server = ConsoleServer::new(AdminConsole {
+            context: self.clone(),
+            passwords: self.accounts_of_users(authenticator, auth),
+            flows: Arc::default(),
+        });
+        InterceptedService::new(server, SameCluster::new(self.shards.cluster()))
+    }
+}
+
+impl AdminConsole {
+    async fn session(&self, token: AdminToken, process: Caller) -> Result<Session, Status> {
+        let group = self.context.shards.led(ShardId::CONTROL)?;
+        let administrator = self.context.administrator(token.secret.expose()).await?;
+        Ok(Session {
+            context: self.context.clone(),
+            passwords: self.passwords.clone(),
+            flows: Arc::clone(&self.flows),
+            group,
+            person: Person {
+                address: administrator.address,
+                scope: administrator.scope,
+                client: token.client,
+                process,
+            },
+        })
+    }
+}
+
+/// Implements each call by the session's method of the same name. A new call does not compile until it is
+/// in one of the two lists.
+macro_rules! calls {
+    (
+        scoped { $($scoped:ident($scoped_request:ty) -> $scoped_response:ty;)* }
+        global { $($global:ident($global_request:ty) -> $global_response:ty;)* }
+    ) => {
+        #[tonic::async_trait]
+        impl Console for AdminConsole {
+            $(
+                async fn $scoped(
+                    &self,
+                    request: Request<$scoped_request>,
+                ) -> Result<Response<$scoped_response>, Status> {
+                    let session = self.session(AdminToken::of(&request)?, Caller::of(&request)).await?;
+                    session.$scoped(request.into_inner()).await.map(Response::new)
+                }
+            )*
+            $(
+                async fn $global(
+                    &self,
+                    request: Request<$global_request>,
+                ) -> Result<Response<$global_response>, Status> {
+                    let session = self.session(AdminToken::of(&request)?, Caller::of(&request)).await?;
+                    if session.person.scope != Scope::Global {
+                        return Err(Status::permission_denied("this needs a global administrator"));
+                    }
+                    session.$global(request.into_inner()).await.map(Response::new)
+                }
+            )*
+        }
+    };
+}
+
+calls! {
+    scoped {
+        get_administrator(Empty) -> admin::AdministratorEntry;
+        search_messages(SearchMessagesRequest) -> TimelinePage;
+        get_flow(GetFlowRequest) -> Flow;
+        count_queue(Empty) -> QueueCounts;
+        list_queue(ListQueueRequest) -> QueuePage;
+        change_queue(ChangeQueueRequest) -> QueueChange;
+        list_domains(Listing) -> DomainPage;
+        get_domain(Name) -> DomainDetails;
+        generate_key(admin::GenerateDkimKeyRequest) -> admin::DkimKeyList;
+        rotate_key(admin::GenerateDkimKeyRequest) -> admin::DkimKeyList;
+        retire_key(admin::RetireDkimKeyRequest) -> Empty;
+        list_accounts(Listing) -> AccountPage;
+        get_account(Name) -> AccountEntry;
+        add_account(NewPassword) -> Empty;
+        set_password(NewPassword) -> Empty;
+        set_quota(admin::SetQuotaRequest) -> Empty;
+        set_disabled(admin::SetDisabledRequest) -> Empty;
+        remove_account(admin::RemoveAccountRequest) -> Empty;
+        list_aliases(Listing) -> AliasPage;
+        set_alias(admin::AddAliasRequest) -> Empty;
+        remove_alias(admin::RemoveAliasRequest) -> Empty;
+        sum_reports(SumReportsRequest) -> ReportSummary;
+        list_actions(ListActionsRequest) -> ActionPage;
+        list_administrators(Empty) -> admin::ListAdministratorsResponse;
+    }
+    global {
+        add_domain(admin::AddDomainRequest) -> Empty;
+        remove_domain(admin::RemoveDomainRequest) -> Empty;
+        grant_administrator(admin::GrantAdministratorRequest) -> Empty;
+        revoke_administrator(admin::RevokeAdministratorRequest) -> Empty;
+        get_overview(Empty) -> Overview;
+        list_backups(Empty) -> BackupList;
+    }
+}
+
+impl Session {
+    /// The folded domain, if it is in the scope. The refusal does not depend on whether it is hosted.
+    fn own_domain(&self, text: &str) -> Result<String, Status> {
+        let domain = names::domain(text)?;
+        match self.person.scope.covers(&domain) {
+            true => Ok(domain),
+            false => Err(Status::permission_denied(
+                "you are not an administrator of this domain",
+            )),
+        }
+    }
+
+    /// The administrator's view, narrowed to `domain` unless that is empty.
+    async fn view(&self, domain: &str) -> Result<View, Status> {
+        let own = match (domain, &self.person.scope) {
+            ("", Scope::Global) => return Ok(View::default()),
+            ("", Scope::Domains(domains)) => domains.clone(),
+            (domain, _) => vec![self.own_domain(domain)?],
+        };
+        let hosted = self.context.shards.read(&self.group, |snapshot, space| {
+            let mut hosted = HashSet::new();
+            let range = directory::domains(space);
+            let visited = snapshot.visit(Family::Directory, &range, &mut |key, _| {
+                hosted.insert(directory::parse_domain(space, key)?);
+                Ok(Step::Continue(()))
+            });
+            visited.map_err(broken)?;
+            Ok(hosted)
+        });
+        Ok(View::of(own, hosted.await?))
+    }
+}
+
+/// A request for another service of this node. If leadership has moved, that service redirects the caller
+/// instead of forwarding the request.
+fn local<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    let mark = MetadataValue::from_static("1");
+    request.metadata_mut().insert(FORWARDED, mark);
+    request
+}
+
+fn page_size(limit: u32) -> usize {
+    match limit as usize {
+        0 => DEFAULT_PAGE,
+        limit => limit.min(PAGE),
+    }
+}
+
+/// Cuts a list that was read up to one entry past `limit`. Returns `after` for the next page, if any.
+fn cut<T>(entries: &mut Vec<T>, limit: usize, key: impl Fn(&T) -> String) -> String {
+    let has_more = entries.len() > limit;
+    entries.truncate(limit);
+    let last = entries.last().filter(|_| has_more);
+    last.map(key).unwrap_or_default()
+}
+
+/// Whether a scan that has found `count` entries goes on.
+fn until_past(count: usize, limit: usize) -> Step {
+    match count > limit {
+        true => Step::Break(()),
+        false => Step::Continue(()),
+    }
+}
+
+fn bad_cursor() -> Status {
+    Status::invalid_argument("\"after\" must be the \"next\" of the previous page")
+}

@@ -1,0 +1,244 @@
+//! The part of the mail traffic that an administrator may see.
+
+use std::borrow::Cow;
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
+
+use postino_proto::store::v1::{Letter, RecipientStatus, TrackingEvent, TrackingKind};
+use postino_types::Domain;
+
+/// Everything, or the mail of some domains. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub(in crate::admin) struct View(Option<Arc<Domains>>);
+
+#[derive(Debug)]
+struct Domains {
+    own: BTreeSet<String>,
+    hosted: HashSet<String>,
+}
+
+/// Whose an address is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Side {
+    Own,
+    /// In a hosted domain outside the view.
+    Other,
+    /// Not hosted, or no address at all.
+    Remote,
+}
+
+/// A queued message without the recipients that are outside the view.
+pub(super) struct Queued {
+    pub(super) letter: Letter,
+    /// Whether some of those are pending.
+    pub(super) is_shared: bool,
+}
+
+impl View {
+    /// The view of the `own` domains. Both lists are folded.
+    pub(in crate::admin) fn of(own: Vec<String>, hosted: HashSet<String>) -> Self {
+        let own = own.into_iter().collect();
+        Self(Some(Arc::new(Domains { own, hosted })))
+    }
+
+    /// The domains; `None` if it shows everything.
+    pub(in crate::admin) fn domains(&self) -> Option<&BTreeSet<String>> {
+        self.0.as_ref().map(|domains| &domains.own)
+    }
+
+    pub(super) fn side(&self, address: &str) -> Side {
+        let domain = address.rsplit_once('@').map_or("", |(_, domain)| domain);
+        self.side_of_domain(domain)
+    }
+
+    pub(super) fn side_of_domain(&self, domain: &str) -> Side {
+        let Some(domains) = &self.0 else {
+            return Side::Own;
+        };
+        let is_folded = domain.is_ascii() && !domain.bytes().any(|it| it.is_ascii_uppercase());
+        let domain = match is_folded {
+            true => Cow::Borrowed(domain),
+            false => match domain.parse::<Domain>() {
+                Ok(domain) => Cow::Owned(domain.to_string()),
+                Err(_) => return Side::Remote,
+            },
+        };
+        match domain.as_ref() {
+            name if domains.own.contains(name) => Side::Own,
+            name if domains.hosted.contains(name) => Side::Other,
+            _ => Side::Remote,
+        }
+    }
+
+    /// The sender's side. Anyone can claim a sender, so another domain's user outweighs it.
+    fn sender(&self, sender: &str, user: &str) -> Side {
+        match (self.side(user), self.side(sender)) {
+            (Side::Other, _) => Side::Other,
+            (Side::Own, _) => Side::Own,
+            (Side::Remote, side) => side,
+        }
+    }
+
+    /// Whether a recipient is shown. `original` is the address in RCPT; empty if it is the same.
+    fn shows(&self, sender: Side, address: &str, original: &str) -> bool {
+        match (self.side(address), self.side(original)) {
+            (Side::Own, _) | (Side::Remote, Side::Own) => true,
+            // Where another domain forwards its mail is that domain's business.
+            (Side::Other, _) | (Side::Remote, Side::Other) => false,
+            (Side::Remote, Side::Remote) => sender == Side::Own,
+        }
+    }
+
+    /// The visible part of an event.
+    pub(in crate::admin) fn event(&self, mut event: TrackingEvent) -> Option<TrackingEvent> {
+        if self.0.is_none() {
+            return Some(event);
+        }
+        // It does not name the alias that led to a recipient. The deferral has the same reason.
+        if event.kind() == TrackingKind::TlsFailed && !event.queue_id.is_empty() {
+            return None;
+        }
+        let claimed = event.sender.as_deref().unwrap_or_default();
+        let sender = self.sender(claimed, &event.user);
+        let original = &event.original_recipient;
+        let had_recipients = !event.recipients.is_empty();
+        event
+            .recipients
+            .retain(|address| self.shows(sender, address, original));
+        if event.recipients.is_empty() && (had_recipients || sender != Side::Own) {
+            return None;
+        }
+        if self.side(original) == Side::Other {
+            event.original_recipient.clear();
+        }
+        if sender == Side::Other {
+            event.user.clear();
+            event.client.clear();
+            event.helo.clear();
+        }
+        // The trace has all recipients.
+        event.trace_id.clear();
+        Some(event)
+    }
+
+    /// A queued message with the states of its visible recipients only.
+    pub(super) fn queued(&self, mut letter: Letter) -> Queued {
+        let mut is_shared = false;
+        if let (Some(_), Some(envelope)) = (&self.0, &mut letter.envelope) {
+            let origin = envelope.origin.as_ref();
+            let user = origin.map_or("", |origin| origin.authenticated_address.as_str());
+            let sender = self.sender(&envelope.reverse_path, user);
+            if sender == Side::Other {
+                // A filter must not find the message by its user.
+                envelope.origin = None;
+            }
+            letter.recipients.retain(|state| {
+                let to = envelope.recipient(state.recipient);
+                let is_shown = to.is_some_and(|to| self.shows(sender, &to.address, &to.original));
+                is_shared |= !is_shown && state.status() == RecipientStatus::Pending;
+                is_shown
+            });
+        }
+        Queued { letter, is_shared }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::mail::v1::{Envelope, Recipient};
+    use postino_proto::store::v1::RecipientState;
+
+    use super::*;
+
+    fn view() -> View {
+        let hosted = ["own.test", "other.test"].map(String::from);
+        View::of(vec!["own.test".into()], hosted.into())
+    }
+
+    #[test]
+    fn events_and_the_queue_show_the_same_recipients() {
+        // Sender, recipient, the address in RCPT, and whether the recipient is shown.
+        let table = [
+            ("x@far.test", "a@own.test", "", true),
+            ("x@far.test", "a@OWN.test", "", true),
+            ("x@far.test", "a@sub.own.test", "", false),
+            ("x@far.test", "b@other.test", "", false),
+            ("x@far.test", "y@far.test", "a@own.test", true),
+            ("x@far.test", "b@other.test", "a@own.test", false),
+            ("a@own.test", "y@far.test", "", true),
+            ("a@own.test", "b@Other.test", "", false),
+            ("a@own.test", "y@far.test", "b@other.test", false),
+            ("b@other.test", "y@far.test", "", false),
+            ("b@other.test", "a@own.test", "list@other.test", true),
+            ("", "y@far.test", "", false),
+        ];
+        for (sender, to, original, is_shown) in table {
+            let event = TrackingEvent {
+                sender: Some(sender.into()),
+                recipients: vec![to.into()],
+                original_recipient: original.into(),
+                ..TrackingEvent::default()
+            };
+            let case = format!("{sender} {to} {original}");
+            assert_eq!(View::default().event(event.clone()), Some(event.clone()));
+            assert_eq!(view().event(event).is_some(), is_shown, "{case}");
+            let queued = view().queued(Letter {
+                envelope: Some(Envelope {
+                    reverse_path: sender.into(),
+                    recipients: vec![Recipient {
+                        address: to.into(),
+                        original: original.into(),
+                        ..Recipient::default()
+                    }],
+                    ..Envelope::default()
+                }),
+                recipients: vec![RecipientState {
+                    status: RecipientStatus::Pending.into(),
+                    ..RecipientState::default()
+                }],
+                ..Letter::default()
+            });
+            assert_eq!(queued.letter.recipients.is_empty(), !is_shown, "{case}");
+            assert_eq!(queued.is_shared, !is_shown, "{case}");
+        }
+    }
+
+    #[test]
+    fn mail_from_another_domain_hides_its_user_and_its_other_recipients() {
+        let event = TrackingEvent {
+            sender: Some("info@other.test".into()),
+            user: "b@other.test".into(),
+            client: "192.0.2.1".into(),
+            helo: "laptop".into(),
+            trace_id: "1".into(),
+            original_recipient: "list@other.test".into(),
+            recipients: ["c@other.test", "a@own.test", "y@far.test"]
+                .map(String::from)
+                .into(),
+            ..TrackingEvent::default()
+        };
+        let expected = TrackingEvent {
+            sender: Some("info@other.test".into()),
+            recipients: vec!["a@own.test".into()],
+            ..TrackingEvent::default()
+        };
+        assert_eq!(view().event(event), Some(expected));
+    }
+
+    #[test]
+    fn a_refusal_without_recipients_belongs_to_its_user_or_sender() {
+        for (sender, user, is_shown) in [
+            (None, "", false),
+            (Some("a@own.test"), "", true),
+            (Some("x@far.test"), "a@own.test", true),
+            (Some("a@own.test"), "b@other.test", false),
+        ] {
+            let event = TrackingEvent {
+                sender: sender.map(String::from),
+                user: user.into(),
+                ..TrackingEvent::default()
+            };
+            assert_eq!(view().event(event).is_some(), is_shown, "{sender:?} {user}");
+        }
+    }
+}

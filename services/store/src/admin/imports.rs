@@ -1,0 +1,69 @@
+//! `Imports`: forwards an operator's calls to the node that leads the account's shard.
+
+use postino_proto::admin::v1::imports_server::Imports;
+use postino_proto::store::v1::*;
+use tonic::{Request, Response, Status};
+
+use super::audit::Caller;
+use crate::service::Context;
+
+#[tonic::async_trait]
+impl Imports for Context {
+    async fn import_mailbox(
+        &self,
+        request: Request<ImportMailboxRequest>,
+    ) -> Result<Response<ImportMailboxResponse>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "Append", request.account).await?;
+        let answer = self.everywhere.import_mailbox(request).await?;
+        Ok(Response::new(answer))
+    }
+
+    async fn append_batch(
+        &self,
+        request: Request<AppendBatchRequest>,
+    ) -> Result<Response<AppendBatchResponse>, Status> {
+        let _work = self.begin_work();
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "Append", request.account).await?;
+        let answer = self.everywhere.append_batch(request).await?;
+        Ok(Response::new(answer))
+    }
+
+    async fn set_subscription(
+        &self,
+        request: Request<SetSubscriptionRequest>,
+    ) -> Result<Response<SetSubscriptionResponse>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "Append", request.account).await?;
+        let answer = self.everywhere.set_subscription(request).await?;
+        Ok(Response::new(answer))
+    }
+
+    async fn store_flags(
+        &self,
+        request: Request<StoreFlagsRequest>,
+    ) -> Result<Response<StoreFlagsResponse>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "StoreFlags", request.account)
+            .await?;
+        let mut answer = self.everywhere.store_flags(request).await?;
+        answer.messages.clear();
+        Ok(Response::new(answer))
+    }
+
+    async fn expunge(
+        &self,
+        request: Request<ExpungeRequest>,
+    ) -> Result<Response<ExpungeResponse>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        self.record_use(caller, "Expunge", request.account).await?;
+        let answer = self.everywhere.expunge(request).await?;
+        Ok(Response::new(answer))
+    }
+}

@@ -1,0 +1,511 @@
+//! `Admin`: what every `postino` command calls. Any node takes a call; one that does not lead the
+//! control group hands it on to the one that does.
+
+use postino_client::Channel;
+use postino_proto::admin::v1::admin_client::AdminClient;
+use postino_proto::admin::v1::admin_server::Admin;
+use postino_proto::admin::v1::*;
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::*;
+use postino_store_cluster::control_or_forward;
+use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_db::Family;
+use postino_store_raft::Group;
+use postino_store_state::model::directory::{self as rows, AddressRow};
+use postino_store_state::model::{Flow, Rows, decode};
+use tonic::{Code, Request, Response, Status};
+
+use super::{admin_queue, removal, trace};
+use crate::directory::{mover, saga};
+use crate::identities::app_passwords;
+use crate::request::lookup::{account_entry, in_force};
+use crate::request::names::{account_address, address, alias_address, domain};
+use crate::request::pages::Pages;
+use crate::request::required;
+use crate::service::Context;
+use crate::spool::letter_filter::LetterFilter;
+
+/// Domains, accounts or aliases in one answer.
+const PAGE: usize = 1_000;
+/// Octets of the aliases in one answer, unless one alone has more: each may have many targets.
+const ALIASES_OCTETS: usize = 512 << 10;
+
+impl Context {
+    /// A client for the node at `endpoint`.
+    fn admin_at(&self, endpoint: &str) -> Result<AdminClient<Channel>, Status> {
+        let max = self.shards.max_message();
+        Ok(AdminClient::new(self.shards.channel_to(endpoint)?)
+            .max_decoding_message_size(max)
+            .max_encoding_message_size(max))
+    }
+}
+
+/// How many entries go into one answer; 0 asks for no number.
+fn page_size(limit: u32) -> usize {
+    match limit {
+        0 => PAGE,
+        limit => usize::try_from(limit).map_or(PAGE, |limit| limit.min(PAGE)),
+    }
+}
+
+/// A credential made by the client: it must at least have a hash.
+fn credential(credential: Option<Credential>) -> Result<Credential, Status> {
+    let credential = required(credential, "the credential")?;
+    match credential.password_hash.is_empty() {
+        true => Err(Status::invalid_argument("the credential has no hash")),
+        false => Ok(Credential {
+            // Those are made by the server, and not all replicas keep them below feature level 4.
+            app_passwords: Vec::new(),
+            web: None,
+            ..credential
+        }),
+    }
+}
+
+impl Context {
+    async fn control(&self, group: &Group, kind: Kind) -> Result<Answer, Status> {
+        let committed = self.shards.propose(group, kind, None).await?;
+        Ok(committed.answer)
+    }
+}
+
+#[tonic::async_trait]
+impl Admin for Context {
+    async fn add_domain(
+        &self,
+        request: Request<AddDomainRequest>,
+    ) -> Result<Response<AddDomainResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.add_domain);
+        let domain = domain(&request.domain)?;
+        self.control(&group, Kind::AddDomain(AddDomainCommand { domain }))
+            .await?;
+        Ok(Response::new(AddDomainResponse {}))
+    }
+
+    async fn list_domains(
+        &self,
+        request: Request<ListDomainsRequest>,
+    ) -> Result<Response<ListDomainsResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.list_domains);
+        let after = match request.after_domain.as_str() {
+            "" => None,
+            text => Some(domain(text)?),
+        };
+        let limit = page_size(request.limit);
+        let page = self.shards.read(&group, move |snapshot, space| {
+            let mut range = rows::domains(space);
+            if let Some(after) = &after {
+                range = range.after(rows::domain(space, after));
+            }
+            let mut page = ListDomainsResponse::default();
+            let visited = snapshot.visit(Family::Directory, &range, &mut |key, _| {
+                page.more = page.domains.len() >= limit;
+                if page.more {
+                    return Ok(Flow::Break(()));
+                }
+                page.domains.push(rows::parse_domain(space, key)?);
+                Ok(Flow::Continue(()))
+            });
+            visited.map_err(broken)?;
+            Ok(page)
+        });
+        page.await.map(Response::new)
+    }
+
+    async fn remove_domain(
+        &self,
+        request: Request<RemoveDomainRequest>,
+    ) -> Result<Response<RemoveDomainResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.remove_domain);
+        let domain = domain(&request.domain)?;
+        let command = RemoveDomainCommand { domain };
+        self.control(&group, Kind::RemoveDomain(command)).await?;
+        in_force().await;
+        Ok(Response::new(RemoveDomainResponse {}))
+    }
+
+    async fn add_account(
+        &self,
+        request: Request<AddAccountRequest>,
+    ) -> Result<Response<AddAccountResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.add_account);
+        let folded = account_address(&request.address)?;
+        let asked = credential(request.credential)?;
+        let command = CreateAccountCommand {
+            domain: folded.domain,
+            local_part: folded.local_part,
+            address: folded.address,
+            credential: Some(asked.clone()),
+            mail_shards: self.shards.node()?.identity().shard_count,
+            quota_octets: self.config.quota_size.get(),
+            quota_messages: self.config.quota_messages,
+        };
+        let entry = match self.control(&group, Kind::CreateAccount(command)).await {
+            Ok(Answer::Account(entry)) => entry,
+            Ok(answer) => return unexpected(&answer),
+            Err(status) if status.code() == Code::AlreadyExists => {
+                let entry = self.find_account(&group, &request.address).await;
+                match entry {
+                    Ok(entry) if saga::made_by(&self.accounts, &group, &entry, &asked).await? => {
+                        entry
+                    }
+                    _ => return Err(status),
+                }
+            }
+            Err(status) => return Err(status),
+        };
+        saga::advance(&self.accounts, entry.account)
+            .await
+            .map_err(|status| saga::under_way(&entry, &status))?;
+        Ok(Response::new(AddAccountResponse {
+            account: entry.account,
+            shard: entry.shard,
+        }))
+    }
+
+    async fn get_credential_cost(
+        &self,
+        _: Request<GetCredentialCostRequest>,
+    ) -> Result<Response<CredentialCost>, Status> {
+        Ok(Response::new(self.credential_cost))
+    }
+
+    async fn list_accounts(
+        &self,
+        request: Request<ListAccountsRequest>,
+    ) -> Result<Response<ListAccountsResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.list_accounts);
+        let after = match request.after_address.as_str() {
+            "" => None,
+            text => Some(address(text)?),
+        };
+        let only = match request.domain.as_str() {
+            "" => None,
+            text => Some(domain(text)?),
+        };
+        let limit = page_size(request.limit);
+        let page = self.shards.read(&group, move |snapshot, space| {
+            let mut range = match &only {
+                Some(domain) => rows::addresses_of(space, domain),
+                None => rows::addresses(space),
+            };
+            if let Some(after) = &after {
+                range = range.after(rows::address(space, &after.domain, &after.local_part));
+            }
+            let mut accounts = Vec::new();
+            let visited = snapshot.visit(Family::Directory, &range, &mut |_, value| {
+                let row: AddressRow = decode(bytes::Bytes::copy_from_slice(value))?;
+                accounts.extend(account_entry(snapshot, space, row.account)?);
+                Ok(match accounts.len() <= limit {
+                    true => Flow::Continue(()),
+                    false => Flow::Break(()),
+                })
+            });
+            visited.map_err(broken)?;
+            let more = accounts.len() > limit;
+            accounts.truncate(limit);
+            Ok(ListAccountsResponse { accounts, more })
+        });
+        page.await.map(Response::new)
+    }
+
+    async fn remove_account(
+        &self,
+        request: Request<RemoveAccountRequest>,
+    ) -> Result<Response<RemoveAccountResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.remove_account);
+        let folded = address(&request.address)?;
+        let command = CloseAccountCommand {
+            domain: folded.domain,
+            local_part: folded.local_part,
+        };
+        let entry = match self.control(&group, Kind::CloseAccount(command)).await? {
+            Answer::Account(entry) => entry,
+            answer => return unexpected(&answer),
+        };
+        // Whoever asked once more could find no such account.
+        saga::advance(&self.accounts, entry.account)
+            .await
+            .map_err(|status| saga::under_way(&entry, &status))?;
+        in_force().await;
+        Ok(Response::new(RemoveAccountResponse {}))
+    }
+
+    async fn set_password(
+        &self,
+        request: Request<SetPasswordRequest>,
+    ) -> Result<Response<SetPasswordResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.set_password);
+        let credential = credential(request.credential)?;
+        let owner = self.owner(&group, &request.address).await?;
+        let command = SetCredentialCommand {
+            account: owner.account.get(),
+            credential: Some(credential),
+            revoke_app_passwords: request.revoke_app_passwords,
+            rehash: false,
+        };
+        self.shards
+            .propose_anywhere(owner.shard, Kind::SetCredential(command))
+            .await?;
+        in_force().await;
+        Ok(Response::new(SetPasswordResponse {}))
+    }
+
+    async fn set_quota(
+        &self,
+        request: Request<SetQuotaRequest>,
+    ) -> Result<Response<SetQuotaResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.set_quota);
+        let owner = self.owner(&group, &request.address).await?;
+        let command = SetQuotaCommand {
+            account: owner.account.get(),
+            octets: request.octets,
+            messages: request.messages,
+        };
+        // Its shard decides: what that refuses is not recorded.
+        self.shards
+            .propose_anywhere(owner.shard, Kind::SetQuota(command))
+            .await?;
+        self.control(&group, Kind::RecordQuota(command)).await?;
+        in_force().await;
+        Ok(Response::new(SetQuotaResponse {}))
+    }
+
+    async fn add_app_password(
+        &self,
+        request: Request<AddAppPasswordRequest>,
+    ) -> Result<Response<AddAppPasswordResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.add_app_password);
+        let owner = self.owner(&group, &request.address).await?;
+        let password = app_passwords::add(self, owner, &request.name).await?;
+        Ok(Response::new(AddAppPasswordResponse {
+            password: password.expose().to_owned(),
+        }))
+    }
+
+    async fn list_app_passwords(
+        &self,
+        request: Request<ListAppPasswordsRequest>,
+    ) -> Result<Response<ListAppPasswordsResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.list_app_passwords);
+        let owner = self.owner(&group, &request.address).await?;
+        let known = app_passwords::list(self, owner).await?.into_iter();
+        let entry = |known: AppPassword| AppPasswordEntry {
+            name: known.name,
+            created_ms: known.created_ms,
+        };
+        Ok(Response::new(ListAppPasswordsResponse {
+            app_passwords: known.map(entry).collect(),
+        }))
+    }
+
+    async fn revoke_app_password(
+        &self,
+        request: Request<RevokeAppPasswordRequest>,
+    ) -> Result<Response<RevokeAppPasswordResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.revoke_app_password);
+        let owner = self.owner(&group, &request.address).await?;
+        app_passwords::revoke(self, owner, &request.name).await?;
+        Ok(Response::new(RevokeAppPasswordResponse {}))
+    }
+
+    async fn move_account(
+        &self,
+        request: Request<MoveAccountRequest>,
+    ) -> Result<Response<MoveAccountResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.move_account);
+        let folded = address(&request.address)?;
+        let command = BeginAccountMoveCommand {
+            domain: folded.domain,
+            local_part: folded.local_part,
+            to: request.shard,
+            mail_shards: self.shards.node()?.identity().shard_count,
+        };
+        match self
+            .control(&group, Kind::BeginAccountMove(command))
+            .await?
+        {
+            Answer::Account(entry) => {
+                self.accounts.mover.wake();
+                Ok(Response::new(MoveAccountResponse {
+                    account: Some(entry),
+                }))
+            }
+            answer => unexpected(&answer),
+        }
+    }
+
+    async fn call_off_account_move(
+        &self,
+        request: Request<CallOffAccountMoveRequest>,
+    ) -> Result<Response<CallOffAccountMoveResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.call_off_account_move);
+        let folded = address(&request.address)?;
+        let command = CallOffAccountMoveCommand {
+            domain: folded.domain,
+            local_part: folded.local_part,
+        };
+        match self
+            .control(&group, Kind::CallOffAccountMove(command))
+            .await?
+        {
+            Answer::Account(entry) => {
+                self.accounts.mover.interrupt(entry.account);
+                Ok(Response::new(CallOffAccountMoveResponse {
+                    account: Some(entry),
+                }))
+            }
+            answer => unexpected(&answer),
+        }
+    }
+
+    async fn list_account_moves(
+        &self,
+        request: Request<ListAccountMovesRequest>,
+    ) -> Result<Response<ListAccountMovesResponse>, Status> {
+        let (group, _) = control_or_forward!(self, request, admin_at.list_account_moves);
+        let moves = mover::list(&self.accounts, &group).await?;
+        Ok(Response::new(ListAccountMovesResponse { moves }))
+    }
+
+    async fn add_alias(
+        &self,
+        request: Request<AddAliasRequest>,
+    ) -> Result<Response<AddAliasResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.add_alias);
+        let folded = alias_address(&request.address)?;
+        if request.targets.is_empty() {
+            return Err(Status::invalid_argument("an alias needs a target"));
+        }
+        let mut targets = Vec::with_capacity(request.targets.len());
+        for target in &request.targets {
+            targets.push(address(target)?.address);
+        }
+        let (domain, local_part) = (folded.domain.clone(), folded.local_part.clone());
+        let replaces = self.shards.read(&group, move |snapshot, space| {
+            let row = rows::find_address(snapshot, space, &domain, &local_part).map_err(broken)?;
+            Ok(row.is_some())
+        });
+        let replaces = replaces.await?;
+        let command = SetAliasCommand {
+            domain: folded.domain,
+            local_part: folded.local_part,
+            address: folded.address,
+            targets,
+        };
+        self.control(&group, Kind::SetAlias(command)).await?;
+        if replaces {
+            in_force().await;
+        }
+        Ok(Response::new(AddAliasResponse {}))
+    }
+
+    async fn list_aliases(
+        &self,
+        request: Request<ListAliasesRequest>,
+    ) -> Result<Response<ListAliasesResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.list_aliases);
+        let after = match request.after_address.as_str() {
+            "" => None,
+            text => Some(alias_address(text)?),
+        };
+        let limit = page_size(request.limit);
+        let page = self.shards.read(&group, move |snapshot, space| {
+            let mut range = rows::addresses(space);
+            if let Some(after) = &after {
+                range = range.after(rows::address(space, &after.domain, &after.local_part));
+            }
+            let (mut page, mut octets) = (ListAliasesResponse::default(), 0);
+            let visited = snapshot.visit(Family::Directory, &range, &mut |_, value| {
+                let row: AddressRow = decode(bytes::Bytes::copy_from_slice(value))?;
+                if row.account != 0 {
+                    return Ok(Flow::Continue(()));
+                }
+                octets += value.len();
+                let is_full = octets > ALIASES_OCTETS && !page.aliases.is_empty();
+                page.more = is_full || page.aliases.len() >= limit;
+                if page.more {
+                    return Ok(Flow::Break(()));
+                }
+                page.aliases.push(AliasEntry {
+                    address: row.address,
+                    targets: row.targets,
+                });
+                Ok(Flow::Continue(()))
+            });
+            visited.map_err(broken)?;
+            Ok(page)
+        });
+        page.await.map(Response::new)
+    }
+
+    async fn remove_alias(
+        &self,
+        request: Request<RemoveAliasRequest>,
+    ) -> Result<Response<RemoveAliasResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.remove_alias);
+        let folded = alias_address(&request.address)?;
+        let command = RemoveAliasCommand {
+            domain: folded.domain,
+            local_part: folded.local_part,
+        };
+        self.control(&group, Kind::RemoveAlias(command)).await?;
+        in_force().await;
+        Ok(Response::new(RemoveAliasResponse {}))
+    }
+
+    type ListQueueStream = Pages<ListQueueResponse>;
+
+    async fn list_queue(
+        &self,
+        request: Request<ListQueueRequest>,
+    ) -> Result<Response<Self::ListQueueStream>, Status> {
+        let ListQueueRequest { sender, domain } = request.into_inner();
+        let filter = LetterFilter::new(&sender, &domain)?;
+        admin_queue::list(self, filter).map(Response::new)
+    }
+
+    async fn show_letter(
+        &self,
+        request: Request<ShowLetterRequest>,
+    ) -> Result<Response<ShowLetterResponse>, Status> {
+        let letter = admin_queue::show(self, request.into_inner().queue_id).await?;
+        Ok(Response::new(ShowLetterResponse {
+            letter: Some(letter),
+        }))
+    }
+
+    async fn trace_letter(
+        &self,
+        request: Request<TraceLetterRequest>,
+    ) -> Result<Response<TraceLetterResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, admin_at.trace_letter);
+        let known = trace::tell(self, &group, request.queue_id).await?;
+        Ok(Response::new(known))
+    }
+
+    async fn retry_queue(
+        &self,
+        request: Request<RetryQueueRequest>,
+    ) -> Result<Response<RetryQueueResponse>, Status> {
+        let letters = admin_queue::retry(self, request.into_inner().queue_id).await?;
+        Ok(Response::new(RetryQueueResponse { letters }))
+    }
+
+    async fn remove_letters(
+        &self,
+        request: Request<RemoveLettersRequest>,
+    ) -> Result<Response<RemoveLettersResponse>, Status> {
+        let removed = removal::remove(self, request.into_inner()).await?;
+        Ok(Response::new(removed))
+    }
+
+    async fn release_queue(
+        &self,
+        _request: Request<ReleaseQueueRequest>,
+    ) -> Result<Response<ReleaseQueueResponse>, Status> {
+        let letters = admin_queue::release(self).await?;
+        Ok(Response::new(ReleaseQueueResponse { letters }))
+    }
+}
