@@ -12,6 +12,7 @@
 mod admin;
 mod census;
 mod directory;
+mod exported;
 mod filter;
 mod identities;
 mod lead;
@@ -29,14 +30,12 @@ mod tests;
 mod upkeep;
 
 pub use admin::console::AdminConsole;
-pub use identities::account::OwnAccounts;
-pub use identities::rehash::Rehasher;
+pub use exported::{OwnAccounts, Rehasher, SameCluster};
 pub use postino_store_cluster::config::{
     DatabaseConfig, PlacementConfig, RaftConfig, StoreConfig, TrackingConfig,
 };
 pub use postino_store_db::identity;
 pub use postino_store_state::levels::Levels;
-pub use request::same_cluster::SameCluster;
 pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.

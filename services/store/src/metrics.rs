@@ -10,17 +10,19 @@ use postino_store_state::model::directory::{self, ControlRow};
 use postino_telemetry::metric::{Durations, Exposition};
 use postino_types::ShardId;
 
-use crate::service::Context;
+use crate::lead::Jobs;
+use crate::service::Services;
 
 const UNLABELLED: &[(&str, &str)] = &[];
 
 /// Writes all of it.
-pub(crate) fn write(context: &Context, to: &mut Exposition) {
+pub(crate) fn write(services: &Services, to: &mut Exposition) {
+    let context = &services.jobs;
     let db = context.shards.db();
     disk(context, db, to);
-    context.indexer.write_metrics(to);
-    context.sieve.write_metrics(to);
-    let used = context.used_upload_memory();
+    services.search.write_metrics(to);
+    services.filter.write_metrics(to);
+    let used = services.uploads.used_memory();
     gauges(
         to,
         &[
@@ -182,7 +184,7 @@ fn replicas(groups: &[GroupStatus], to: &mut Exposition) {
 }
 
 /// How the cluster is: told by the node that leads the control group.
-fn cluster(context: &Context, to: &mut Exposition) {
+fn cluster(context: &Jobs, to: &mut Exposition) {
     let Some(health) = context.placement.health() else {
         return;
     };
@@ -219,18 +221,18 @@ fn cluster(context: &Context, to: &mut Exposition) {
 }
 
 /// Shards that this node had read in full while it led the control group.
-fn scrubs(context: &Context, to: &mut Exposition) {
+fn scrubs(context: &Jobs, to: &mut Exposition) {
     let mut scrubs = to.counter(
         "postino_store_scrubs",
         "Shards whose replicas were read in full and compared, by whether they agree",
     );
-    for (result, count) in context.scrubs.counts() {
+    for (result, count) in context.scrubber.scrubs.counts() {
         scrubs.put(&[("result", result)], count);
     }
 }
 
 /// Letters in the spools of the shards that this node leads.
-fn queue(context: &Context, to: &mut Exposition) {
+fn queue(context: &Jobs, to: &mut Exposition) {
     let Some(backlog) = context.census.total() else {
         return;
     };
@@ -293,7 +295,7 @@ fn backup(db: &Db, to: &mut Exposition) {
 }
 
 /// The disk, and what RocksDB does with it.
-fn disk(context: &Context, db: &Db, to: &mut Exposition) {
+fn disk(context: &Jobs, db: &Db, to: &mut Exposition) {
     if let Ok(disk) = db.disk() {
         let room = *db.room().borrow();
         let needed = disk.needed(room, context.config.database.reserve.get());

@@ -37,10 +37,9 @@ use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
 use crate::admin::console::AdminConsole;
-use crate::identities::account::OwnAccounts;
-use crate::identities::rehash::Rehasher;
-use crate::request::same_cluster::SameCluster;
-use crate::service::Context;
+use crate::exported::{OwnAccounts, Rehasher, SameCluster};
+use crate::identities::{account, rehash};
+use crate::service::Services;
 use crate::{lead, metrics};
 
 /// How long a lead that comes to a node which stops may take to go again.
@@ -106,7 +105,7 @@ pub enum Readiness {
 #[derive(Clone)]
 pub struct Store {
     cluster: Cluster,
-    context: Context,
+    services: Services,
     stop: CancellationToken,
 }
 
@@ -184,12 +183,16 @@ impl Store {
             }
         });
         let shards = Shards::new(db, cluster.clone(), channels, config.forward_patience.get());
-        let context = Context::new(config, shards, notifier, checksummer);
-        tokio::spawn(Arc::clone(&context.indexer).keep_sweeping(cluster.nodes()));
-        tokio::spawn(look_after(context.jobs(), cluster.nodes(), stop.clone()));
+        let services = Services::new(config, shards, notifier, checksummer);
+        services.search.start_sweeping();
+        tokio::spawn(look_after(
+            services.jobs.clone(),
+            cluster.nodes(),
+            stop.clone(),
+        ));
         Ok(Self {
             cluster,
-            context,
+            services,
             stop,
         })
     }
@@ -216,12 +219,12 @@ impl Store {
     /// whoever makes one asks for, and when wrong passwords make somebody wait. `max_message` is the
     /// octets of one message, each way.
     pub fn routes(&self, auth: &AuthConfig, max_message: usize) -> Routes {
-        self.context.routes(&self.cluster, auth, max_message)
+        self.services.routes(auth, max_message)
     }
 
     /// The store as clients in this process may read it: see [`Channels::read_locally`].
     pub fn local(&self) -> Arc<dyn postino_client::LocalStore> {
-        Arc::new(self.context.clone())
+        Arc::new(self.services.mailbox.clone())
     }
 
     /// The gRPC service for users, who prove who they are to `authenticator`; `auth` says what their
@@ -231,7 +234,8 @@ impl Store {
         authenticator: Authenticator,
         auth: &AuthConfig,
     ) -> InterceptedService<AccountServer<OwnAccounts>, SameCluster> {
-        self.context.own_accounts(authenticator, auth)
+        let server = AccountServer::new(self.accounts_of_users(authenticator, auth));
+        SameCluster::guard(&self.cluster, server)
     }
 
     /// The gRPC service for sessions, API tokens and TOTP; the arguments are those of [`Self::own_accounts`].
@@ -240,7 +244,13 @@ impl Store {
         authenticator: Authenticator,
         auth: &AuthConfig,
     ) -> InterceptedService<WebLoginServer<OwnAccounts>, SameCluster> {
-        self.context.web_login(authenticator, auth)
+        let server = WebLoginServer::new(self.accounts_of_users(authenticator, auth));
+        SameCluster::guard(&self.cluster, server)
+    }
+
+    fn accounts_of_users(&self, authenticator: Authenticator, auth: &AuthConfig) -> OwnAccounts {
+        let identity = self.services.identity.clone();
+        OwnAccounts(account::OwnAccounts::new(identity, authenticator, auth))
     }
 
     /// The gRPC service for the admin console; the arguments are those of [`Self::own_accounts`].
@@ -249,7 +259,8 @@ impl Store {
         authenticator: Authenticator,
         auth: &AuthConfig,
     ) -> InterceptedService<ConsoleServer<AdminConsole>, SameCluster> {
-        self.context.console(authenticator, auth)
+        let console = AdminConsole::new(self.services.admin.clone(), authenticator, auth);
+        SameCluster::guard(&self.cluster, ConsoleServer::new(console))
     }
 
     /// The gRPC service that replaces imported password hashes, at the cost that `auth` sets.
@@ -258,12 +269,13 @@ impl Store {
         authenticator: Authenticator,
         auth: &AuthConfig,
     ) -> InterceptedService<RehashServer<Rehasher>, SameCluster> {
-        self.context.rehasher(authenticator, auth)
+        let rehasher = rehash::Rehasher::new(self.shards().clone(), authenticator, auth);
+        SameCluster::guard(&self.cluster, RehashServer::new(Rehasher(rehasher)))
     }
 
     #[cfg(test)]
-    pub(crate) fn context(&self) -> &Context {
-        &self.context
+    pub(crate) fn services(&self) -> &Services {
+        &self.services
     }
 
     /// This node's part in the cluster.
@@ -271,9 +283,8 @@ impl Store {
         &self.cluster
     }
 
-    #[cfg(test)]
     pub(crate) fn shards(&self) -> &Shards {
-        &self.context.shards
+        &self.services.jobs.shards
     }
 
     /// Whether it can serve now, and what it is there for is on its disk: whoever stops nodes one by one goes
@@ -296,14 +307,15 @@ impl Store {
         if self.cluster.newcomer().is_one() {
             return Readiness::Newcomer;
         }
-        if !self.context.placement.has_risen() {
+        if !self.services.jobs.placement.has_risen() {
             return Readiness::Behind(shards(&|_| true));
         }
         // One that is on its way here to spread the load holds nothing up: the others do without it.
         let behind = shards(&|group| {
-            let begins_anew = group.is_mute() && self.context.placement.may_vote(group.shard());
+            let begins_anew =
+                group.is_mute() && self.services.jobs.placement.may_vote(group.shard());
             let has_halted = group.halted().why().is_some();
-            begins_anew || has_halted || group.is_behind(self.context.config.ready_lag)
+            begins_anew || has_halted || group.is_behind(self.services.jobs.config.ready_lag)
         });
         match behind.is_empty() {
             true => Readiness::Ready,
@@ -326,7 +338,7 @@ impl Store {
 
     /// Writes the store's metrics.
     pub fn write_metrics(&self, exposition: &mut Exposition) {
-        metrics::write(&self.context, exposition);
+        metrics::write(&self.services, exposition);
     }
 
     /// Gives every lead to other nodes, and from now on gives away those that come: before the
@@ -336,7 +348,7 @@ impl Store {
     /// long as the caller has patience: whoever sends a large message has no other copy, and half a
     /// change must not stay. This node hands both on to the new leader.
     pub async fn hand_over(&self, deadline: Duration) {
-        self.context.placement.stop();
+        self.services.jobs.placement.stop();
         let Some(node) = self.cluster.node() else {
             return;
         };
@@ -346,7 +358,7 @@ impl Store {
         }
         // To one that still leads, others come all the time.
         if !node.groups().iter().any(Group::is_leader) {
-            self.context.work_ends().await;
+            self.services.work.ends().await;
         }
     }
 
@@ -354,13 +366,13 @@ impl Store {
     /// acknowledged is on disk with or without it.
     pub async fn shutdown(&self, deadline: Duration) {
         self.stop.cancel();
-        self.context.comparer.checksummer.close();
-        self.context.indexer.shutdown().await;
+        self.services.jobs.scrubber.comparer.checksummer.close();
+        self.services.search.shutdown().await;
         if let Some(node) = self.cluster.node() {
             node.transfer_leaderships(deadline).await;
             node.shutdown().await;
         }
-        self.context.shards.db().break_off_merge();
+        self.shards().db().break_off_merge();
     }
 }
 

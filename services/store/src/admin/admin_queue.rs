@@ -9,15 +9,23 @@ use postino_proto::store::v1::{
     GetLetterRequest, Letter, ListLettersRequest, ListLettersResponse, ReleaseRemoteCommand,
     RetryNowRequest,
 };
+use postino_store_cluster::shards::Shards;
 use postino_store_raft::Group;
 use tonic::{Request, Status};
 
 use crate::request::convert;
 use crate::request::pages::{self, End, Pages};
-use crate::service::Context;
+use crate::spool::SpoolService;
 use crate::spool::letter_filter::LetterFilter;
 
-pub(super) fn mail_groups(context: &Context) -> Result<Vec<Group>, Status> {
+/// Lists and changes the queued messages of all shards.
+#[derive(Clone)]
+pub(crate) struct QueueAdmin {
+    pub(super) shards: Shards,
+    pub(super) spool: SpoolService,
+}
+
+pub(super) fn mail_groups(context: &QueueAdmin) -> Result<Vec<Group>, Status> {
     let node = context.shards.node()?;
     let groups = node.groups().into_iter();
     let mail = groups.filter(|group| !group.shard().is_control());
@@ -25,7 +33,7 @@ pub(super) fn mail_groups(context: &Context) -> Result<Vec<Group>, Status> {
 }
 
 /// The spool of a shard that another node leads.
-fn spool_of(context: &Context, group: &Group) -> Result<SpoolClient<Channel>, Status> {
+fn spool_of(context: &QueueAdmin, group: &Group) -> Result<SpoolClient<Channel>, Status> {
     let max = context.shards.max_message();
     Ok(SpoolClient::new(context.shards.leader_channel(group)?)
         .max_decoding_message_size(max)
@@ -34,7 +42,7 @@ fn spool_of(context: &Context, group: &Group) -> Result<SpoolClient<Channel>, St
 
 /// A page of a shard's letters, in order of queue-id.
 pub(super) async fn page(
-    context: &Context,
+    context: &QueueAdmin,
     group: &Group,
     after_queue_id: String,
 ) -> Result<ListLettersResponse, Status> {
@@ -44,7 +52,7 @@ pub(super) async fn page(
         limit: 0,
     };
     let page = match group.is_leader() {
-        true => context.list_letters(Request::new(request)).await?,
+        true => context.spool.list_letters(Request::new(request)).await?,
         false => {
             let request = context.shards.onward(request);
             spool_of(context, group)?.list_letters(request).await?
@@ -64,7 +72,7 @@ pub(super) fn listed(mut letters: Vec<Letter>, filter: &LetterFilter) -> ListQue
 
 /// The letters that pass, shard by shard.
 pub(super) fn list(
-    context: &Context,
+    context: &QueueAdmin,
     filter: LetterFilter,
 ) -> Result<Pages<ListQueueResponse>, Status> {
     let groups = mail_groups(context)?;
@@ -88,12 +96,12 @@ pub(super) fn list(
 }
 
 /// One letter.
-pub(super) async fn show(context: &Context, queue_id: String) -> Result<Letter, Status> {
+pub(super) async fn show(context: &QueueAdmin, queue_id: String) -> Result<Letter, Status> {
     let id = convert::queue_id(&queue_id)?;
     let group = context.shards.group(id.shard())?;
     let request = GetLetterRequest { queue_id };
     let letter = match group.is_leader() {
-        true => context.get_letter(Request::new(request)).await?,
+        true => context.spool.get_letter(Request::new(request)).await?,
         false => {
             let request = context.shards.onward(request);
             spool_of(context, &group)?.get_letter(request).await?
@@ -106,7 +114,7 @@ pub(super) async fn show(context: &Context, queue_id: String) -> Result<Letter, 
 }
 
 /// Makes one letter due now, or all.
-pub(super) async fn retry(context: &Context, queue_id: String) -> Result<u64, Status> {
+pub(super) async fn retry(context: &QueueAdmin, queue_id: String) -> Result<u64, Status> {
     let groups = match queue_id.is_empty() {
         true => mail_groups(context)?,
         false => vec![
@@ -122,7 +130,7 @@ pub(super) async fn retry(context: &Context, queue_id: String) -> Result<u64, St
             queue_id: queue_id.clone(),
         };
         let response = match group.is_leader() {
-            true => context.retry_now(Request::new(request)).await?,
+            true => context.spool.retry_now(Request::new(request)).await?,
             false => {
                 let request = context.shards.onward(request);
                 spool_of(context, &group)?.retry_now(request).await?
@@ -134,7 +142,7 @@ pub(super) async fn retry(context: &Context, queue_id: String) -> Result<u64, St
 }
 
 /// Lets what is held since a restore leave for other servers, and has the queue try all letters.
-pub(super) async fn release(context: &Context) -> Result<u64, Status> {
+pub(super) async fn release(context: &QueueAdmin) -> Result<u64, Status> {
     for group in mail_groups(context)? {
         let release = Kind::ReleaseRemote(ReleaseRemoteCommand {});
         let shard = group.shard();

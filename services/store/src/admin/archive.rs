@@ -2,18 +2,26 @@
 //! that has the account, by the client that other services use.
 
 use futures::TryStreamExt;
-use postino_client::CallError;
+use postino_client::{CallError, StoreClient};
 use postino_proto::admin::v1::mailboxes_server::Mailboxes;
 use postino_proto::store::v1::append_request::Step;
 use postino_proto::store::v1::*;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::audit::Caller;
+use super::audit::{AuditLog, Caller};
 use crate::request::pages::Pages;
-use crate::service::Context;
+use crate::request::work::Work;
+
+/// Reads and imports the mail of accounts for operators, and records each use in the audit log.
+#[derive(Clone)]
+pub(crate) struct MailAdmin {
+    pub(super) everywhere: StoreClient,
+    pub(super) audit: AuditLog,
+    pub(super) work: Work,
+}
 
 #[tonic::async_trait]
-impl Mailboxes for Context {
+impl Mailboxes for MailAdmin {
     async fn lookup(
         &self,
         request: Request<LookupRequest>,
@@ -28,7 +36,8 @@ impl Mailboxes for Context {
     ) -> Result<Response<ListMailboxesResponse>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "ReadMessage", request.account)
+        self.audit
+            .record_use(caller, "ReadMessage", request.account)
             .await?;
         let mailboxes = self.everywhere.list_mailboxes(request).await?;
         Ok(Response::new(mailboxes))
@@ -40,7 +49,9 @@ impl Mailboxes for Context {
     ) -> Result<Response<CreateMailboxResponse>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "Append", request.account).await?;
+        self.audit
+            .record_use(caller, "Append", request.account)
+            .await?;
         let created = self.everywhere.create_mailbox(request).await?;
         Ok(Response::new(created))
     }
@@ -53,7 +64,8 @@ impl Mailboxes for Context {
     ) -> Result<Response<Self::ListMessagesStream>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "ReadMessage", request.account)
+        self.audit
+            .record_use(caller, "ReadMessage", request.account)
             .await?;
         let pages = self.everywhere.list_messages(request).await?;
         let pages: Self::ListMessagesStream = Box::pin(pages.map_err(Status::from));
@@ -68,7 +80,8 @@ impl Mailboxes for Context {
     ) -> Result<Response<Self::ReadMessageStream>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "ReadMessage", request.account)
+        self.audit
+            .record_use(caller, "ReadMessage", request.account)
             .await?;
         let chunks = self.everywhere.read_message(request).await?;
         let chunks: Self::ReadMessageStream = Box::pin(chunks.map_err(Status::from));
@@ -79,13 +92,15 @@ impl Mailboxes for Context {
         &self,
         request: Request<Streaming<AppendRequest>>,
     ) -> Result<Response<AppendResponse>, Status> {
-        let _work = self.begin_work();
+        let _work = self.work.begin();
         let caller = Caller::of(&request);
         let mut steps = request.into_inner();
         let Some(Step::Begin(begin)) = steps.message().await?.and_then(|first| first.step) else {
             return Err(Status::invalid_argument("an append starts with begin"));
         };
-        self.record_use(caller, "Append", begin.account).await?;
+        self.audit
+            .record_use(caller, "Append", begin.account)
+            .await?;
         let mut upload = self.everywhere.append(begin)?;
         let finish = loop {
             match steps.message().await?.and_then(|next| next.step) {

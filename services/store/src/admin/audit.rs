@@ -32,25 +32,52 @@ use postino_proto::store::v1::{
 };
 use tonic::{Request, Response, Status, Streaming};
 
+use super::AdminServices;
 use crate::request::pages::Pages;
-use crate::service::Context;
 use act::Act;
-pub(super) use act::How;
-pub(crate) use act::Noted;
+pub(super) use act::{AuditLog, How};
 pub(super) use arguments::Arguments;
 pub(super) use caller::Caller;
 
 /// The services of operators, with every act recorded.
 #[derive(Clone)]
-pub(crate) struct Audited(pub(crate) Context);
+pub(crate) struct Audited(pub(crate) AdminServices);
 
 impl Audited {
-    fn context(&self) -> &Context {
-        &self.0
+    fn audit(&self) -> &AuditLog {
+        &self.0.audit
+    }
+
+    fn directory(&self) -> &super::DirectoryAdmin {
+        &self.0.directory
+    }
+
+    fn queue(&self) -> &super::QueueAdmin {
+        &self.0.queue
+    }
+
+    fn tracking(&self) -> &super::TrackingAdmin {
+        &self.0.tracking
+    }
+
+    fn dkim(&self) -> &super::DkimAdmin {
+        &self.0.dkim
+    }
+
+    fn nodes(&self) -> &super::NodeAdmin {
+        &self.0.nodes
+    }
+
+    fn identity(&self) -> &super::IdentityService {
+        &self.0.identity
+    }
+
+    fn filter(&self) -> &super::FilterService {
+        &self.0.filter
     }
 
     fn placer(&self) -> &postino_store_placement::Context {
-        &self.0.placer
+        &self.0.nodes.placer
     }
 
     fn backups(&self) -> &super::backup::Backups {
@@ -83,7 +110,7 @@ macro_rules! audited {
                     request: Request<$act_asked>,
                 ) -> Result<Response<$act_answer>, Status> {
                     let name = (stringify!($service), stringify!($act));
-                    let act = Act::new(self.context(), name, &request, How::EachTime);
+                    let act = Act::new(self.audit(), name, &request, How::EachTime);
                     let act = act.begin().await?;
                     act.end($service::$act(self.$server(), request).await)
                 }
@@ -94,7 +121,7 @@ macro_rules! audited {
                     request: Request<$poll_asked>,
                 ) -> Result<Response<$poll_answer>, Status> {
                     let name = (stringify!($service), stringify!($poll));
-                    let act = Act::new(self.context(), name, &request, How::Once);
+                    let act = Act::new(self.audit(), name, &request, How::Once);
                     let act = act.begin().await?;
                     act.end($service::$poll(self.$server(), request).await)
                 }
@@ -109,7 +136,7 @@ macro_rules! audited {
                         true => How::Anew,
                         false => How::Once,
                     };
-                    let act = Act::new(self.context(), name, &request, how);
+                    let act = Act::new(self.audit(), name, &request, how);
                     let act = act.begin().await?;
                     act.end($service::$page(self.$server(), request).await)
                 }
@@ -127,7 +154,7 @@ macro_rules! audited {
 }
 
 audited! {
-    Admin by context {
+    Admin by directory {
         type ListQueueStream = Pages<ListQueueResponse>;
         acts {
             add_domain(AddDomainRequest) -> AddDomainResponse;
@@ -165,7 +192,7 @@ audited! {
 }
 
 audited! {
-    QueueControl by context {
+    QueueControl by queue {
         type SurveyQueueStream = Pages<SurveyQueueResponse>;
         acts {
             suspend_delivery(SuspensionRequest) -> SuspendDeliveryResponse;
@@ -184,7 +211,7 @@ audited! {
 }
 
 audited! {
-    Tracking by context {
+    Tracking by tracking {
         type FollowEventsStream = Pages<EventPage>;
         acts {}
         polls {
@@ -196,7 +223,7 @@ audited! {
 }
 
 audited! {
-    Dkim by context {
+    Dkim by dkim {
         acts {
             generate_key(GenerateDkimKeyRequest) -> DkimKeyList;
             import_key(ImportDkimKeyRequest) -> DkimKeyList;
@@ -211,7 +238,7 @@ audited! {
 }
 
 audited! {
-    Forwards by context {
+    Forwards by directory {
         acts {
             set_forward(SetForwardRequest) -> SetForwardResponse;
             add_domain_alias(AddDomainAliasRequest) -> AddDomainAliasResponse;
@@ -226,7 +253,7 @@ audited! {
 }
 
 audited! {
-    Accounts by context {
+    Accounts by directory {
         acts {
             set_disabled(SetDisabledRequest) -> SetDisabledResponse;
         }
@@ -238,7 +265,7 @@ audited! {
 }
 
 audited! {
-    Administrators by context {
+    Administrators by identity {
         acts {
             grant_administrator(GrantAdministratorRequest) -> GrantAdministratorResponse;
             revoke_administrator(RevokeAdministratorRequest) -> RevokeAdministratorResponse;
@@ -253,7 +280,7 @@ audited! {
 }
 
 audited! {
-    Sieve by context {
+    Sieve by filter {
         acts {
             change_account_scripts(ChangeAccountScriptsRequest) -> ChangeScriptsResponse;
             set_domain_script(SetDomainScriptRequest) -> SetDomainScriptResponse;
@@ -299,7 +326,7 @@ audited! {
 }
 
 audited! {
-    Nodes by context {
+    Nodes by nodes {
         acts {
             join(JoinRequest) -> JoinResponse;
             drain(DrainRequest) -> DrainResponse;
@@ -343,7 +370,7 @@ audited! {
 }
 
 audited! {
-    Audit by context {
+    Audit by audit {
         acts {}
         polls {}
         others {

@@ -34,14 +34,14 @@ const SILENCE: Duration = Duration::from_secs(120);
 
 /// Serves backups and restores on one node.
 #[derive(Clone)]
-pub(crate) struct Backups {
+pub(super) struct Backups {
     config: Arc<StoreConfig>,
     shards: Shards,
     pacer: Arc<Pacer>,
 }
 
 impl Backups {
-    pub(crate) fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
+    pub(super) fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
         Self {
             pacer: Arc::new(Pacer::new(config.backup.rate.get())),
             config,

@@ -11,24 +11,24 @@ use postino_proto::store::v1::command::Kind;
 use postino_store_cluster::control_or_forward;
 use tonic::{Request, Response, Status};
 
+use super::service::DirectoryAdmin;
 use crate::request::accounts::credential_of;
-use crate::request::lookup::in_force;
-use crate::service::Context;
+use crate::request::lookup::{self, in_force};
 
-impl Context {
+impl DirectoryAdmin {
     fn accounts_at(&self, endpoint: &str) -> Result<AccountsClient<Channel>, Status> {
         self.shards.channel_to(endpoint).map(AccountsClient::new)
     }
 }
 
 #[tonic::async_trait]
-impl Accounts for Context {
+impl Accounts for DirectoryAdmin {
     async fn set_disabled(
         &self,
         request: Request<SetDisabledRequest>,
     ) -> Result<Response<SetDisabledResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, accounts_at.set_disabled);
-        let owner = self.owner(&group, &request.address).await?;
+        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
         let command = Kind::SetDisabled(SetDisabledCommand {
             account: owner.account.get(),
             disabled: request.disabled,
@@ -48,8 +48,8 @@ impl Accounts for Context {
         request: Request<GetPasswordHashRequest>,
     ) -> Result<Response<GetPasswordHashResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, accounts_at.get_password_hash);
-        let owner = self.owner(&group, &request.address).await?;
-        let credential = credential_of(&self.accounts, owner)
+        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        let credential = credential_of(&self.shards, owner)
             .await?
             .unwrap_or_default();
         Ok(Response::new(GetPasswordHashResponse {

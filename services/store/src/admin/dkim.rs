@@ -16,15 +16,14 @@ use postino_proto::admin::v1::{
 };
 use postino_proto::store::v1::{DkimKey, DkimKeyState, DkimKeys, PutRecordRequest, RecordKind};
 use postino_store_cluster::control_or_forward;
-use postino_store_cluster::shards::internal;
+use postino_store_cluster::shards::{Shards, internal};
 use postino_store_raft::Group;
 use postino_store_state::model::Rows;
 use prost::Message as _;
 use tonic::{Request, Response, Status};
 
-use crate::request::lookup::in_force;
+use crate::request::lookup::{self, in_force};
 use crate::request::records::SharedRecords;
-use crate::service::Context;
 use change::Change;
 
 /// How often a change is tried when others change the same keys.
@@ -88,7 +87,13 @@ fn public(domain: &str, keys: Vec<DkimKey>) -> Result<Response<DkimKeyList>, Sta
     Ok(Response::new(DkimKeyList { keys }))
 }
 
-impl Context {
+/// Manages the signing keys of domains.
+#[derive(Clone)]
+pub(crate) struct DkimAdmin {
+    pub(super) shards: Shards,
+}
+
+impl DkimAdmin {
     fn dkim_at(&self, endpoint: &str) -> Result<DkimClient<Channel>, Status> {
         Ok(DkimClient::new(self.shards.channel_to(endpoint)?))
     }
@@ -148,7 +153,7 @@ impl Context {
             if is_pending {
                 mark().await?;
             }
-            if let Err(status) = self.existing_domain(group, domain).await {
+            if let Err(status) = lookup::existing_domain(&self.shards, group, domain).await {
                 // Removed meanwhile: its keys must not outlive it.
                 if status.code() == tonic::Code::NotFound {
                     self.put_dkim(domain.to_owned(), Bytes::new(), None).await?;
@@ -166,13 +171,13 @@ impl Context {
 }
 
 #[tonic::async_trait]
-impl Dkim for Context {
+impl Dkim for DkimAdmin {
     async fn generate_key(
         &self,
         request: Request<GenerateDkimKeyRequest>,
     ) -> Result<Response<DkimKeyList>, Status> {
         let (group, request) = control_or_forward!(self, request, dkim_at.generate_key);
-        let domain = self.existing_domain(&group, &request.domain).await?;
+        let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         let change = Change::Generate(generated(&domain, &request).await?);
         self.change_keys(&group, &domain, change).await
     }
@@ -182,7 +187,7 @@ impl Dkim for Context {
         request: Request<ImportDkimKeyRequest>,
     ) -> Result<Response<DkimKeyList>, Status> {
         let (group, request) = control_or_forward!(self, request, dkim_at.import_key);
-        let domain = self.existing_domain(&group, &request.domain).await?;
+        let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         let file = request.key_file;
         let read = move || SigningKey::from_file(&file);
         let key = new_key(&domain, &request.selector, read).await?;
@@ -198,7 +203,7 @@ impl Dkim for Context {
         request: Request<GenerateDkimKeyRequest>,
     ) -> Result<Response<DkimKeyList>, Status> {
         let (group, request) = control_or_forward!(self, request, dkim_at.rotate_key);
-        let domain = self.existing_domain(&group, &request.domain).await?;
+        let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         let change = Change::Rotate(generated(&domain, &request).await?);
         self.change_keys(&group, &domain, change).await
     }
@@ -208,7 +213,7 @@ impl Dkim for Context {
         request: Request<RetireDkimKeyRequest>,
     ) -> Result<Response<DkimKeyList>, Status> {
         let (group, request) = control_or_forward!(self, request, dkim_at.retire_key);
-        let domain = self.existing_domain(&group, &request.domain).await?;
+        let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         let selector: Selector = request.selector.parse().map_err(invalid)?;
         let change = Change::Retire {
             selector: selector.to_string(),
@@ -222,7 +227,7 @@ impl Dkim for Context {
         request: Request<ListDkimKeysRequest>,
     ) -> Result<Response<DkimKeyList>, Status> {
         let (group, request) = control_or_forward!(self, request, dkim_at.list_keys);
-        let domain = self.existing_domain(&group, &request.domain).await?;
+        let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         public(&domain, self.dkim_keys(&domain).await?.0.keys)
     }
 }

@@ -17,16 +17,16 @@ use postino_store_state::model::directory::{self, DomainRow};
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::{Request, Response, Status};
 
-use crate::request::lookup::in_force;
+use super::service::DirectoryAdmin;
+use crate::request::lookup::{self, in_force};
 use crate::request::names::{address, domain};
-use crate::service::Context;
 
 /// Most targets of one account.
 const TARGETS: usize = 100;
 /// Domain aliases in one answer.
 const PAGE: usize = 1_000;
 
-impl Context {
+impl DirectoryAdmin {
     fn forwards_at(&self, endpoint: &str) -> Result<ForwardsClient<Channel>, Status> {
         self.shards.channel_to(endpoint).map(ForwardsClient::new)
     }
@@ -55,14 +55,17 @@ fn forward(request: &SetForwardRequest) -> Result<Option<Forward>, Status> {
 }
 
 #[tonic::async_trait]
-impl Forwards for Context {
+impl Forwards for DirectoryAdmin {
     async fn set_forward(
         &self,
         request: Request<SetForwardRequest>,
     ) -> Result<Response<SetForwardResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, forwards_at.set_forward);
         let forward = forward(&request)?;
-        let account = self.owner(&group, &request.address).await?.account.get();
+        let account = lookup::owner(&self.shards, &group, &request.address)
+            .await?
+            .account
+            .get();
         let command = Kind::SetForward(SetForwardCommand { account, forward });
         self.shards.propose(&group, command, None).await?;
         in_force().await;
@@ -74,7 +77,7 @@ impl Forwards for Context {
         request: Request<GetForwardRequest>,
     ) -> Result<Response<GetForwardResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, forwards_at.get_forward);
-        self.owner(&group, &request.address).await?;
+        lookup::owner(&self.shards, &group, &request.address).await?;
         let own = address(&request.address)?;
         let row = self.shards.read(&group, move |snapshot, space| {
             directory::find_address(snapshot, space, &own.domain, &own.local_part).map_err(broken)
@@ -103,7 +106,7 @@ impl Forwards for Context {
     ) -> Result<Response<RemoveDomainAliasResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, forwards_at.remove_domain_alias);
         let command = Kind::SetDomainAlias(SetDomainAliasCommand {
-            domain: self.existing_domain(&group, &request.domain).await?,
+            domain: lookup::existing_domain(&self.shards, &group, &request.domain).await?,
             target: String::new(),
         });
         self.shards.propose(&group, command, None).await?;

@@ -4,18 +4,20 @@ use postino_proto::admin::v1::imports_server::Imports;
 use postino_proto::store::v1::*;
 use tonic::{Request, Response, Status};
 
+use super::archive::MailAdmin;
 use super::audit::Caller;
-use crate::service::Context;
 
 #[tonic::async_trait]
-impl Imports for Context {
+impl Imports for MailAdmin {
     async fn import_mailbox(
         &self,
         request: Request<ImportMailboxRequest>,
     ) -> Result<Response<ImportMailboxResponse>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "Append", request.account).await?;
+        self.audit
+            .record_use(caller, "Append", request.account)
+            .await?;
         let answer = self.everywhere.import_mailbox(request).await?;
         Ok(Response::new(answer))
     }
@@ -24,10 +26,12 @@ impl Imports for Context {
         &self,
         request: Request<AppendBatchRequest>,
     ) -> Result<Response<AppendBatchResponse>, Status> {
-        let _work = self.begin_work();
+        let _work = self.work.begin();
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "Append", request.account).await?;
+        self.audit
+            .record_use(caller, "Append", request.account)
+            .await?;
         let answer = self.everywhere.append_batch(request).await?;
         Ok(Response::new(answer))
     }
@@ -38,7 +42,9 @@ impl Imports for Context {
     ) -> Result<Response<SetSubscriptionResponse>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "Append", request.account).await?;
+        self.audit
+            .record_use(caller, "Append", request.account)
+            .await?;
         let answer = self.everywhere.set_subscription(request).await?;
         Ok(Response::new(answer))
     }
@@ -49,7 +55,8 @@ impl Imports for Context {
     ) -> Result<Response<StoreFlagsResponse>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "StoreFlags", request.account)
+        self.audit
+            .record_use(caller, "StoreFlags", request.account)
             .await?;
         let mut answer = self.everywhere.store_flags(request).await?;
         answer.messages.clear();
@@ -62,7 +69,9 @@ impl Imports for Context {
     ) -> Result<Response<ExpungeResponse>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.record_use(caller, "Expunge", request.account).await?;
+        self.audit
+            .record_use(caller, "Expunge", request.account)
+            .await?;
         let answer = self.everywhere.expunge(request).await?;
         Ok(Response::new(answer))
     }

@@ -1,22 +1,169 @@
 //! The services for operators, and the audit log of their actions.
 
-pub(crate) mod admin_queue;
-pub(crate) mod archive;
-pub(crate) mod audit;
-pub(crate) mod backup;
+mod admin_queue;
+mod archive;
+mod audit;
+mod backup;
 pub(crate) mod checksums;
 pub(crate) mod console;
-pub(crate) mod disabling;
-pub(crate) mod dkim;
-pub(crate) mod forwards;
-pub(crate) mod imports;
-pub(crate) mod nodes;
-pub(crate) mod queue_control;
-pub(crate) mod queue_survey;
-pub(crate) mod removal;
-pub(crate) mod reports;
-pub(crate) mod service;
-pub(crate) mod suspensions;
-pub(crate) mod trace;
-pub(crate) mod tracking;
-pub(crate) mod web;
+mod disabling;
+mod dkim;
+mod forwards;
+mod imports;
+mod nodes;
+mod queue_control;
+mod queue_survey;
+mod removal;
+mod reports;
+mod service;
+mod suspensions;
+mod trace;
+mod tracking;
+mod web;
+
+use std::sync::Arc;
+
+use postino_client::StoreClient;
+use postino_config::AuthConfig;
+use postino_proto::admin::v1::CredentialCost;
+use postino_proto::admin::v1::accounts_server::AccountsServer;
+use postino_proto::admin::v1::admin_server::AdminServer;
+use postino_proto::admin::v1::administrators_server::AdministratorsServer;
+use postino_proto::admin::v1::audit_server::AuditServer;
+use postino_proto::admin::v1::backup_server::BackupServer;
+use postino_proto::admin::v1::dkim_server::DkimServer;
+use postino_proto::admin::v1::formation_server::FormationServer;
+use postino_proto::admin::v1::forwards_server::ForwardsServer;
+use postino_proto::admin::v1::imports_server::ImportsServer;
+use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
+use postino_proto::admin::v1::nodes_server::NodesServer;
+use postino_proto::admin::v1::queue_control_server::QueueControlServer;
+use postino_proto::admin::v1::reports_server::ReportsServer;
+use postino_proto::admin::v1::sieve_server::SieveServer;
+use postino_proto::admin::v1::tracking_server::TrackingServer;
+use postino_proto::admin::v1::web_server::WebServer;
+use postino_proto::cluster::v1::placement_server::PlacementServer;
+use postino_proto::store::v1::checksums_server::ChecksumsServer;
+use postino_proto::store::v1::domains_server::DomainsServer;
+use postino_proto::store::v1::report_intake_server::ReportIntakeServer;
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
+use postino_store_placement::{self as placement, Placement};
+
+use crate::add_routes;
+use crate::directory::accounts::Accounts;
+use crate::filter::FilterService;
+use crate::identities::IdentityService;
+use crate::request::router::Router;
+use crate::request::work::Work;
+use crate::spool::SpoolService;
+use admin_queue::QueueAdmin;
+use archive::MailAdmin;
+use audit::{AuditLog, Audited};
+use backup::Backups;
+use checksums::Comparer;
+use dkim::DkimAdmin;
+use nodes::NodeAdmin;
+use reports::ReportAdmin;
+use service::DirectoryAdmin;
+use tracking::TrackingAdmin;
+
+/// The admin services of a node. Each has its own state; the audit log and the console call them.
+#[derive(Clone)]
+pub(crate) struct AdminServices {
+    shards: Shards,
+    audit: AuditLog,
+    directory: DirectoryAdmin,
+    queue: QueueAdmin,
+    mail: MailAdmin,
+    dkim: DkimAdmin,
+    reports: ReportAdmin,
+    tracking: TrackingAdmin,
+    nodes: NodeAdmin,
+    backups: Backups,
+    identity: IdentityService,
+    filter: FilterService,
+}
+
+/// The parts of a node that operators act on.
+pub(crate) struct AdminParts {
+    pub(crate) config: Arc<StoreConfig>,
+    pub(crate) shards: Shards,
+    pub(crate) everywhere: StoreClient,
+    pub(crate) work: Work,
+    pub(crate) placement: Arc<Placement>,
+    pub(crate) placer: placement::Context,
+    pub(crate) comparer: Comparer,
+    pub(crate) accounts: Accounts,
+    pub(crate) spool: SpoolService,
+    pub(crate) identity: IdentityService,
+    pub(crate) filter: FilterService,
+}
+
+impl AdminServices {
+    pub(crate) fn new(parts: AdminParts) -> Self {
+        let AdminParts { config, shards, .. } = parts;
+        let audit = AuditLog::new(Arc::clone(&config), shards.clone());
+        let queue = QueueAdmin {
+            shards: shards.clone(),
+            spool: parts.spool,
+        };
+        Self {
+            directory: DirectoryAdmin {
+                config: Arc::clone(&config),
+                shards: shards.clone(),
+                accounts: parts.accounts,
+                identity: parts.identity.clone(),
+                queue: queue.clone(),
+                credential_cost: CredentialCost::default(),
+            },
+            mail: MailAdmin {
+                everywhere: parts.everywhere.clone(),
+                audit: audit.clone(),
+                work: parts.work,
+            },
+            dkim: DkimAdmin {
+                shards: shards.clone(),
+            },
+            reports: ReportAdmin {
+                shards: shards.clone(),
+            },
+            tracking: TrackingAdmin {
+                shards: shards.clone(),
+                everywhere: parts.everywhere,
+                placement: parts.placement,
+            },
+            nodes: NodeAdmin {
+                placer: parts.placer,
+                comparer: parts.comparer,
+            },
+            backups: Backups::new(config, shards.clone()),
+            identity: parts.identity,
+            filter: parts.filter,
+            shards,
+            audit,
+            queue,
+        }
+    }
+
+    /// Adds the admin services. `auth` sets the credential cost that they report to clients.
+    pub(crate) fn add_routes(&self, router: &mut Router, auth: &AuthConfig) {
+        let scram = auth.scram.then_some(auth.scram_iterations);
+        let mut audited = Audited(self.clone());
+        audited.0.directory.credential_cost = CredentialCost {
+            argon2_memory: auth.argon2.memory.get(),
+            argon2_passes: auth.argon2.passes,
+            argon2_lanes: auth.argon2.lanes,
+            scram_iterations: scram.unwrap_or(0),
+        };
+        add_routes!(router, audited => AdminServer, AccountsServer, AdministratorsServer);
+        add_routes!(router, audited => DkimServer, ForwardsServer, SieveServer);
+        add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
+        add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
+        add_routes!(router, self.mail => MailboxesServer, ImportsServer);
+        add_routes!(router, self.directory => DomainsServer, WebServer);
+        add_routes!(router, self.reports => ReportsServer);
+        add_routes!(router, reports::Intake::new(self.reports.clone()) => ReportIntakeServer);
+        add_routes!(router, self.nodes.comparer => ChecksumsServer);
+    }
+}

@@ -8,13 +8,20 @@ use postino_proto::store::v1::checksums_server::Checksums;
 use postino_proto::store::v1::{CompareRequest, CompareResponse};
 use tonic::{Request, Response, Status};
 
-use crate::service::Context;
+use super::checksums::Comparer;
+
+/// Manages nodes and replicas.
+#[derive(Clone)]
+pub(crate) struct NodeAdmin {
+    pub(super) placer: postino_store_placement::Context,
+    pub(super) comparer: Comparer,
+}
 
 /// Implements `Nodes` by handing each call on to who does the work.
 macro_rules! handed_on {
     ($($by:ident: $service:ident::$method:ident($asked:ty) -> $answer:ty;)*) => {
         #[tonic::async_trait]
-        impl Nodes for Context {
+        impl Nodes for NodeAdmin {
             $(
                 async fn $method(
                     &self,

@@ -18,16 +18,16 @@ use postino_store_cluster::shards::unexpected;
 use postino_types::{Domain, ShardId};
 use tonic::{Code, Request, Response, Status};
 
-use super::{admin_queue, queue_survey, suspensions};
+use super::admin_queue::{self, QueueAdmin};
+use super::{queue_survey, suspensions};
 use crate::request::convert;
 use crate::request::pages::Pages;
-use crate::service::Context;
 use crate::spool::letter_filter::LetterFilter;
 use crate::spool::suspensions::is_remote;
 
 /// An action, and the recipients that it is for.
 struct Control<'a> {
-    context: &'a Context,
+    context: &'a QueueAdmin,
     action: ControlAction,
     next_hop: String,
     filter: LetterFilter,
@@ -124,7 +124,7 @@ impl Control<'_> {
 
 /// Applies an action to those recipients of a shard's messages that pass the filter.
 pub(super) async fn apply(
-    context: &Context,
+    context: &QueueAdmin,
     (action, filter): (ControlAction, LetterFilter),
     shard: ShardId,
     letters: &[Letter],
@@ -139,7 +139,7 @@ pub(super) async fn apply(
 }
 
 async fn control(
-    context: &Context,
+    context: &QueueAdmin,
     action: ControlAction,
     request: ControlMessagesRequest,
 ) -> Result<Response<ControlMessagesResponse>, Status> {
@@ -185,7 +185,7 @@ fn suspension(request: &SuspensionRequest) -> Result<LetterFilter, Status> {
 }
 
 #[tonic::async_trait]
-impl QueueControl for Context {
+impl QueueControl for QueueAdmin {
     type SurveyQueueStream = Pages<SurveyQueueResponse>;
 
     async fn survey_queue(

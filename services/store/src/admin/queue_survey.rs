@@ -13,9 +13,9 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
-use super::{admin_queue, suspensions};
+use super::admin_queue::{self, QueueAdmin};
+use super::suspensions;
 use crate::request::pages::{self, End, Pages, Sender};
-use crate::service::Context;
 use crate::spool::letter_filter::LetterFilter;
 
 /// How long a shard has for each page. Longer than an election.
@@ -25,7 +25,7 @@ const RETRY: Duration = Duration::from_millis(200);
 const CONCURRENCY: usize = 16;
 
 struct Survey {
-    context: Context,
+    context: QueueAdmin,
     filter: LetterFilter,
     count: bool,
     now_ms: u64,
@@ -33,7 +33,7 @@ struct Survey {
 }
 
 pub(super) fn survey(
-    context: &Context,
+    context: &QueueAdmin,
     request: SurveyQueueRequest,
 ) -> Result<Pages<SurveyQueueResponse>, Status> {
     let now_ms = now_ms();

@@ -12,13 +12,12 @@ use postino_store_cluster::shards::unexpected;
 use postino_types::ShardId;
 use tonic::Status;
 
-use super::admin_queue;
+use super::admin_queue::{self, QueueAdmin};
 use crate::request::convert;
-use crate::service::Context;
 use crate::spool::letter_filter::LetterFilter;
 
 pub(super) async fn remove(
-    context: &Context,
+    context: &QueueAdmin,
     request: RemoveLettersRequest,
 ) -> Result<RemoveLettersResponse, Status> {
     let filter = LetterFilter::new(&request.sender, &request.domain)?;
@@ -36,7 +35,7 @@ pub(super) async fn remove(
 }
 
 async fn remove_named(
-    context: &Context,
+    context: &QueueAdmin,
     queue_ids: &[String],
     bounce: bool,
 ) -> Result<RemoveLettersResponse, Status> {
@@ -65,7 +64,7 @@ async fn remove_named(
 
 /// Goes through the next page of letters: shard by shard, and there in order of queue-id.
 async fn remove_page(
-    context: &Context,
+    context: &QueueAdmin,
     filter: &LetterFilter,
     after: &str,
     bounce: bool,
@@ -111,7 +110,7 @@ pub(super) fn chosen(filter: &LetterFilter, letter: &Letter) -> Option<RemovedLe
 }
 
 pub(super) async fn propose(
-    context: &Context,
+    context: &QueueAdmin,
     shard: ShardId,
     letters: Vec<RemovedLetter>,
     bounce: bool,

@@ -17,14 +17,14 @@ use postino_proto::store::v1::{
     PutRecordRequest, RecordKind, Report, ReportOutcome,
 };
 use postino_store_cluster::control_or_forward;
-use postino_store_cluster::shards::internal;
+use postino_store_cluster::shards::{Shards, internal};
 use postino_types::ShardId;
 use prost::Message as _;
 use tokio::sync::Mutex;
 use tonic::{Code, Request, Response, Status};
 
+use crate::request::lookup;
 use crate::request::records::SharedRecords;
-use crate::service::Context;
 use quota::Stored;
 
 const DAY_MS: u64 = 86_400_000;
@@ -48,13 +48,13 @@ fn truncate<T: prost::Message>(rows: &mut Vec<T>) {
 
 /// Stores reports one at a time, so that concurrent ones cannot exceed the quota.
 #[derive(Clone)]
-pub(crate) struct Intake {
-    context: Context,
+pub(super) struct Intake {
+    context: ReportAdmin,
     turn: Arc<Mutex<()>>,
 }
 
 impl Intake {
-    pub(crate) fn new(context: Context) -> Self {
+    pub(super) fn new(context: ReportAdmin) -> Self {
         let turn = Arc::default();
         Self { context, turn }
     }
@@ -63,7 +63,7 @@ impl Intake {
     async fn hosted(&self, mut name: &str) -> Result<Option<String>, Status> {
         let group = self.context.shards.led(ShardId::CONTROL)?;
         loop {
-            match self.context.existing_domain(&group, name).await {
+            match lookup::existing_domain(&self.context.shards, &group, name).await {
                 Ok(domain) => return Ok(Some(domain)),
                 Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {}
                 Err(status) => return Err(status),
@@ -162,7 +162,13 @@ impl ReportIntake for Intake {
     }
 }
 
-impl Context {
+/// Reads the received reports.
+#[derive(Clone)]
+pub(crate) struct ReportAdmin {
+    pub(super) shards: Shards,
+}
+
+impl ReportAdmin {
     fn reports_at(&self, endpoint: &str) -> Result<ReportsClient<Channel>, Status> {
         Ok(ReportsClient::new(self.shards.channel_to(endpoint)?))
     }
@@ -182,7 +188,7 @@ impl Context {
 }
 
 #[tonic::async_trait]
-impl Reports for Context {
+impl Reports for ReportAdmin {
     async fn list_reports(
         &self,
         request: Request<ListReportsRequest>,
@@ -190,7 +196,7 @@ impl Reports for Context {
         let (group, request) = control_or_forward!(self, request, reports_at.list_reports);
         let domain = match request.domain.as_str() {
             "" => None,
-            name => Some(self.existing_domain(&group, name).await?),
+            name => Some(lookup::existing_domain(&self.shards, &group, name).await?),
         };
         let after = request.after.max(day_prefix(request.since_ms));
         let page = self.report_page(String::new(), after).await?;

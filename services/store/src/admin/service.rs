@@ -1,6 +1,8 @@
 //! `Admin`: what every `postino` command calls. Any node takes a call; one that does not lead the
 //! control group hands it on to the one that does.
 
+use std::sync::Arc;
+
 use postino_client::Channel;
 use postino_proto::admin::v1::admin_client::AdminClient;
 use postino_proto::admin::v1::admin_server::Admin;
@@ -8,22 +10,24 @@ use postino_proto::admin::v1::*;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::*;
+use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::control_or_forward;
-use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_cluster::shards::{Shards, broken, unexpected};
 use postino_store_db::Family;
 use postino_store_raft::Group;
 use postino_store_state::model::directory::{self as rows, AddressRow};
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::{Code, Request, Response, Status};
 
-use super::{admin_queue, removal, trace};
+use super::admin_queue::{self, QueueAdmin};
+use super::{removal, trace};
+use crate::directory::accounts::Accounts;
 use crate::directory::{mover, saga};
-use crate::identities::app_passwords;
-use crate::request::lookup::{account_entry, in_force};
+use crate::identities::{IdentityService, app_passwords};
+use crate::request::lookup::{self, account_entry, in_force};
 use crate::request::names::{account_address, address, alias_address, domain};
 use crate::request::pages::Pages;
 use crate::request::required;
-use crate::service::Context;
 use crate::spool::letter_filter::LetterFilter;
 
 /// Domains, accounts or aliases in one answer.
@@ -31,7 +35,18 @@ const PAGE: usize = 1_000;
 /// Octets of the aliases in one answer, unless one alone has more: each may have many targets.
 const ALIASES_OCTETS: usize = 512 << 10;
 
-impl Context {
+/// Manages domains, accounts, aliases and forwards. `Admin` also has queue methods, which `queue` serves.
+#[derive(Clone)]
+pub(crate) struct DirectoryAdmin {
+    pub(super) config: Arc<StoreConfig>,
+    pub(super) shards: Shards,
+    pub(super) accounts: Accounts,
+    pub(super) identity: IdentityService,
+    pub(super) queue: QueueAdmin,
+    pub(super) credential_cost: CredentialCost,
+}
+
+impl DirectoryAdmin {
     /// A client for the node at `endpoint`.
     fn admin_at(&self, endpoint: &str) -> Result<AdminClient<Channel>, Status> {
         let max = self.shards.max_message();
@@ -63,7 +78,7 @@ fn credential(credential: Option<Credential>) -> Result<Credential, Status> {
     }
 }
 
-impl Context {
+impl DirectoryAdmin {
     async fn control(&self, group: &Group, kind: Kind) -> Result<Answer, Status> {
         let committed = self.shards.propose(group, kind, None).await?;
         Ok(committed.answer)
@@ -71,7 +86,7 @@ impl Context {
 }
 
 #[tonic::async_trait]
-impl Admin for Context {
+impl Admin for DirectoryAdmin {
     async fn add_domain(
         &self,
         request: Request<AddDomainRequest>,
@@ -145,7 +160,7 @@ impl Admin for Context {
             Ok(Answer::Account(entry)) => entry,
             Ok(answer) => return unexpected(&answer),
             Err(status) if status.code() == Code::AlreadyExists => {
-                let entry = self.find_account(&group, &request.address).await;
+                let entry = lookup::find_account(&self.shards, &group, &request.address).await;
                 match entry {
                     Ok(entry) if saga::made_by(&self.accounts, &group, &entry, &asked).await? => {
                         entry
@@ -238,7 +253,7 @@ impl Admin for Context {
     ) -> Result<Response<SetPasswordResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.set_password);
         let credential = credential(request.credential)?;
-        let owner = self.owner(&group, &request.address).await?;
+        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
         let command = SetCredentialCommand {
             account: owner.account.get(),
             credential: Some(credential),
@@ -257,7 +272,7 @@ impl Admin for Context {
         request: Request<SetQuotaRequest>,
     ) -> Result<Response<SetQuotaResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.set_quota);
-        let owner = self.owner(&group, &request.address).await?;
+        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
         let command = SetQuotaCommand {
             account: owner.account.get(),
             octets: request.octets,
@@ -277,8 +292,8 @@ impl Admin for Context {
         request: Request<AddAppPasswordRequest>,
     ) -> Result<Response<AddAppPasswordResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.add_app_password);
-        let owner = self.owner(&group, &request.address).await?;
-        let password = app_passwords::add(self, owner, &request.name).await?;
+        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        let password = app_passwords::add(&self.identity, owner, &request.name).await?;
         Ok(Response::new(AddAppPasswordResponse {
             password: password.expose().to_owned(),
         }))
@@ -289,8 +304,10 @@ impl Admin for Context {
         request: Request<ListAppPasswordsRequest>,
     ) -> Result<Response<ListAppPasswordsResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.list_app_passwords);
-        let owner = self.owner(&group, &request.address).await?;
-        let known = app_passwords::list(self, owner).await?.into_iter();
+        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        let known = app_passwords::list(&self.identity, owner)
+            .await?
+            .into_iter();
         let entry = |known: AppPassword| AppPasswordEntry {
             name: known.name,
             created_ms: known.created_ms,
@@ -305,8 +322,8 @@ impl Admin for Context {
         request: Request<RevokeAppPasswordRequest>,
     ) -> Result<Response<RevokeAppPasswordResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.revoke_app_password);
-        let owner = self.owner(&group, &request.address).await?;
-        app_passwords::revoke(self, owner, &request.name).await?;
+        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        app_passwords::revoke(&self.identity, owner, &request.name).await?;
         Ok(Response::new(RevokeAppPasswordResponse {}))
     }
 
@@ -463,14 +480,14 @@ impl Admin for Context {
     ) -> Result<Response<Self::ListQueueStream>, Status> {
         let ListQueueRequest { sender, domain } = request.into_inner();
         let filter = LetterFilter::new(&sender, &domain)?;
-        admin_queue::list(self, filter).map(Response::new)
+        admin_queue::list(&self.queue, filter).map(Response::new)
     }
 
     async fn show_letter(
         &self,
         request: Request<ShowLetterRequest>,
     ) -> Result<Response<ShowLetterResponse>, Status> {
-        let letter = admin_queue::show(self, request.into_inner().queue_id).await?;
+        let letter = admin_queue::show(&self.queue, request.into_inner().queue_id).await?;
         Ok(Response::new(ShowLetterResponse {
             letter: Some(letter),
         }))
@@ -481,7 +498,7 @@ impl Admin for Context {
         request: Request<TraceLetterRequest>,
     ) -> Result<Response<TraceLetterResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.trace_letter);
-        let known = trace::tell(self, &group, request.queue_id).await?;
+        let known = trace::tell(&self.queue, &group, request.queue_id).await?;
         Ok(Response::new(known))
     }
 
@@ -489,7 +506,7 @@ impl Admin for Context {
         &self,
         request: Request<RetryQueueRequest>,
     ) -> Result<Response<RetryQueueResponse>, Status> {
-        let letters = admin_queue::retry(self, request.into_inner().queue_id).await?;
+        let letters = admin_queue::retry(&self.queue, request.into_inner().queue_id).await?;
         Ok(Response::new(RetryQueueResponse { letters }))
     }
 
@@ -497,7 +514,7 @@ impl Admin for Context {
         &self,
         request: Request<RemoveLettersRequest>,
     ) -> Result<Response<RemoveLettersResponse>, Status> {
-        let removed = removal::remove(self, request.into_inner()).await?;
+        let removed = removal::remove(&self.queue, request.into_inner()).await?;
         Ok(Response::new(removed))
     }
 
@@ -505,7 +522,7 @@ impl Admin for Context {
         &self,
         _request: Request<ReleaseQueueRequest>,
     ) -> Result<Response<ReleaseQueueResponse>, Status> {
-        let letters = admin_queue::release(self).await?;
+        let letters = admin_queue::release(&self.queue).await?;
         Ok(Response::new(ReleaseQueueResponse { letters }))
     }
 }

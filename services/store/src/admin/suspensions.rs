@@ -11,14 +11,13 @@ use postino_store_raft::Group;
 use postino_store_state::model::Rows;
 use tonic::{Code, Response, Status};
 
-use super::admin_queue;
-use crate::service::Context;
+use super::admin_queue::{self, QueueAdmin};
 use crate::spool::letter_filter::LetterFilter;
 
 /// Changes a suspension in every mail shard. A shard that fails does not stop the others. NOT_FOUND
 /// only if no shard has the suspension.
 pub(super) async fn set(
-    context: &Context,
+    context: &QueueAdmin,
     filter: &LetterFilter,
     step: SuspensionStep,
 ) -> Result<(), Status> {
@@ -43,11 +42,14 @@ pub(super) async fn set(
 }
 
 /// The suspensions of a shard, wherever it is led.
-pub(super) async fn of_shard(context: &Context, group: &Group) -> Result<SuspensionList, Status> {
+pub(super) async fn of_shard(
+    context: &QueueAdmin,
+    group: &Group,
+) -> Result<SuspensionList, Status> {
     let shard = group.shard().get();
     let request = context.shards.onward(GetSuspensionsRequest { shard });
     let list = match group.is_leader() {
-        true => context.get_suspensions(request).await,
+        true => context.spool.get_suspensions(request).await,
         false => {
             let mut leader = SuspensionsClient::new(context.shards.leader_channel(group)?);
             leader.get_suspensions(request).await

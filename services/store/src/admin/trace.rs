@@ -12,14 +12,13 @@ use postino_store_raft::Group;
 use postino_store_state::model::Rows;
 use tonic::{Code, Request, Status};
 
-use super::admin_queue;
+use super::admin_queue::{self, QueueAdmin};
 use crate::request::convert;
 use crate::request::lookup::account_entry;
-use crate::service::Context;
 
 /// Asks everybody who may know something, on the leader of the control group.
 pub(super) async fn tell(
-    context: &Context,
+    context: &QueueAdmin,
     control: &Group,
     queue_id: String,
 ) -> Result<TraceLetterResponse, Status> {
@@ -70,7 +69,7 @@ pub(super) async fn tell(
 
 /// Has the leader of a shard look for marks.
 async fn ask(
-    context: &Context,
+    context: &QueueAdmin,
     group: &Group,
     queue_id: &str,
 ) -> Result<FindMarksResponse, Status> {
@@ -79,7 +78,7 @@ async fn ask(
         queue_id: queue_id.to_owned(),
     };
     let found = match group.is_leader() {
-        true => context.find(Request::new(request)).await?,
+        true => context.spool.find(Request::new(request)).await?,
         false => {
             let leader = MarksClient::new(context.shards.leader_channel(group)?);
             let mut leader = leader.max_decoding_message_size(context.shards.max_message());

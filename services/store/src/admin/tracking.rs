@@ -5,20 +5,21 @@ pub(super) mod flow;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use postino_client::{CallError, Channel};
+use postino_client::{CallError, Channel, StoreClient};
 use postino_proto::admin::v1::tracking_client::TrackingClient;
 use postino_proto::admin::v1::tracking_server::Tracking;
 use postino_proto::admin::v1::{SearchHistoryRequest, SearchHistoryResponse};
 use postino_proto::store::v1::{EventPage, ReadEventsRequest};
 use postino_store_cluster::control_or_forward;
-use postino_store_cluster::shards::broken;
+use postino_store_cluster::shards::{Shards, broken};
+use postino_store_placement::Placement;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status};
 
 use crate::request::pages::{self, Pages};
-use crate::service::Context;
 use crate::spool::tracking::search;
 
 /// How often a stream looks for new events.
@@ -27,7 +28,15 @@ const POLL: Duration = Duration::from_millis(250);
 /// How often a stream without events shows that it is alive.
 const HEARTBEAT: Duration = Duration::from_secs(2);
 
-impl Context {
+/// Searches and follows the tracking events.
+#[derive(Clone)]
+pub(crate) struct TrackingAdmin {
+    pub(super) shards: Shards,
+    pub(super) everywhere: StoreClient,
+    pub(super) placement: Arc<Placement>,
+}
+
+impl TrackingAdmin {
     fn tracking_at(&self, endpoint: &str) -> Result<TrackingClient<Channel>, Status> {
         let client = TrackingClient::new(self.shards.channel_to(endpoint)?);
         Ok(client.max_decoding_message_size(self.shards.max_message()))
@@ -39,7 +48,7 @@ fn status(error: &CallError) -> Status {
 }
 
 #[tonic::async_trait]
-impl Tracking for Context {
+impl Tracking for TrackingAdmin {
     type FollowEventsStream = Pages<EventPage>;
 
     async fn search_history(

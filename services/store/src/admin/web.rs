@@ -16,17 +16,17 @@ use postino_store_cluster::shards::internal;
 use prost::Message as _;
 use tonic::{Request, Response, Status};
 
+use super::service::DirectoryAdmin;
 use crate::request::records::SharedRecords;
-use crate::service::Context;
 
-impl Context {
+impl DirectoryAdmin {
     fn web_at(&self, endpoint: &str) -> Result<WebClient<Channel>, Status> {
         Ok(WebClient::new(self.shards.channel_to(endpoint)?))
     }
 }
 
 #[tonic::async_trait]
-impl Domains for Context {
+impl Domains for DirectoryAdmin {
     async fn list_hosted(
         &self,
         request: Request<ListHostedRequest>,
@@ -44,7 +44,7 @@ impl Domains for Context {
 }
 
 #[tonic::async_trait]
-impl Web for Context {
+impl Web for DirectoryAdmin {
     async fn get_site(
         &self,
         request: Request<GetWebSiteRequest>,

@@ -357,7 +357,7 @@ async fn lose_patience(context: &Accounts, id: u64, moving: &AccountMove) -> Res
         account: AccountId::new(id),
         shard: ShardId::new(moving.from),
     };
-    let refused = credential_of(context, owner).await.err();
+    let refused = credential_of(&context.shards, owner).await.err();
     let fault = refused.and_then(|status| Fault::of(&status));
     let is_closed = fault.is_some_and(|fault| fault.kind == FaultKind::Moving);
     let patience = context.config.forward_patience.get() * PATIENCE;

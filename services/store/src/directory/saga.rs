@@ -58,7 +58,7 @@ pub(crate) async fn made_by(
                 account: AccountId::new(id),
                 shard: ShardId::new(entry.shard),
             };
-            credential_of(context, owner).await?
+            credential_of(&context.shards, owner).await?
         }
         (_, None) => None,
     };

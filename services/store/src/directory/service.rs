@@ -11,11 +11,11 @@ use postino_types::ShardId;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
+use super::DirectoryService;
 use crate::request::lookup::account_entry;
-use crate::service::Context;
 
 #[tonic::async_trait]
-impl Directory for Context {
+impl Directory for DirectoryService {
     async fn lookup(
         &self,
         request: Request<LookupRequest>,

@@ -17,17 +17,17 @@ use postino_store_raft::Group;
 use prost::Message;
 use tonic::{Request, Response, Status};
 
-use crate::request::lookup::in_force;
+use super::FilterService;
+use crate::request::lookup::{self, in_force};
 use crate::request::records::SharedRecords;
-use crate::service::Context;
 
-impl Context {
+impl FilterService {
     fn sieve_at(&self, endpoint: &str) -> Result<SieveClient<Channel>, Status> {
         self.shards.channel_to(endpoint).map(SieveClient::new)
     }
 
     async fn script_owner(&self, control: &Group, address: &str) -> Result<Account, Status> {
-        let owner = self.owner(control, address).await?;
+        let owner = lookup::owner(&self.shards, control, address).await?;
         Ok(Account {
             account: owner.account.get(),
             shard: owner.shard.get(),
@@ -45,7 +45,7 @@ impl Context {
 }
 
 #[tonic::async_trait]
-impl Sieve for Context {
+impl Sieve for FilterService {
     async fn list_account_scripts(
         &self,
         request: Request<ListAccountScriptsRequest>,
@@ -88,7 +88,7 @@ impl Sieve for Context {
         request: Request<GetDomainScriptsRequest>,
     ) -> Result<Response<DomainScripts>, Status> {
         let (group, request) = control_or_forward!(self, request, sieve_at.get_domain_scripts);
-        let domain = self.existing_domain(&group, &request.domain).await?;
+        let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         Ok(Response::new(self.stored_scripts(&domain).await?.0))
     }
 
@@ -97,7 +97,7 @@ impl Sieve for Context {
         request: Request<SetDomainScriptRequest>,
     ) -> Result<Response<SetDomainScriptResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, sieve_at.set_domain_script);
-        let domain = self.existing_domain(&group, &request.domain).await?;
+        let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         let source = request.source.clone();
         let checked = tokio::task::spawn_blocking(move || super::check_source(&source));
         let refusal = checked.await.map_err(internal)?.err();

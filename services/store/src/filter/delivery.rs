@@ -19,11 +19,11 @@ use prost::Message;
 use tonic::Status;
 use tracing::field::Empty;
 
+use super::FilterService;
 use super::content::Content;
 use super::evaluate::{Delivery, Evaluated, Job, Pace, moving};
-use crate::service::Context;
 
-impl Context {
+impl FilterService {
     /// Runs the scripts for an acceptance, and returns the recipients that have any. Those that cannot
     /// be evaluated now, or are rejected, are left to the queue.
     ///

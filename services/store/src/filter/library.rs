@@ -99,7 +99,7 @@ impl Compiled {
 }
 
 /// What a node keeps between deliveries.
-pub(crate) struct Library {
+pub(super) struct Library {
     /// By account and version.
     accounts: Cache<(u64, u64), Arc<Compiled>>,
     /// By the hash of their sources.
@@ -188,7 +188,7 @@ impl Library {
         self.runs[usize::from(error.is_some())].fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn write_metrics(&self, to: &mut Exposition) {
+    pub(super) fn write_metrics(&self, to: &mut Exposition) {
         let help = "Runs of a recipient's Sieve scripts; after an error the message is kept";
         let mut series = to.counter("postino_store_sieve_runs", help);
         for (outcome, runs) in ["ok", "error"].into_iter().zip(&self.runs) {

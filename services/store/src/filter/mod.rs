@@ -10,37 +10,75 @@ mod evaluate;
 mod library;
 mod plan;
 
+use std::sync::Arc;
+
+use postino_client::StoreClient;
 use postino_proto::sieve::{MAX_SCRIPT_BYTES, MAX_SCRIPT_NAME, MAX_VACATION_BYTES, is_script_name};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::script_change::Change;
 use postino_proto::store::v1::script_key::Key;
 use postino_proto::store::v1::script_refusal::Reason;
-use postino_proto::store::v1::scripts_server::Scripts;
+use postino_proto::store::v1::scripts_server::{Scripts, ScriptsServer};
 use postino_proto::store::v1::{
     ChangeScriptsCommand, ChangeScriptsRequest, ChangeScriptsResponse, GetScriptRequest,
     GetScriptResponse, ListScriptsRequest, ScriptChange, ScriptRefusal, ScriptSet,
 };
 use postino_sieve::{Limits, Script};
-use postino_store_cluster::shards::{broken, internal, unexpected};
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::{Shards, broken, internal, unexpected};
 use postino_store_state::model::sieve;
+use postino_telemetry::metric::Exposition;
 use tonic::{Request, Response, Status};
 
-use crate::request::accounts::standing;
-use crate::service::Context;
-pub(crate) use library::Library;
+use crate::add_routes;
+use crate::request::accounts::{self, standing};
+use crate::request::router::Router;
+use library::Library;
 
 /// Changes in one call, and bytes of all of them.
 const MAX_CHANGES: usize = 128;
 const MAX_BYTES: usize = 1 << 20;
 
+/// The Sieve scripts of accounts and domains on one node. Clones share the compiled scripts.
+#[derive(Clone)]
+pub(crate) struct FilterService {
+    config: Arc<StoreConfig>,
+    shards: Shards,
+    /// Reaches the shards that other nodes lead.
+    everywhere: StoreClient,
+    sieve: Arc<Library>,
+}
+
+impl FilterService {
+    /// Starts with empty caches.
+    pub(crate) fn new(config: Arc<StoreConfig>, shards: Shards, everywhere: StoreClient) -> Self {
+        Self {
+            config,
+            shards,
+            everywhere,
+            sieve: Arc::default(),
+        }
+    }
+
+    /// Adds the `Scripts` service. The admin services add `Sieve`, behind the audit log.
+    pub(crate) fn add_routes(&self, router: &mut Router) {
+        add_routes!(router, *self => ScriptsServer);
+    }
+
+    /// Writes the counts of script runs.
+    pub(crate) fn write_metrics(&self, to: &mut Exposition) {
+        self.sieve.write_metrics(to);
+    }
+}
+
 #[tonic::async_trait]
-impl Scripts for Context {
+impl Scripts for FilterService {
     async fn list_scripts(
         &self,
         request: Request<ListScriptsRequest>,
     ) -> Result<Response<ScriptSet>, Status> {
-        let (group, id) = self.readable(request.into_inner().account)?;
+        let (group, id) = accounts::readable(&self.shards, request.into_inner().account)?;
         let read = self.shards.read(&group, move |snapshot, space| {
             standing(snapshot, space, id)?;
             sieve::find_set(snapshot, space, id).map_err(broken)
@@ -53,7 +91,7 @@ impl Scripts for Context {
         request: Request<GetScriptRequest>,
     ) -> Result<Response<GetScriptResponse>, Status> {
         let GetScriptRequest { account, script } = request.into_inner();
-        let (group, id) = self.readable(account)?;
+        let (group, id) = accounts::readable(&self.shards, account)?;
         let read = self.shards.read(&group, move |snapshot, space| {
             standing(snapshot, space, id)?;
             let set = sieve::find_set(snapshot, space, id).map_err(broken)?;
@@ -77,7 +115,7 @@ impl Scripts for Context {
             changes,
             if_version,
         } = request.into_inner();
-        let (group, account) = self.of(account)?;
+        let (group, account) = accounts::of(&self.shards, account)?;
         if changes.iter().any(|change| change.change.is_none()) {
             return Err(Status::invalid_argument("a change is empty or unknown"));
         }

@@ -5,66 +5,27 @@ use std::net::IpAddr;
 
 use postino_client::credential::{AuthError, Authenticator, CredentialError, Params};
 use postino_config::AuthConfig;
-use postino_proto::account::v1::account_server::{Account, AccountServer};
-use postino_proto::account::v1::web_login_server::WebLoginServer;
+use postino_proto::account::v1::account_server::Account;
 use postino_proto::account::v1::*;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{Credential, SetCredentialCommand};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::internal;
 use postino_types::Secret;
-use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status};
 
-use super::app_passwords;
+use super::{IdentityService, app_passwords};
 use crate::request::accounts::Owner;
 use crate::request::lookup::in_force;
 use crate::request::required;
-use crate::request::same_cluster::SameCluster;
-use crate::service::Context;
 
 /// The service, with what it checks passwords with.
 #[derive(Clone)]
-pub struct OwnAccounts {
-    pub(crate) context: Context,
+pub(crate) struct OwnAccounts {
+    pub(crate) context: IdentityService,
     pub(crate) authenticator: Authenticator,
     params: Params,
     shortest_password: usize,
-}
-
-impl Context {
-    /// The service for users; `auth` says what their new passwords have to be, and cost.
-    pub(crate) fn own_accounts(
-        &self,
-        authenticator: Authenticator,
-        auth: &AuthConfig,
-    ) -> InterceptedService<AccountServer<OwnAccounts>, SameCluster> {
-        let server = AccountServer::new(self.accounts_of_users(authenticator, auth));
-        InterceptedService::new(server, SameCluster::new(self.shards.cluster()))
-    }
-
-    /// The service for logins over HTTP, with the same arguments.
-    pub(crate) fn web_login(
-        &self,
-        authenticator: Authenticator,
-        auth: &AuthConfig,
-    ) -> InterceptedService<WebLoginServer<OwnAccounts>, SameCluster> {
-        let server = WebLoginServer::new(self.accounts_of_users(authenticator, auth));
-        InterceptedService::new(server, SameCluster::new(self.shards.cluster()))
-    }
-
-    pub(crate) fn accounts_of_users(
-        &self,
-        authenticator: Authenticator,
-        auth: &AuthConfig,
-    ) -> OwnAccounts {
-        OwnAccounts {
-            context: self.clone(),
-            authenticator,
-            params: Params::new(auth),
-            shortest_password: usize::try_from(auth.shortest_password).unwrap_or(usize::MAX),
-        }
-    }
 }
 
 /// The status for a proof that was not accepted.
@@ -77,6 +38,20 @@ pub(crate) fn refusal(error: &AuthError) -> Status {
 }
 
 impl OwnAccounts {
+    /// `auth` sets the minimum length and the hashing cost of new passwords.
+    pub(crate) fn new(
+        context: IdentityService,
+        authenticator: Authenticator,
+        auth: &AuthConfig,
+    ) -> Self {
+        Self {
+            context,
+            authenticator,
+            params: Params::new(auth),
+            shortest_password: usize::try_from(auth.shortest_password).unwrap_or(usize::MAX),
+        }
+    }
+
     /// Whose account it is, if the proof is good.
     async fn owner(&self, proof: Option<Proof>) -> Result<Owner, Status> {
         let proof = required(proof, "the proof")?;

@@ -14,10 +14,10 @@ use postino_store_cluster::shards::broken;
 use postino_store_state::model::{directory, grants};
 use tonic::{Request, Response, Status};
 
+use super::IdentityService;
 use super::web_login::{NewToken, Stored, is_session};
-use crate::request::lookup::in_force;
+use crate::request::lookup::{self, in_force};
 use crate::request::names::domain;
-use crate::service::Context;
 
 /// Domains in one grant.
 const DOMAINS: usize = 1000;
@@ -64,7 +64,7 @@ impl Scope {
     }
 }
 
-impl Context {
+impl IdentityService {
     /// The administrator who holds a session or an admin token, on any node. UNAUTHENTICATED if the token
     /// is not valid; PERMISSION_DENIED for a mail token, or an account without a grant.
     pub(crate) async fn administrator(&self, token: &str) -> Result<Administrator, Status> {
@@ -104,7 +104,7 @@ fn checked_grant(request: &GrantAdministratorRequest) -> Result<Grant, Status> {
 }
 
 #[tonic::async_trait]
-impl Administrators for Context {
+impl Administrators for IdentityService {
     async fn grant_administrator(
         &self,
         request: Request<GrantAdministratorRequest>,
@@ -112,7 +112,10 @@ impl Administrators for Context {
         let (group, request) =
             control_or_forward!(self, request, administrators_at.grant_administrator);
         let grant = Some(checked_grant(&request)?);
-        let account = self.owner(&group, &request.address).await?.account.get();
+        let account = lookup::owner(&self.shards, &group, &request.address)
+            .await?
+            .account
+            .get();
         let command = Kind::SetGrant(SetGrantCommand { account, grant });
         self.shards.propose(&group, command, None).await?;
         Ok(Response::new(GrantAdministratorResponse {}))
@@ -124,7 +127,10 @@ impl Administrators for Context {
     ) -> Result<Response<RevokeAdministratorResponse>, Status> {
         let (group, request) =
             control_or_forward!(self, request, administrators_at.revoke_administrator);
-        let account = self.owner(&group, &request.address).await?.account.get();
+        let account = lookup::owner(&self.shards, &group, &request.address)
+            .await?
+            .account
+            .get();
         if self.scope_of(account).await?.is_none() {
             let why = format!("{} is not an administrator", request.address);
             return Err(Status::not_found(why));
@@ -169,7 +175,10 @@ impl Administrators for Context {
     ) -> Result<Response<CreateAdminTokenResponse>, Status> {
         let (group, request) =
             control_or_forward!(self, request, administrators_at.create_admin_token);
-        let account = self.owner(&group, &request.address).await?.account.get();
+        let account = lookup::owner(&self.shards, &group, &request.address)
+            .await?
+            .account
+            .get();
         let kind = LoginTokenKind::Admin;
         let new = NewToken::api(account, kind, &request.name, request.lifetime_ms, now_ms())?;
         let change = |stored: &Stored, logins: &mut WebLogins| match stored.grant {
@@ -188,7 +197,10 @@ impl Administrators for Context {
         request: Request<ResetTotpRequest>,
     ) -> Result<Response<ResetTotpResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, administrators_at.reset_totp);
-        let account = self.owner(&group, &request.address).await?.account.get();
+        let account = lookup::owner(&self.shards, &group, &request.address)
+            .await?
+            .account
+            .get();
         let change = |_: &Stored, logins: &mut WebLogins| {
             (logins.totp, logins.enrolment) = (None, None);
             // The lost device may have a session.

@@ -6,15 +6,19 @@ use postino_proto::store::v1::{AddAppPasswordCommand, AppPassword, RevokeAppPass
 use postino_types::Secret;
 use tonic::Status;
 
+use super::IdentityService;
 use crate::request::accounts::{Owner, credential_of};
 use crate::request::lookup::in_force;
-use crate::service::Context;
 
 /// Octets of a name.
 const LONGEST: usize = 100;
 
 /// Makes an app password, and gives it.
-pub(crate) async fn add(context: &Context, owner: Owner, name: &str) -> Result<Secret, Status> {
+pub(crate) async fn add(
+    context: &IdentityService,
+    owner: Owner,
+    name: &str,
+) -> Result<Secret, Status> {
     let name = name.trim();
     if name.is_empty() || name.len() > LONGEST || name.chars().any(char::is_control) {
         let why = format!("an app password needs a name of at most {LONGEST} bytes");
@@ -35,13 +39,20 @@ pub(crate) async fn add(context: &Context, owner: Owner, name: &str) -> Result<S
 }
 
 /// The app passwords of an account, the oldest first.
-pub(crate) async fn list(context: &Context, owner: Owner) -> Result<Vec<AppPassword>, Status> {
-    let credential = credential_of(&context.accounts, owner).await?;
+pub(crate) async fn list(
+    context: &IdentityService,
+    owner: Owner,
+) -> Result<Vec<AppPassword>, Status> {
+    let credential = credential_of(&context.shards, owner).await?;
     Ok(credential.unwrap_or_default().app_passwords)
 }
 
 /// Takes an app password back.
-pub(crate) async fn revoke(context: &Context, owner: Owner, name: &str) -> Result<(), Status> {
+pub(crate) async fn revoke(
+    context: &IdentityService,
+    owner: Owner,
+    name: &str,
+) -> Result<(), Status> {
     let known = list(context, owner).await?;
     if !known.iter().any(|known| known.name == name) {
         return Err(Status::not_found(format!(

@@ -2,23 +2,37 @@
 //! [`super::throttle`]. The leader of the account's shard decides; what it has to know of the network it
 //! asks of the one that leads the network's.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use postino_config::ThrottleConfig;
 use postino_proto::store::v1::logins_client::LoginsClient;
 use postino_proto::store::v1::logins_server::Logins;
 use postino_proto::store::v1::{
     JudgeNetworkRequest, JudgeNetworkResponse, JudgeRequest, JudgeResponse, PasswordState,
 };
+use postino_store_cluster::shards::Shards;
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
-use super::throttle::{Password, wider};
-use crate::service::Context;
+use super::throttle::{self, Password, wider};
 
 /// How long the leader of the network's shard may take. A log-in waits for it.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-impl Context {
+/// The `Logins` service. Clones share its counts.
+#[derive(Clone)]
+pub(crate) struct Throttle {
+    shards: Shards,
+    logins: Arc<throttle::Logins>,
+}
+
+impl Throttle {
+    pub(crate) fn new(shards: Shards, config: &ThrottleConfig) -> Self {
+        let logins = Arc::new(throttle::Logins::new(config));
+        Self { shards, logins }
+    }
+
     /// How a network stands; as if nothing had ever come from there, if nobody knows.
     async fn ask_network(&self, network: u64, wrong: bool) -> JudgeNetworkResponse {
         let asked = async {
@@ -64,7 +78,7 @@ impl Context {
 }
 
 #[tonic::async_trait]
-impl Logins for Context {
+impl Logins for Throttle {
     async fn judge(
         &self,
         request: Request<JudgeRequest>,

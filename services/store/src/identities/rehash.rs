@@ -4,40 +4,33 @@ use std::net::IpAddr;
 
 use postino_client::credential::{Authenticator, Params};
 use postino_config::AuthConfig;
-use postino_proto::account::v1::rehash_server::{Rehash, RehashServer};
+use postino_proto::account::v1::rehash_server::Rehash;
 use postino_proto::account::v1::{RehashPasswordRequest, RehashPasswordResponse};
 use postino_proto::store::v1::SetCredentialCommand;
 use postino_proto::store::v1::command::Kind;
 use postino_store_cluster::shards::Shards;
 use postino_types::Secret;
-use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status};
 
 use super::account::refusal;
 use crate::request::required;
-use crate::request::same_cluster::SameCluster;
-use crate::service::Context;
 
 /// The service that replaces imported hashes.
 #[derive(Clone)]
-pub struct Rehasher {
+pub(crate) struct Rehasher {
     shards: Shards,
     authenticator: Authenticator,
     params: Params,
 }
 
-impl Context {
-    pub(crate) fn rehasher(
-        &self,
-        authenticator: Authenticator,
-        auth: &AuthConfig,
-    ) -> InterceptedService<RehashServer<Rehasher>, SameCluster> {
-        let server = RehashServer::new(Rehasher {
-            shards: self.shards.clone(),
+impl Rehasher {
+    /// `auth` sets the cost of the new hashes.
+    pub(crate) fn new(shards: Shards, authenticator: Authenticator, auth: &AuthConfig) -> Self {
+        Self {
+            shards,
             authenticator,
             params: Params::new(auth),
-        });
-        InterceptedService::new(server, SameCluster::new(self.shards.cluster()))
+        }
     }
 }
 

@@ -18,9 +18,9 @@ use prost::Message;
 use tokio::task::JoinSet;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::MailboxService;
 use crate::request::intake::{Intake, Taken};
-use crate::request::{convert, required};
-use crate::service::Context;
+use crate::request::{accounts, convert, required};
 
 /// Most messages in one call: their command holds up the shard while it is applied.
 const MAX_MESSAGES: usize = 1000;
@@ -30,12 +30,12 @@ const UPLOADS: usize = 16;
 const OVERHEAD: usize = 256;
 
 #[tonic::async_trait]
-impl MailAppend for Context {
+impl MailAppend for MailboxService {
     async fn check_append_all(
         &self,
         request: Request<CheckAppendAllRequest>,
     ) -> Result<Response<CheckAppendAllResponse>, Status> {
-        let (group, _) = self.of(request.into_inner().account)?;
+        let (group, _) = accounts::of(&self.shards, request.into_inner().account)?;
         let kind = Kind::AppendAll(AppendAllCommand::default());
         self.shards.check_level(group.shard(), &kind)?;
         Ok(Response::new(CheckAppendAllResponse {}))
@@ -45,7 +45,7 @@ impl MailAppend for Context {
         &self,
         request: Request<Streaming<AppendAllRequest>>,
     ) -> Result<Response<AppendResponse>, Status> {
-        let _work = self.begin_work();
+        let _work = self.work.begin();
         let mut steps = request.into_inner();
         let Some(Step::Begin(begin)) = steps.message().await?.and_then(|first| first.step) else {
             return Err(Status::invalid_argument("an append starts with begin"));
@@ -65,7 +65,7 @@ impl MailAppend for Context {
 
 /// The messages of one call, so far.
 struct Batch<'a> {
-    context: &'a Context,
+    context: &'a MailboxService,
     group: Group,
     mailbox: String,
     upload_id: String,
@@ -85,8 +85,8 @@ struct Batch<'a> {
 }
 
 impl<'a> Batch<'a> {
-    async fn begin(context: &'a Context, begin: AppendAllBegin) -> Result<Self, Status> {
-        let (group, id) = context.of(begin.account)?;
+    async fn begin(context: &'a MailboxService, begin: AppendAllBegin) -> Result<Self, Status> {
+        let (group, id) = accounts::of(&context.shards, begin.account)?;
         convert::upload_id(&begin.upload_id)?;
         let mailbox = convert::mailbox_name(&begin.mailbox)?;
         let quota = context.shards.read(&group, move |snapshot, space| {
@@ -148,7 +148,7 @@ impl<'a> Batch<'a> {
         }
         let account = self.command.account;
         let upload_id = format!("p{account}.{}", self.upload_id);
-        Ok(Intake::new(self.context, self.group.clone(), &upload_id).of(Some(account)))
+        Ok(Intake::new(&self.context.uploads, self.group.clone(), &upload_id).of(Some(account)))
     }
 
     /// Waits until at most `left` uploads are under way.

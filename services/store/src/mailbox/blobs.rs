@@ -10,19 +10,20 @@ use postino_store_cluster::shards::{broken, unexpected};
 use postino_store_state::model::blobs;
 use tonic::{Request, Response, Status};
 
-use crate::service::Context;
+use super::MailboxService;
+use crate::request::accounts::{self, read_account};
 
 /// Bytes of one chunk.
 const MAX_CHUNK: usize = 256 << 10;
 
 #[tonic::async_trait]
-impl Blobs for Context {
+impl Blobs for MailboxService {
     async fn write_blob(
         &self,
         request: Request<WriteBlobRequest>,
     ) -> Result<Response<WriteBlobResponse>, Status> {
         let WriteBlobRequest { account, chunk } = request.into_inner();
-        let (group, account) = self.of(account)?;
+        let (group, account) = accounts::of(&self.shards, account)?;
         if chunk
             .as_ref()
             .is_none_or(|chunk| chunk.data.len() > MAX_CHUNK)
@@ -47,8 +48,8 @@ impl Blobs for Context {
             blob,
             number,
         } = request.into_inner();
-        let (group, account) = self.readable(account)?;
-        let read = self.read_account(&group, account, move |snapshot, space| {
+        let (group, account) = accounts::readable(&self.shards, account)?;
+        let read = read_account(&self.shards, &group, account, move |snapshot, space| {
             let found = blobs::read(snapshot, space, account, blob, number).map_err(broken)?;
             let (row, data) = found.ok_or_else(|| Status::not_found("there is no such blob"))?;
             Ok(ReadBlobResponse {

@@ -14,16 +14,16 @@ use postino_store_state::levels;
 use postino_store_state::model::catalog::INCOMPLETE;
 use tonic::{Request, Response, Status};
 
-use crate::request::accounts::standing;
+use super::MailboxService;
+use crate::request::accounts::{self, read_account, standing};
 use crate::request::convert;
 use crate::request::pages::Pages;
-use crate::service::Context;
 
 /// Updates of one `UpdateEmails`.
 const MAX_UPDATES: usize = 1000;
 
 #[tonic::async_trait]
-impl Catalog for Context {
+impl Catalog for MailboxService {
     type ReadCatalogStream = Pages<CatalogPage>;
 
     async fn read_catalog(
@@ -31,9 +31,9 @@ impl Catalog for Context {
         request: Request<ReadCatalogRequest>,
     ) -> Result<Response<Self::ReadCatalogStream>, Status> {
         let request = request.into_inner();
-        let (group, id) = self.readable(request.account)?;
+        let (group, id) = accounts::readable(&self.shards, request.account)?;
         let since = request.since;
-        let read = self.read_account(&group, id, move |snapshot, space| {
+        let read = read_account(&self.shards, &group, id, move |snapshot, space| {
             let account = standing(snapshot, space, id)?;
             if levels::of_space(snapshot, space).map_err(broken)? < Some(levels::CATALOG) {
                 let why = "JMAP needs feature level 8; finish the upgrade of the cluster";
@@ -53,7 +53,7 @@ impl Catalog for Context {
         request: Request<UpdateEmailsRequest>,
     ) -> Result<Response<UpdateEmailsResponse>, Status> {
         let mut request = request.into_inner();
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         if request.updates.len() > MAX_UPDATES {
             let why = format!("a request may have at most {MAX_UPDATES} updates");
             return Err(Status::invalid_argument(why));
@@ -79,7 +79,7 @@ impl Catalog for Context {
         request: Request<EditMailboxRequest>,
     ) -> Result<Response<EditMailboxResponse>, Status> {
         let request = request.into_inner();
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let special_use = request.edit.as_ref().and_then(|edit| edit.special_use);
         if special_use.is_some_and(|number| SpecialUse::try_from(number).is_err()) {
             return Err(Status::invalid_argument("the special use is not known"));

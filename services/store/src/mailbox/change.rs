@@ -22,18 +22,18 @@ use postino_types::QueueId;
 use prost::Message;
 use tonic::{Status, Streaming};
 
+use super::MailboxService;
 use super::steps::{Chain, Steps};
-use crate::request::accounts::{no_mailbox, standing};
+use crate::request::accounts::{self, no_mailbox, read_account_small, standing};
 use crate::request::intake::Intake;
 use crate::request::{convert, required};
-use crate::service::Context;
 
-impl Context {
+impl MailboxService {
     pub(crate) async fn flags(
         &self,
         request: StoreFlagsRequest,
     ) -> Result<StoreFlagsResponse, Status> {
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let keywords = convert::keywords(&request.keywords)?;
         let which = Which::Mailbox(request.mailbox);
         let keywords = self.spelled(&group, account, which, keywords).await?;
@@ -49,9 +49,10 @@ impl Context {
         };
         // Programs set \Seen again and again: what is so already costs no commit.
         let looked = command.clone();
-        let unchanged = self.read_account_small(&group, account, move |snapshot, space| {
-            apply::unchanged_flags(snapshot, space, &looked).map_err(broken)
-        });
+        let unchanged =
+            read_account_small(&self.shards, &group, account, move |snapshot, space| {
+                apply::unchanged_flags(snapshot, space, &looked).map_err(broken)
+            });
         if let Some(answer) = unchanged.await? {
             return Ok(StoreFlagsResponse {
                 messages: answer.messages,
@@ -68,7 +69,7 @@ impl Context {
         &self,
         request: CopyMessagesRequest,
     ) -> Result<CopyMessagesResponse, Status> {
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = TransferCommand {
             account,
             mailbox: request.mailbox,
@@ -89,7 +90,7 @@ impl Context {
         &self,
         request: MoveMessagesRequest,
     ) -> Result<MoveMessagesResponse, Status> {
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = TransferCommand {
             account,
             mailbox: request.mailbox,
@@ -140,14 +141,14 @@ impl Context {
         account: u64,
         id: u64,
     ) -> Result<MailboxRow, Status> {
-        let row = self.read_account_small(group, account, move |snapshot, space| {
+        let row = read_account_small(&self.shards, group, account, move |snapshot, space| {
             mailbox::find(snapshot, space, account, id).map_err(broken)
         });
         row.await?.ok_or_else(no_mailbox)
     }
 
     pub(crate) async fn remove(&self, request: ExpungeRequest) -> Result<ExpungeResponse, Status> {
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         // Without UIDs, all \Deleted messages are meant; with UIDs that are none, no message is.
         let none = !request.uids.is_empty();
         let command = ExpungeCommand {
@@ -179,18 +180,18 @@ impl Context {
         &self,
         mut steps: Streaming<AppendRequest>,
     ) -> Result<AppendResponse, Status> {
-        let _work = self.begin_work();
+        let _work = self.work.begin();
         let Some(AppendStep::Begin(begin)) = steps.message().await?.and_then(|step| step.step)
         else {
             return Err(Status::invalid_argument("an append starts with begin"));
         };
-        let (group, account) = self.of(begin.account)?;
+        let (group, account) = accounts::of(&self.shards, begin.account)?;
         let mailbox = convert::mailbox_name(&begin.mailbox)?;
         convert::upload_id(&begin.upload_id)?;
         self.check_append(&group, account, mailbox.clone(), &begin)
             .await?;
         let mut intake = Intake::new(
-            self,
+            &self.uploads,
             group.clone(),
             &format!("p{account}.{}", begin.upload_id),
         )
@@ -280,7 +281,7 @@ impl Context {
         &self,
         mut steps: Streaming<DeliverRequest>,
     ) -> Result<DeliverResponse, Status> {
-        let _work = self.begin_work();
+        let _work = self.work.begin();
         let Some(DeliverStep::Begin(begin)) = steps.message().await?.and_then(|step| step.step)
         else {
             return Err(Status::invalid_argument("a delivery starts with begin"));
@@ -293,7 +294,7 @@ impl Context {
         span.record("email.message_id", email.message_id.as_str());
         // A letter of this very shard is here already.
         let spooled = id.shard() == group.shard() && self.is_spooled(&group, id).await?;
-        let intake = Intake::new(self, group.clone(), &format!("d{id}"));
+        let intake = Intake::new(&self.uploads, group.clone(), &format!("d{id}"));
         let account = match begin.targets.as_slice() {
             [target] => Some(target.account),
             _ => None,
@@ -335,7 +336,8 @@ impl Context {
             body: Some(source),
             trace: current_trace(),
         };
-        self.filter_delivered((group.shard(), id), begin.size, &mut command, &mut body)
+        self.filter
+            .filter_delivered((group.shard(), id), begin.size, &mut command, &mut body)
             .await?;
         let committed = self.shards.propose(&group, Kind::Deliver(command), body);
         let is_settled = |result: &&DeliverResult| result.status() != DeliverStatus::Unspecified;

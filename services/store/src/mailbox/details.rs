@@ -13,26 +13,26 @@ use postino_store_state::model::message::{self, MessageRow};
 use postino_store_state::model::{Flow, Rows, account, catalog, last_u32, mailbox, metadata};
 use tonic::{Request, Response, Status};
 
-use crate::request::accounts::no_mailbox;
+use super::MailboxService;
+use crate::request::accounts::{self, no_mailbox, read_account};
 use crate::request::convert;
-use crate::service::Context;
 
 /// UIDs of one `DescribeMessages`.
 const MAX_UIDS: usize = 4096;
 
 #[tonic::async_trait]
-impl MailboxDetails for Context {
+impl MailboxDetails for MailboxService {
     async fn describe_messages(
         &self,
         request: Request<DescribeMessagesRequest>,
     ) -> Result<Response<DescribeMessagesResponse>, Status> {
         let request = request.into_inner();
-        let (group, id) = self.readable(request.account)?;
+        let (group, id) = accounts::readable(&self.shards, request.account)?;
         if request.uids.len() > MAX_UIDS {
             let why = format!("a request may name at most {MAX_UIDS} UIDs");
             return Err(Status::invalid_argument(why));
         }
-        let read = self.read_account(&group, id, move |snapshot, space| {
+        let read = read_account(&self.shards, &group, id, move |snapshot, space| {
             let found = mailbox::find(snapshot, space, id, request.mailbox).map_err(broken)?;
             found.ok_or_else(no_mailbox)?;
             describe(snapshot, space, id, &request).map_err(broken)
@@ -46,8 +46,8 @@ impl MailboxDetails for Context {
         request: Request<GetUsageRequest>,
     ) -> Result<Response<GetUsageResponse>, Status> {
         let request = request.into_inner();
-        let (group, id) = self.readable(request.account)?;
-        let read = self.read_account(&group, id, move |snapshot, space| {
+        let (group, id) = accounts::readable(&self.shards, request.account)?;
+        let read = read_account(&self.shards, &group, id, move |snapshot, space| {
             usage(snapshot, space, id, request.deleted_in).map_err(broken)
         });
         read.await.map(Response::new)
@@ -58,9 +58,9 @@ impl MailboxDetails for Context {
         request: Request<GetMetadataRequest>,
     ) -> Result<Response<GetMetadataResponse>, Status> {
         let request = request.into_inner();
-        let (group, id) = self.readable(request.account)?;
+        let (group, id) = accounts::readable(&self.shards, request.account)?;
         let name = name_or_empty(&request.mailbox)?;
-        let read = self.read_account(&group, id, move |snapshot, space| {
+        let read = read_account(&self.shards, &group, id, move |snapshot, space| {
             let owner = match name.as_str() {
                 "" => Some(metadata::OF_ACCOUNT),
                 name => mailbox::find_named(snapshot, space, id, name).map_err(broken)?,
@@ -79,8 +79,8 @@ impl MailboxDetails for Context {
         &self,
         request: Request<ListMetadataRequest>,
     ) -> Result<Response<ListMetadataResponse>, Status> {
-        let (group, id) = self.readable(request.into_inner().account)?;
-        let read = self.read_account(&group, id, move |snapshot, space| {
+        let (group, id) = accounts::readable(&self.shards, request.into_inner().account)?;
+        let read = read_account(&self.shards, &group, id, move |snapshot, space| {
             metadata::digests(snapshot, space, id).map_err(broken)
         });
         let entries = read.await?;
@@ -92,7 +92,7 @@ impl MailboxDetails for Context {
         request: Request<SetMetadataRequest>,
     ) -> Result<Response<SetMetadataResponse>, Status> {
         let request = request.into_inner();
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = Kind::SetMetadata(SetMetadataCommand {
             account,
             mailbox: name_or_empty(&request.mailbox)?,

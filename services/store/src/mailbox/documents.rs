@@ -13,7 +13,8 @@ use postino_store_state::model::documents;
 use prost::Message;
 use tonic::{Request, Response, Status};
 
-use crate::service::Context;
+use super::MailboxService;
+use crate::request::accounts::{self, read_account};
 
 /// Ids of one read.
 const MAX_IDS: usize = 1000;
@@ -21,18 +22,18 @@ const MAX_IDS: usize = 1000;
 const MAX_WRITE: usize = 512 << 10;
 
 #[tonic::async_trait]
-impl Documents for Context {
+impl Documents for MailboxService {
     async fn get_documents(
         &self,
         request: Request<GetDocumentsRequest>,
     ) -> Result<Response<GetDocumentsResponse>, Status> {
         let request = request.into_inner();
-        let (group, account) = self.readable(request.account)?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
         if request.ids.len() > MAX_IDS {
             let why = format!("a request may name at most {MAX_IDS} documents");
             return Err(Status::invalid_argument(why));
         }
-        let read = self.read_account(&group, account, move |snapshot, space| {
+        let read = read_account(&self.shards, &group, account, move |snapshot, space| {
             let kind = request.kind();
             let find = |id: &String| documents::find(snapshot, space, account, kind, id);
             let found = match request.all {
@@ -55,7 +56,7 @@ impl Documents for Context {
         request: Request<WriteDocumentsRequest>,
     ) -> Result<Response<WriteDocumentsResponse>, Status> {
         let request = request.into_inner();
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         if request.encoded_len() > MAX_WRITE {
             return Err(Fault::new(FaultKind::TooBig, "the documents are too large").into());
         }

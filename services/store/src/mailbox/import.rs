@@ -14,9 +14,9 @@ use postino_store_raft::Group;
 use prost::Message;
 use tonic::{Code, Request, Response, Status};
 
+use super::MailboxService;
 use crate::request::intake::Intake;
-use crate::request::{convert, required};
-use crate::service::Context;
+use crate::request::{accounts, convert, required};
 
 /// Most messages that are proposed at once.
 const WINDOW: usize = 256;
@@ -34,13 +34,13 @@ struct Prepared {
 }
 
 #[tonic::async_trait]
-impl MailImport for Context {
+impl MailImport for MailboxService {
     async fn import_mailbox(
         &self,
         request: Request<ImportMailboxRequest>,
     ) -> Result<Response<ImportMailboxResponse>, Status> {
         let request = request.into_inner();
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = Kind::ImportMailbox(ImportMailboxCommand {
             account,
             name: convert::mailbox_name(&request.name)?,
@@ -62,9 +62,9 @@ impl MailImport for Context {
         &self,
         request: Request<AppendBatchRequest>,
     ) -> Result<Response<AppendBatchResponse>, Status> {
-        let _work = self.begin_work();
+        let _work = self.work.begin();
         let request = request.into_inner();
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let mailbox = convert::mailbox_name(&request.mailbox)?;
         let mut results = vec![BatchResult::default(); request.messages.len()];
         let mut preparing = Vec::new();
@@ -85,7 +85,7 @@ impl MailImport for Context {
     }
 }
 
-impl Context {
+impl MailboxService {
     async fn prepare_import(
         &self,
         group: &Group,
@@ -101,7 +101,7 @@ impl Context {
         let which = Which::Name(mailbox.to_owned());
         let keywords = self.spelled(group, account, which, keywords).await?;
         let upload_id = format!("p{account}.{}", message.upload_id);
-        let mut intake = Intake::new(self, group.clone(), &upload_id).of(Some(account));
+        let mut intake = Intake::new(&self.uploads, group.clone(), &upload_id).of(Some(account));
         intake.push(message.content).await?;
         let taken = intake.finish(Bytes::new()).await?;
         let append = AppendCommand {

@@ -8,9 +8,9 @@ use postino_store_raft::Group;
 use postino_store_state::model::mailbox;
 use tonic::Status;
 
-use crate::service::Context;
+use super::MailboxService;
 
-impl Context {
+impl MailboxService {
     /// The keywords as the mailbox spells them. If there is none, apply will say so.
     pub(crate) async fn spelled(
         &self,

@@ -10,9 +10,9 @@ use postino_store_db::identity::ClusterId;
 use postino_types::ShardId;
 use tonic::Status;
 
-use crate::service::Context;
+use super::MailboxService;
 
-impl LocalStore for Context {
+impl LocalStore for MailboxService {
     fn is_sole_replica(&self, cluster: &str, shard: ShardId) -> bool {
         let Ok(node) = self.shards.node() else {
             return false;

@@ -15,10 +15,10 @@ use postino_store_state::model::message::{self, MessageRow};
 use postino_store_state::model::{Flow, Rows, last_u32};
 use tonic::Status;
 
+use super::MailboxService;
 use super::steps::Steps;
-use crate::request::accounts::{no_mailbox, standing};
+use crate::request::accounts::{self, no_mailbox, read_account, read_account_small, standing};
 use crate::request::{convert, required};
-use crate::service::Context;
 
 /// Messages that are looked at for the first unseen one. Beyond that, none is named: SELECT must
 /// not become slow, and a client can make no assumption then (RFC 3501 section 7.1).
@@ -157,12 +157,12 @@ async fn rename(
     }
 }
 
-impl Context {
+impl MailboxService {
     pub(crate) async fn mailboxes(
         &self,
         request: ListMailboxesRequest,
     ) -> Result<ListMailboxesResponse, Status> {
-        let (group, id) = self.readable(request.account)?;
+        let (group, id) = accounts::readable(&self.shards, request.account)?;
         let read = self.shards.read_small(&group, move |snapshot, space| {
             let mut response = list(snapshot, space, id)?;
             if request.subscriptions {
@@ -177,7 +177,7 @@ impl Context {
         &self,
         request: CreateMailboxRequest,
     ) -> Result<CreateMailboxResponse, Status> {
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = CreateMailboxCommand {
             account,
             name: convert::mailbox_name(&request.name)?,
@@ -197,7 +197,7 @@ impl Context {
         &self,
         request: DeleteMailboxRequest,
     ) -> Result<DeleteMailboxResponse, Status> {
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let name = convert::mailbox_name(&request.name)?;
         let command = DeleteMailboxCommand { account, name };
         self.shards
@@ -211,7 +211,7 @@ impl Context {
         &self,
         request: RenameMailboxRequest,
     ) -> Result<RenameMailboxResponse, Status> {
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = RenameMailboxCommand {
             account,
             from: convert::mailbox_name(&request.from)?,
@@ -229,7 +229,7 @@ impl Context {
         &self,
         request: SetSubscriptionRequest,
     ) -> Result<SetSubscriptionResponse, Status> {
-        let (group, account) = self.of(request.account)?;
+        let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = SubscribeCommand {
             account,
             name: convert::mailbox_name(&request.name)?,
@@ -242,12 +242,12 @@ impl Context {
     }
 
     pub(crate) async fn open(&self, request: OpenMailboxRequest) -> Result<MailboxState, Status> {
-        let (group, account) = self.readable(request.account)?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
         let which = match required(request.which, "the mailbox")? {
             Which::Name(name) => Which::Name(convert::mailbox_name(&name)?),
             id => id,
         };
-        let read = self.read_account_small(&group, account, move |snapshot, space| {
+        let read = read_account_small(&self.shards, &group, account, move |snapshot, space| {
             Ok(open_state(snapshot, space, account, &which, request.find_unseen)?.0)
         });
         let state = read.await?;
@@ -297,9 +297,9 @@ impl Context {
     }
 
     pub(crate) async fn uids(&self, request: ListUidsRequest) -> Result<ListUidsResponse, Status> {
-        let (group, account) = self.readable(request.account)?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
         let id = request.mailbox;
-        let read = self.read_account(&group, account, move |snapshot, space| {
+        let read = read_account(&self.shards, &group, account, move |snapshot, space| {
             let row = mailbox::find(snapshot, space, account, id).map_err(broken)?;
             let row = row.ok_or_else(no_mailbox)?;
             let uids = mailbox::uid_runs(snapshot, space, account, id, &row).map_err(broken)?;

@@ -6,13 +6,12 @@ use postino_proto::store::v1::*;
 use postino_store_raft::Group;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::watch;
+use super::{MailboxService, watch};
 use crate::identities::web_login::without_secrets;
-use crate::request::accounts::{credential, standing};
+use crate::request::accounts::{self, credential, standing};
 use crate::request::pages::Pages;
-use crate::service::Context;
 
-impl Context {
+impl MailboxService {
     /// Fails unless the account is there.
     async fn check_account(&self, group: &Group, id: u64) -> Result<(), Status> {
         let found = self.shards.read(group, move |snapshot, space| {
@@ -23,7 +22,7 @@ impl Context {
 }
 
 #[tonic::async_trait]
-impl MailStore for Context {
+impl MailStore for MailboxService {
     async fn deliver(
         &self,
         request: Request<Streaming<DeliverRequest>>,
@@ -47,7 +46,7 @@ impl MailStore for Context {
         request: Request<CheckRoomRequest>,
     ) -> Result<Response<CheckRoomResponse>, Status> {
         let CheckRoomRequest { account, octets } = request.into_inner();
-        let (group, id) = self.readable(account)?;
+        let (group, id) = accounts::readable(&self.shards, account)?;
         let row = self
             .shards
             .read(&group, move |snapshot, space| standing(snapshot, space, id));
@@ -191,7 +190,7 @@ impl MailStore for Context {
         request: Request<WatchRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let WatchRequest { account, since } = request.into_inner();
-        let (group, id) = self.of(account)?;
+        let (group, id) = accounts::of(&self.shards, account)?;
         self.check_account(&group, id).await?;
         watch::watch(self, group, id, since).map(Response::new)
     }
@@ -202,7 +201,7 @@ impl MailStore for Context {
         &self,
         request: Request<HoldMaildropRequest>,
     ) -> Result<Response<Self::HoldMaildropStream>, Status> {
-        let (group, id) = self.of(request.into_inner().account)?;
+        let (group, id) = accounts::of(&self.shards, request.into_inner().account)?;
         self.check_account(&group, id).await?;
         watch::hold_maildrop(self, group, id).map(Response::new)
     }

@@ -14,10 +14,10 @@ use postino_store_state::model::message::{self, MessageRow as Row};
 use postino_store_state::model::{Flow, Rows, last_u32};
 use tonic::Status;
 
-use crate::request::accounts::no_mailbox;
+use super::MailboxService;
+use crate::request::accounts::{self, no_mailbox, read_account, read_account_small};
 use crate::request::pages::{self, End, Pages};
 use crate::request::{body, convert};
-use crate::service::Context;
 
 /// Messages in one page of rows.
 const ROWS_PAGE: usize = 1_000;
@@ -79,12 +79,12 @@ fn all_uids(ranges: Vec<UidRange>) -> Vec<UidRange> {
     }
 }
 
-impl Context {
+impl MailboxService {
     pub(crate) async fn messages(
         &self,
         request: ListMessagesRequest,
     ) -> Result<Pages<MessagePage>, Status> {
-        let (group, account) = self.readable(request.account)?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
         let place = Place {
             account,
             mailbox: request.mailbox,
@@ -100,7 +100,7 @@ impl Context {
         &self,
         request: GetEmailsRequest,
     ) -> Result<Pages<EmailPage>, Status> {
-        let (group, account) = self.readable(request.account)?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
         let place = Place {
             account,
             mailbox: request.mailbox,
@@ -131,7 +131,7 @@ impl Context {
         // The first page is read before the call is answered, so that a mailbox that is not there
         // is the call's own error.
         let all = uids.clone();
-        let first = self.read_account(&group, account, move |snapshot, space| {
+        let first = read_account(&self.shards, &group, account, move |snapshot, space| {
             read(snapshot, space, &all)
         });
         let (first, next) = first.await?;
@@ -147,9 +147,10 @@ impl Context {
                     return Ok::<(), End>(());
                 }
                 let rest = convert::from_uid(&uids, next);
-                let following = context.read_account(&group, account, move |snapshot, space| {
-                    read(snapshot, space, &rest)
-                });
+                let following =
+                    read_account(&context.shards, &group, account, move |snapshot, space| {
+                        read(snapshot, space, &rest)
+                    });
                 (page, next) = following.await?;
             }
         }))
@@ -159,8 +160,8 @@ impl Context {
         &self,
         request: ReadMessageRequest,
     ) -> Result<Pages<BodyChunk>, Status> {
-        let (group, account) = self.readable(request.account)?;
-        let read = self.read_account_small(&group, account, move |snapshot, space| {
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
+        let read = read_account_small(&self.shards, &group, account, move |snapshot, space| {
             let key = message::message(space, account, request.mailbox, request.uid);
             let row = snapshot.get(Family::Mailbox, key).map_err(broken)?;
             let row = row.ok_or_else(|| Status::not_found("there is no such message"))?;
@@ -173,7 +174,7 @@ impl Context {
         let segments = content.unwrap_or_default().segments;
         let octets = body::delivered(&segments, &email.body, request.offset, request.length);
         let octets = octets.map_err(broken)?;
-        Ok(body::read(self, group.shard(), octets))
+        Ok(body::read(&self.shards, group.shard(), octets))
     }
 }
 

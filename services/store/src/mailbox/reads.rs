@@ -16,10 +16,11 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::DbError;
 use tonic::{Request, Response, Status};
 
+use super::MailboxService;
 use super::mailboxes::open_state;
+use crate::request::accounts::{self, read_account_small};
 use crate::request::convert;
 use crate::request::pages::Pages;
-use crate::service::Context;
 pub(crate) use fetch::pages as fetch_pages;
 use rows::Mailbox;
 pub(crate) use touched::Reported;
@@ -27,15 +28,15 @@ pub(crate) use touched::Reported;
 /// With more changed or expunged rows than this, `Select` sends the UIDs instead.
 const SELECT_CHANGES: usize = 10_000;
 
-impl Context {
+impl MailboxService {
     pub(crate) async fn select_mailbox(
         &self,
         request: SelectRequest,
     ) -> Result<SelectResponse, Status> {
-        let (group, account) = self.readable(request.account)?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
         let which = Which::Name(convert::mailbox_name(&request.name)?);
         let (known, find_unseen) = (request.known, request.find_unseen);
-        let read = self.read_account_small(&group, account, move |snapshot, space| {
+        let read = read_account_small(&self.shards, &group, account, move |snapshot, space| {
             let (state, row) = open_state(snapshot, space, account, &which, find_unseen)?;
             let mailbox = Mailbox {
                 snapshot,
@@ -56,7 +57,7 @@ impl Context {
 }
 
 #[tonic::async_trait]
-impl MailboxReads for Context {
+impl MailboxReads for MailboxService {
     async fn select(
         &self,
         request: Request<SelectRequest>,

@@ -15,14 +15,14 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 use tracing::Instrument;
 
-use crate::service::Context;
+use super::MailboxService;
 
 /// Pause before a command is proposed again that was certainly not submitted.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The commands of one change, done one after the other.
 pub(crate) struct Steps {
-    context: Context,
+    context: MailboxService,
     /// Where the account lives, which may move meanwhile.
     shard: ShardId,
     deadline: Instant,
@@ -30,7 +30,7 @@ pub(crate) struct Steps {
     begun: bool,
 }
 
-impl Context {
+impl MailboxService {
     /// Makes a change, whether the caller waits for its end or not.
     pub(crate) async fn to_the_end<T, W>(
         &self,
@@ -47,7 +47,7 @@ impl Context {
             deadline: Instant::now() + self.config.change_limit.get(),
             begun: false,
         });
-        let work = self.begin_work();
+        let work = self.work.begin();
         let change = async move {
             let outcome = change.await;
             drop(work);

@@ -13,16 +13,16 @@ use postino_types::ShardId;
 use prost::Message;
 use tonic::Status;
 
+use super::MailboxService;
 use super::reads::Reported;
-use crate::request::accounts::standing;
+use crate::request::accounts::{read_account, standing};
 use crate::request::leadership::{followed, led_until, ticks};
 use crate::request::pages::{self, End, Pages};
-use crate::service::Context;
 
 /// What has happened to an account's mailboxes, from a mod-sequence on if one is given. Refused for the
 /// moment while this node has as many such streams as it may.
 pub(crate) fn watch(
-    context: &Context,
+    context: &MailboxService,
     group: Group,
     account: u64,
     since: Option<u64>,
@@ -85,12 +85,12 @@ pub(crate) fn watch(
 
 /// The mailboxes of an account that have changed after a mod-sequence.
 async fn changed_since(
-    context: &Context,
+    context: &MailboxService,
     group: &Group,
     id: u64,
     since: u64,
 ) -> Result<Vec<u64>, Status> {
-    let read = context.read_account(group, id, move |snapshot, space| {
+    let read = read_account(&context.shards, group, id, move |snapshot, space| {
         let all = mailbox::all(snapshot, space, id)
             .map_err(broken)?
             .into_iter();
@@ -100,7 +100,7 @@ async fn changed_since(
     read.await
 }
 
-async fn highest_mod_seq(context: &Context, group: &Group, id: u64) -> Result<u64, Status> {
+async fn highest_mod_seq(context: &MailboxService, group: &Group, id: u64) -> Result<u64, Status> {
     let look = context
         .shards
         .look_small(group.shard(), move |snapshot, space| {
@@ -150,7 +150,7 @@ impl Drop for HeldMaildrop {
 
 /// Holds a maildrop while the stream is open and this node leads.
 pub(crate) fn hold_maildrop(
-    context: &Context,
+    context: &MailboxService,
     group: Group,
     account: u64,
 ) -> Result<Pages<HoldMaildropEvent>, Status> {

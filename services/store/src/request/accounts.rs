@@ -13,8 +13,6 @@ use postino_types::{AccountId, ShardId};
 use tonic::Status;
 
 use super::required;
-use crate::directory::accounts::Accounts;
-use crate::service::Context;
 
 /// An account, and where it lives.
 #[derive(Debug, Clone, Copy)]
@@ -23,56 +21,54 @@ pub(crate) struct Owner {
     pub(crate) shard: ShardId,
 }
 
-impl Context {
-    /// The group of an account's shard, and the account.
-    pub(crate) fn of(&self, account: Option<Account>) -> Result<(Group, u64), Status> {
-        let account = required(account, "the account")?;
-        Ok((self.shards.mail(account.shard)?, account.account))
-    }
+/// The group of an account's shard, and the account.
+pub(crate) fn of(shards: &Shards, account: Option<Account>) -> Result<(Group, u64), Status> {
+    let account = required(account, "the account")?;
+    Ok((shards.mail(account.shard)?, account.account))
+}
 
-    /// The same, to be read: any replica will do.
-    pub(crate) fn readable(&self, account: Option<Account>) -> Result<(Group, u64), Status> {
-        let account = required(account, "the account")?;
-        let group = self.shards.replica(ShardId::new(account.shard))?;
-        Ok((group, account.account))
-    }
+/// The same, to be read: any replica will do.
+pub(crate) fn readable(shards: &Shards, account: Option<Account>) -> Result<(Group, u64), Status> {
+    let account = required(account, "the account")?;
+    let group = shards.replica(ShardId::new(account.shard))?;
+    Ok((group, account.account))
+}
 
-    /// Reads of an account, unless it is moving or has moved to another shard: then what is here is
-    /// not the account.
-    pub(crate) async fn read_account<T, F>(
-        &self,
-        group: &Group,
-        id: u64,
-        read: F,
-    ) -> Result<T, Status>
-    where
-        T: Send + 'static,
-        F: FnOnce(&Snapshot<'_>, Space) -> Result<T, Status> + Send + 'static,
-    {
-        let read = self.shards.read(group, move |snapshot, space| {
-            check_standing(account::standing(snapshot, space, id).map_err(broken)?)?;
-            read(snapshot, space)
-        });
-        read.await
-    }
+/// Reads of an account, unless it is moving or has moved to another shard: then what is here is
+/// not the account.
+pub(crate) async fn read_account<T, F>(
+    shards: &Shards,
+    group: &Group,
+    id: u64,
+    read: F,
+) -> Result<T, Status>
+where
+    T: Send + 'static,
+    F: FnOnce(&Snapshot<'_>, Space) -> Result<T, Status> + Send + 'static,
+{
+    let read = shards.read(group, move |snapshot, space| {
+        check_standing(account::standing(snapshot, space, id).map_err(broken)?)?;
+        read(snapshot, space)
+    });
+    read.await
+}
 
-    /// The same for a read that is usually small; see `Shards::look_small`.
-    pub(crate) async fn read_account_small<T, F>(
-        &self,
-        group: &Group,
-        id: u64,
-        read: F,
-    ) -> Result<T, Status>
-    where
-        T: Send + 'static,
-        F: FnOnce(&Snapshot<'_>, Space) -> Result<T, Status> + Clone + Send + 'static,
-    {
-        let read = self.shards.read_small(group, move |snapshot, space| {
-            check_standing(account::standing(snapshot, space, id).map_err(broken)?)?;
-            read(snapshot, space)
-        });
-        read.await
-    }
+/// The same for a read that is usually small; see `Shards::look_small`.
+pub(crate) async fn read_account_small<T, F>(
+    shards: &Shards,
+    group: &Group,
+    id: u64,
+    read: F,
+) -> Result<T, Status>
+where
+    T: Send + 'static,
+    F: FnOnce(&Snapshot<'_>, Space) -> Result<T, Status> + Clone + Send + 'static,
+{
+    let read = shards.read_small(group, move |snapshot, space| {
+        check_standing(account::standing(snapshot, space, id).map_err(broken)?)?;
+        read(snapshot, space)
+    });
+    read.await
 }
 
 /// The credential of an account, from this node's replica.
@@ -120,20 +116,20 @@ pub(crate) fn no_mailbox() -> Status {
 
 /// The credential of an account that is complete, from its shard.
 pub(crate) async fn credential_of(
-    context: &Accounts,
+    shards: &Shards,
     owner: Owner,
 ) -> Result<Option<Credential>, Status> {
-    let group = context.shards.group(owner.shard)?;
+    let group = shards.group(owner.shard)?;
     let account = Some(Account::on(owner.account, owner.shard));
     if group.is_leader() {
-        let credential = credential(&context.shards, account).await?;
+        let credential = credential(shards, account).await?;
         return Ok(Some(credential));
     }
-    let max = context.shards.max_message();
-    let mut leader = MailStoreClient::new(context.shards.leader_channel(&group)?)
+    let max = shards.max_message();
+    let mut leader = MailStoreClient::new(shards.leader_channel(&group)?)
         .max_decoding_message_size(max)
         .max_encoding_message_size(max);
-    let request = context.shards.onward(GetCredentialRequest { account });
+    let request = shards.onward(GetCredentialRequest { account });
     let seen = leader
         .get_credential(request)
         .await?
@@ -143,8 +139,8 @@ pub(crate) async fn credential_of(
         return Ok(seen);
     }
     // TOTP is on, so that answer has no password hash.
-    let mut leader = LoginStateClient::new(context.shards.leader_channel(&group)?);
-    let request = context.shards.onward(GetCredentialRequest { account });
+    let mut leader = LoginStateClient::new(shards.leader_channel(&group)?);
+    let request = shards.onward(GetCredentialRequest { account });
     let response = leader.get_stored_credential(request).await?;
     Ok(response.into_inner().credential)
 }

@@ -12,7 +12,6 @@ use postino_types::ShardId;
 use tonic::Status;
 
 use super::pages::{self, End, Pages};
-use crate::service::Context;
 
 /// From here on a piece is one of many, which would drive everything else out of the cache.
 pub(crate) const LARGE: u64 = 64 << 10;
@@ -90,13 +89,13 @@ fn cut(bytes: &Bytes, skip: u64, take: u64) -> Bytes {
 }
 
 /// Streams octets of a shard's bodies.
-pub(crate) fn read(context: &Context, shard: ShardId, octets: Vec<Octets>) -> Pages<BodyChunk> {
-    let context = context.clone();
+pub(crate) fn read(shards: &Shards, shard: ShardId, octets: Vec<Octets>) -> Pages<BodyChunk> {
+    let shards = shards.clone();
     pages::stream(move |pages| async move {
         for piece in octets {
             let data = match piece {
                 Octets::Literal(literal) => literal,
-                Octets::Stored(part) => read_part(&context.shards, shard, part).await?,
+                Octets::Stored(part) => read_part(&shards, shard, part).await?,
             };
             pages.send(BodyChunk { data }).await?;
         }

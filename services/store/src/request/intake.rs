@@ -10,14 +10,14 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::service::Context;
+use super::uploads::Uploads;
 
 /// Largest prefix of an uploaded body: a header block of up to 1 MiB, and the fields added to it.
 const MAX_PREFIX: usize = 2 << 20;
 
 /// A body that is coming in.
 pub(crate) struct Intake {
-    context: Context,
+    context: Uploads,
     group: Group,
     upload_id: String,
     /// Whom it is for, if it is for one account.
@@ -44,7 +44,7 @@ pub(crate) struct Taken {
 impl Intake {
     /// A body for a shard. `upload_id` names the upload, if there must be one; a random part makes
     /// each try another upload.
-    pub(crate) fn new(context: &Context, group: Group, upload_id: &str) -> Self {
+    pub(crate) fn new(context: &Uploads, group: Group, upload_id: &str) -> Self {
         Self {
             context: context.clone(),
             group,
@@ -219,7 +219,7 @@ impl Taken {
 
 /// Proposes one chunk until it is in. Repeating it is harmless: it has a number.
 async fn send_chunk(
-    context: &Context,
+    context: &Uploads,
     group: &Group,
     command: UploadChunkCommand,
     chunk: Bytes,

@@ -2,7 +2,7 @@
 
 use postino_client::DIRECTORY_MEMORY;
 use postino_proto::store::v1::*;
-use postino_store_cluster::shards::broken;
+use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
 use postino_store_state::model::{Rows, directory};
@@ -12,55 +12,52 @@ use tonic::Status;
 use super::accounts::Owner;
 use super::convert;
 use super::names::address;
-use crate::service::Context;
 
-impl Context {
-    pub(crate) async fn find_account(
-        &self,
-        group: &Group,
-        text: &str,
-    ) -> Result<AccountEntry, Status> {
-        let folded = address(text)?;
-        let found = self.shards.read(group, move |snapshot, space| {
-            let (domain, local) = (&folded.domain, &folded.local_part);
-            let row = directory::find_address(snapshot, space, domain, local).map_err(broken)?;
-            let id = row.map_or(0, |row| row.account);
-            account_entry(snapshot, space, id).map_err(broken)
-        });
-        let found = found.await?;
-        found.ok_or_else(|| Status::not_found(format!("there is no account {text}")))
+pub(crate) async fn find_account(
+    shards: &Shards,
+    group: &Group,
+    text: &str,
+) -> Result<AccountEntry, Status> {
+    let folded = address(text)?;
+    let found = shards.read(group, move |snapshot, space| {
+        let (domain, local) = (&folded.domain, &folded.local_part);
+        let row = directory::find_address(snapshot, space, domain, local).map_err(broken)?;
+        let id = row.map_or(0, |row| row.account);
+        account_entry(snapshot, space, id).map_err(broken)
+    });
+    let found = found.await?;
+    found.ok_or_else(|| Status::not_found(format!("there is no account {text}")))
+}
+
+/// An account whose credential can be changed, and where it lives.
+pub(crate) async fn owner(shards: &Shards, group: &Group, address: &str) -> Result<Owner, Status> {
+    let entry = find_account(shards, group, address).await?;
+    match entry.state() {
+        AccountState::Active => Ok(Owner {
+            account: AccountId::new(entry.account),
+            shard: ShardId::new(entry.shard),
+        }),
+        _ => Err(Status::failed_precondition(
+            "the account is being created or removed; try again soon",
+        )),
     }
+}
 
-    /// An account whose credential can be changed, and where it lives.
-    pub(crate) async fn owner(&self, group: &Group, address: &str) -> Result<Owner, Status> {
-        let entry = self.find_account(group, address).await?;
-        match entry.state() {
-            AccountState::Active => Ok(Owner {
-                account: AccountId::new(entry.account),
-                shard: ShardId::new(entry.shard),
-            }),
-            _ => Err(Status::failed_precondition(
-                "the account is being created or removed; try again soon",
-            )),
+/// The canonical name of a domain that exists.
+pub(crate) async fn existing_domain(
+    shards: &Shards,
+    group: &Group,
+    text: &str,
+) -> Result<String, Status> {
+    let domain = convert::parsed::<Domain>(text)?.to_string();
+    let found = shards.read(group, move |snapshot, space| {
+        let row = snapshot.get(Family::Directory, directory::domain(space, &domain));
+        match row.map_err(broken)? {
+            Some(_) => Ok(domain),
+            None => Err(Status::not_found("there is no such domain")),
         }
-    }
-
-    /// The canonical name of a domain that exists.
-    pub(crate) async fn existing_domain(
-        &self,
-        group: &Group,
-        text: &str,
-    ) -> Result<String, Status> {
-        let domain = convert::parsed::<Domain>(text)?.to_string();
-        let found = self.shards.read(group, move |snapshot, space| {
-            let row = snapshot.get(Family::Directory, directory::domain(space, &domain));
-            match row.map_err(broken)? {
-                Some(_) => Ok(domain),
-                None => Err(Status::not_found("there is no such domain")),
-            }
-        });
-        found.await
-    }
+    });
+    found.await
 }
 
 /// An account's entry as the API shows it.

@@ -10,7 +10,10 @@ pub(crate) mod names;
 pub(crate) mod pages;
 pub(crate) mod propose;
 pub(crate) mod records;
+pub(crate) mod router;
 pub(crate) mod same_cluster;
+pub(crate) mod uploads;
+pub(crate) mod work;
 
 use tonic::Status;
 

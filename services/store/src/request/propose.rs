@@ -1,20 +1,38 @@
 //! `Shards`: what another store node asks of a shard which this node leads.
 
 use postino_proto::Fault;
-use postino_proto::store::v1::shards_server::Shards;
+use postino_proto::cluster::v1::cluster_server::ClusterServer;
+use postino_proto::store::v1::shards_server::{Shards, ShardsServer};
 use postino_proto::store::v1::{
     ProposeRequest, ProposeResponse, ReadIndexRequest, ReadIndexResponse,
 };
-use postino_store_cluster::shards::propose_to;
+use postino_store_cluster::shards::{self, propose_to};
 use postino_store_raft::Proposal;
 use postino_store_state::command;
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
-use crate::service::Context;
+use super::router::Router;
+use crate::add_routes;
+
+#[derive(Clone)]
+struct ShardService {
+    shards: shards::Shards,
+}
+
+/// Adds the services by which store nodes replicate shards and reach their leaders.
+pub(crate) fn add_routes(router: &mut Router, shards: &shards::Shards) {
+    let cluster = shards.cluster();
+    add_routes!(router, ShardService { shards: shards.clone() } => ShardsServer);
+    add_routes!(router, *cluster => ClusterServer);
+    // Raft streams begin with the cluster id, so they need no interceptor.
+    router
+        .routes
+        .add_service(cluster.raft_service().into_server());
+}
 
 #[tonic::async_trait]
-impl Shards for Context {
+impl Shards for ShardService {
     async fn propose(
         &self,
         request: Request<ProposeRequest>,

@@ -10,7 +10,7 @@ use tonic::{Request, Status};
 /// Stands before each service of a node. Lets through what names this node's cluster, or none: only
 /// clients that belong to a cluster name it. A node that is in no cluster yet refuses nothing here.
 #[derive(Clone)]
-pub struct SameCluster(Cluster);
+pub(crate) struct SameCluster(Cluster);
 
 impl SameCluster {
     pub(crate) fn new(cluster: &Cluster) -> Self {

@@ -27,7 +27,7 @@ pub(super) enum IndexError {
 }
 
 /// The search index of a node.
-pub(crate) struct Indexer {
+pub(super) struct Indexer {
     pub(super) db: Db,
     pub(super) files: Files,
     pub(super) stop: CancellationToken,
@@ -50,7 +50,7 @@ struct Job {
 
 impl Indexer {
     /// The index in the directory `search`, beside the database.
-    pub(crate) fn new(db: Db) -> Self {
+    pub(super) fn new(db: Db) -> Self {
         Self {
             files: Files::new(db.path().with_file_name("search")),
             db,
@@ -146,12 +146,12 @@ impl Indexer {
     }
 
     /// Ends all jobs, and waits until none reads the database.
-    pub(crate) async fn shutdown(&self) {
+    pub(super) async fn shutdown(&self) {
         self.stop.cancel();
         drop(self.turn.lock().await);
     }
 
-    pub(crate) fn write_metrics(&self, to: &mut Exposition) {
+    pub(super) fn write_metrics(&self, to: &mut Exposition) {
         let size = self.files.size();
         let pending: u64 = self
             .jobs()

@@ -20,16 +20,18 @@ mod words;
 use std::sync::Arc;
 use std::time::Duration;
 
-use postino_proto::store::v1::search_index_server::SearchIndex;
+use postino_proto::store::v1::search_index_server::{SearchIndex, SearchIndexServer};
 use postino_proto::store::v1::{FindTextRequest, FindTextResponse};
-use postino_store_cluster::shards::broken;
+use postino_store_cluster::shards::{Shards, broken};
 use postino_store_state::model::mailbox;
+use postino_telemetry::metric::Exposition;
 use tonic::{Request, Response, Status};
 
-use crate::request::accounts::no_mailbox;
-use crate::service::Context;
+use crate::add_routes;
+use crate::request::accounts::{self, no_mailbox, read_account};
+use crate::request::router::Router;
 use files::Source;
-pub(crate) use indexer::Indexer;
+use indexer::Indexer;
 use plan::Plan;
 use query::Needle;
 
@@ -41,8 +43,44 @@ const WAIT_FROM: u32 = 256;
 /// How long one call waits for the indexer; less than the default `store_client.attempt_timeout`.
 const WAIT: Duration = Duration::from_secs(2);
 
+/// The full-text index of a node. Clones share it.
+#[derive(Clone)]
+pub(crate) struct SearchService {
+    shards: Shards,
+    indexer: Arc<Indexer>,
+}
+
+impl SearchService {
+    /// Keeps its files beside the database of `shards`.
+    pub(crate) fn new(shards: Shards) -> Self {
+        let indexer = Arc::new(Indexer::new(shards.db().clone()));
+        Self { shards, indexer }
+    }
+
+    /// Adds the `SearchIndex` service.
+    pub(crate) fn add_routes(&self, router: &mut Router) {
+        add_routes!(router, *self => SearchIndexServer);
+    }
+
+    /// Starts the task that deletes the index of removed mail. It ends at [`Self::shutdown`].
+    pub(crate) fn start_sweeping(&self) {
+        let nodes = self.shards.cluster().nodes();
+        tokio::spawn(Arc::clone(&self.indexer).keep_sweeping(nodes));
+    }
+
+    /// Stops indexing, and waits for the segment that is being written.
+    pub(crate) async fn shutdown(&self) {
+        self.indexer.shutdown().await;
+    }
+
+    /// Writes the size of the index and of its backlog.
+    pub(crate) fn write_metrics(&self, to: &mut Exposition) {
+        self.indexer.write_metrics(to);
+    }
+}
+
 #[tonic::async_trait]
-impl SearchIndex for Context {
+impl SearchIndex for SearchService {
     async fn find_text(
         &self,
         request: Request<FindTextRequest>,
@@ -55,10 +93,10 @@ impl SearchIndex for Context {
         }
         let needles = request.needles.iter().map(Needle::parse);
         let needles = needles.collect::<Result<Vec<_>, _>>()?;
-        let (group, account) = self.readable(request.account)?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
         let (cluster, mailbox) = (self.shards.node()?.identity().cluster, request.mailbox);
         let indexer = Arc::clone(&self.indexer);
-        let read = self.read_account(&group, account, move |snapshot, space| {
+        let read = read_account(&self.shards, &group, account, move |snapshot, space| {
             let row = mailbox::find(snapshot, space, account, mailbox).map_err(broken)?;
             let row = row.ok_or_else(no_mailbox)?;
             let source = Source {

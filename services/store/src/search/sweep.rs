@@ -22,7 +22,7 @@ const MIN_AGE: Duration = Duration::from_secs(23 * 3600);
 
 impl Indexer {
     /// Sweeps once the node is in a cluster, and then every hour until it stops.
-    pub(crate) async fn keep_sweeping(
+    pub(super) async fn keep_sweeping(
         self: Arc<Self>,
         mut nodes: watch::Receiver<Option<RaftNode>>,
     ) {

@@ -253,7 +253,8 @@ async fn find(store: &Store, text: &str) -> (Vec<u32>, Vec<u32>) {
     };
     loop {
         let response = store
-            .context()
+            .services()
+            .search
             .find_text(Request::new(request.clone()))
             .await;
         let response = response.unwrap().into_inner();
@@ -308,7 +309,7 @@ async fn the_index_follows_the_mailbox_and_survives_damage() {
     assert_eq!(find(&store, "needle").await, expected);
 
     // A truncated file is deleted by one search, and rebuilt by the next.
-    let indexer = &store.context().indexer;
+    let indexer = &store.services().search.indexer;
     let folder = fs::read_dir(&root).unwrap().next().unwrap().unwrap();
     let source = Source::parse(folder.file_name().to_str().unwrap()).unwrap();
     let name = indexer.files.list(source)[0];
@@ -337,7 +338,8 @@ async fn the_index_follows_the_mailbox_and_survives_damage() {
         uids: vec![UidRange { first: 1, last: 1 }],
         ignore_deleted_flag: true,
     };
-    store.context().remove(expunge).await.unwrap();
+    let mut client = MailStoreClient::new(store.routes(&AuthConfig::default(), 16 << 20));
+    client.expunge(expunge).await.unwrap();
     indexer
         .sweep(source.cluster, Duration::from_secs(3600))
         .await

@@ -8,16 +8,15 @@ use postino_store_state::model::Rows;
 use postino_store_state::model::spool::{self, LetterRow};
 use tonic::{Request, Response, Status};
 
-use super::{letter, outbox, suspensions};
+use super::{SpoolService, letter, outbox, suspensions};
 use crate::request::body::{self, Octets};
 use crate::request::convert;
-use crate::service::Context;
 
 /// The largest content that comes with its envelope, in bytes.
 const SMALL: u64 = 32 << 10;
 
 #[tonic::async_trait]
-impl Dispatch for Context {
+impl Dispatch for SpoolService {
     async fn get_due(
         &self,
         request: Request<GetLetterRequest>,

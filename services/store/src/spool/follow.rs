@@ -4,13 +4,13 @@ use postino_proto::store::v1::{DueLetter, FollowEvent};
 use postino_store_cluster::shards::elsewhere;
 use postino_store_raft::Group;
 
+use super::SpoolService;
 use super::service::check_epoch;
 use crate::request::leadership::{followed, led_until, ticks};
 use crate::request::pages::{self, End, Pages};
-use crate::service::Context;
 
 /// What has come into a shard's spool, for the holder of its lease.
-pub(crate) fn follow(context: &Context, group: Group, epoch: u64) -> Pages<FollowEvent> {
+pub(crate) fn follow(context: &SpoolService, group: Group, epoch: u64) -> Pages<FollowEvent> {
     let context = context.clone();
     let follower = context.notifier.follow_spool(group.shard());
     let term = group.leadership().borrow().term;

@@ -16,9 +16,8 @@ use postino_store_raft::Group;
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
-use super::letter;
+use super::{SpoolService, letter};
 use crate::request::convert;
-use crate::service::Context;
 
 /// Messages of one `TrackMessages`.
 const MAX_TRACKED: usize = 100;
@@ -28,7 +27,7 @@ const CLOCK_SKEW_MS: u64 = 1000;
 const DELIVERY_MS: u64 = 12 * 3_600_000;
 
 #[tonic::async_trait]
-impl Outbox for Context {
+impl Outbox for SpoolService {
     async fn track_messages(
         &self,
         request: Request<TrackMessagesRequest>,
@@ -105,7 +104,7 @@ impl Outbox for Context {
     }
 }
 
-impl Context {
+impl SpoolService {
     /// Refuses a release time after which the message could not be delivered locally.
     pub(crate) fn check_release(&self, release_ms: u64) -> Result<(), Status> {
         let wait_ms = release_ms.saturating_sub(now_ms());

@@ -18,11 +18,10 @@ use prost::Message;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{follow, letter};
+use super::{SpoolService, follow, letter};
 use crate::request::intake::Intake;
 use crate::request::pages::Pages;
 use crate::request::{body, convert, required};
-use crate::service::Context;
 
 /// Letters in one page of due ones, and of those for operators.
 const DUE_PAGE: u32 = 10_000;
@@ -33,12 +32,12 @@ const LETTERS_OCTETS: usize = 1 << 20;
 const RETRY_PAGE: u32 = 1_000;
 
 #[tonic::async_trait]
-impl Spool for Context {
+impl Spool for SpoolService {
     async fn accept(
         &self,
         request: Request<Streaming<AcceptRequest>>,
     ) -> Result<Response<AcceptResponse>, Status> {
-        let _work = self.begin_work();
+        let _work = self.work.begin();
         let mut steps = request.into_inner();
         let Some(AcceptRequest {
             step: Some(Step::Begin(begin)),
@@ -51,7 +50,7 @@ impl Spool for Context {
         let group = self.shards.mail(id.shard().get())?;
         self.check_hint(begin.size_hint)?;
         self.check_minted(&id)?;
-        let mut intake = Intake::new(self, group.clone(), &format!("a{id}"));
+        let mut intake = Intake::new(&self.uploads, group.clone(), &format!("a{id}"));
         let finish = loop {
             match steps.message().await?.and_then(|request| request.step) {
                 Some(Step::Chunk(chunk)) => intake.push(chunk).await?,
@@ -74,6 +73,7 @@ impl Spool for Context {
             taken.octets,
         )?;
         let filtered = self
+            .filter
             .filter_accepted(id, &mut command, &mut taken.body)
             .await?;
         let committed = self
@@ -81,7 +81,7 @@ impl Spool for Context {
             .propose_following(&group, Kind::Accept(command), taken.body);
         match committed.await?.answer {
             Answer::Accepted(accepted) => Ok(Response::new(AcceptResponse {
-                filtered: self.filter_reports(id, filtered).await,
+                filtered: self.filter.filter_reports(id, filtered).await,
                 ..accept_response(accepted)
             })),
             answer => unexpected(&answer),
@@ -122,7 +122,8 @@ impl Spool for Context {
             letters.push(self.settled(group.shard(), letter, &mut bodies)?);
         }
         for notification in letters.iter_mut().flat_map(|it| &mut it.notifications) {
-            self.postpone_filtered(group.shard(), &mut notification.local)
+            self.filter
+                .postpone_filtered(group.shard(), &mut notification.local)
                 .await;
         }
         let command = SettleCommand {
@@ -210,7 +211,11 @@ impl Spool for Context {
         };
         let parts = body::slice(&row.body, request.offset, length);
         let octets = parts.into_iter().map(body::Octets::Stored).collect();
-        Ok(Response::new(body::read(self, group.shard(), octets)))
+        Ok(Response::new(body::read(
+            &self.shards,
+            group.shard(),
+            octets,
+        )))
     }
 
     async fn acquire_lease(
@@ -315,7 +320,7 @@ fn accept_response(accepted: Accepted) -> AcceptResponse {
     }
 }
 
-impl Context {
+impl SpoolService {
     fn check_hint(&self, size_hint: u64) -> Result<(), Status> {
         match size_hint <= self.config.message_limit.get() {
             true => Ok(()),
@@ -449,7 +454,7 @@ impl Context {
 
 /// A letter to accept, checked.
 fn letter_command(
-    context: &Context,
+    context: &SpoolService,
     id: &QueueId,
     envelope: Option<postino_proto::mail::v1::Envelope>,
     email: Option<postino_proto::mail::v1::EmailContent>,

@@ -17,8 +17,8 @@ use postino_store_raft::Group;
 use postino_store_state::model::{Rows, spool};
 use tonic::{Request, Response, Status};
 
+use super::SpoolService;
 use super::letter_filter::LetterFilter;
-use crate::service::Context;
 
 /// Whether a recipient is delivered to another server.
 pub(crate) fn is_remote(letter: &Letter, recipient: u32) -> bool {
@@ -66,7 +66,7 @@ pub(crate) fn to_record(
 
 /// Commits the result of [`to_record`]. After an error the queue reads the message again.
 pub(crate) async fn record(
-    context: &Context,
+    context: &SpoolService,
     group: &Group,
     command: ControlRecipientsCommand,
 ) -> Result<(), Status> {
@@ -75,7 +75,7 @@ pub(crate) async fn record(
 }
 
 #[tonic::async_trait]
-impl Suspensions for Context {
+impl Suspensions for SpoolService {
     async fn get_suspensions(
         &self,
         request: Request<GetSuspensionsRequest>,

@@ -15,11 +15,11 @@ use postino_types::QueueId;
 use prost::Message;
 use tonic::{Request, Response, Status};
 
+use super::SpoolService;
 use crate::request::convert;
-use crate::service::Context;
 
 #[tonic::async_trait]
-impl Marks for Context {
+impl Marks for SpoolService {
     async fn find(
         &self,
         request: Request<FindMarksRequest>,

@@ -22,7 +22,7 @@ use prost::Message as _;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status};
 
-use crate::service::Context;
+use super::SpoolService;
 
 /// Bytes of one request.
 const REQUEST_LIMIT: usize = 768 << 10;
@@ -99,7 +99,7 @@ fn has_surplus(
 }
 
 #[tonic::async_trait]
-impl TrackingLog for Context {
+impl TrackingLog for SpoolService {
     async fn append_events(
         &self,
         request: Request<AppendEventsRequest>,

@@ -70,7 +70,7 @@ impl Node {
     }
 
     fn db(&self) -> &Db {
-        self.store.context().shards.db()
+        self.store.shards().db()
     }
 
     /// The key of a row in a shard, on this node.
@@ -112,7 +112,7 @@ impl Node {
     }
 
     async fn do_it(&self, kind: Kind, body: Option<Bytes>) {
-        let shards = &self.store.context().shards;
+        let shards = self.store.shards();
         let done = shards.propose_until_done(SHARD, kind, body, DEADLINE);
         done.await.unwrap();
     }
@@ -229,7 +229,7 @@ async fn replicas_agree_and_one_that_was_tampered_with_is_named() {
 async fn a_replica_that_differs_from_the_others_is_copied_again() {
     let nodes = three(4).await;
     nodes[1].write(Family::Dedupe, nodes[1].key(SHARD).u8(200), b"");
-    let context = &nodes[0].store.context().jobs().scrubber;
+    let context = &nodes[0].store.services().jobs.scrubber;
     let scrubbed = async {
         // What could not be compared is not counted.
         while scrub(context, SHARD).await.is_err() {
@@ -283,7 +283,7 @@ async fn a_replica_is_read_at_a_bounded_rate() {
 
 /// The different checksums that replicas have at a new mark.
 async fn digests(nodes: &[Node], bodies_upto: u64) -> BTreeSet<Bytes> {
-    let context = nodes[0].store.context();
+    let context = &nodes[0].store.services().jobs.scrubber.comparer;
     let mark = Kind::Checksum(ChecksumCommand { bodies_upto });
     let marked = context
         .shards

@@ -9,6 +9,8 @@ use postino_proto::admin::v1::{AuditAct, AuditArgument, AuditEvent, AuditOutcome
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{Account, RecordActCommand};
 use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
 use postino_types::ShardId;
 use prost::Message as _;
 use tokio::runtime::Handle;
@@ -19,7 +21,6 @@ use super::arguments::{Arguments, argument};
 use super::caller::{Caller, is_handed_on};
 use crate::admin::console::Person;
 use crate::identities::administrators::Scope;
-use crate::service::Context;
 
 /// How long something that is recorded once for each connection is not recorded again.
 const ONCE: Duration = Duration::from_secs(3600);
@@ -41,7 +42,7 @@ pub(in crate::admin) enum How {
 pub(super) struct Act(Option<Open>);
 
 struct Open {
-    context: Context,
+    context: AuditLog,
     /// Names act and outcome.
     id: u64,
     what: AuditAct,
@@ -61,7 +62,7 @@ enum Row {
 impl Act {
     /// The act that a request asks for; `name` is the service and the method.
     pub(super) fn new<T: Arguments>(
-        context: &Context,
+        context: &AuditLog,
         name: (&str, &str),
         request: &Request<T>,
         how: How,
@@ -75,7 +76,7 @@ impl Act {
     }
 
     fn by(
-        context: &Context,
+        context: &AuditLog,
         method: String,
         arguments: Vec<AuditArgument>,
         caller: Caller,
@@ -219,7 +220,7 @@ impl Open {
 
 /// Adds a record to the control group's rows. False where there are none yet: the node belongs to no
 /// cluster, or not all nodes know such records.
-async fn record(context: &Context, act: u64, event: Event) -> Result<bool, Status> {
+async fn record(context: &AuditLog, act: u64, event: Event) -> Result<bool, Status> {
     let event = AuditEvent {
         act,
         event: Some(event),
@@ -251,7 +252,23 @@ async fn record(context: &Context, act: u64, event: Event) -> Result<bool, Statu
     }
 }
 
-impl Context {
+/// Records admin actions. Clones share the list of recently recorded polls.
+#[derive(Clone)]
+pub(crate) struct AuditLog {
+    config: Arc<StoreConfig>,
+    pub(super) shards: Shards,
+    noted: Arc<Noted>,
+}
+
+impl AuditLog {
+    pub(in crate::admin) fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
+        Self {
+            config,
+            shards,
+            noted: Arc::default(),
+        }
+    }
+
     /// Records an action under the address of a console administrator, and then does `work`.
     pub(in crate::admin) async fn record_for<T>(
         &self,
@@ -298,7 +315,7 @@ impl Context {
 
 /// What was recorded that is recorded once for each connection.
 #[derive(Default)]
-pub(crate) struct Noted(Mutex<HashMap<Vec<u8>, Arc<Note>>>);
+struct Noted(Mutex<HashMap<Vec<u8>, Arc<Note>>>);
 
 /// When an act was recorded. Locked while it is.
 type Note = tokio::sync::Mutex<Option<Instant>>;

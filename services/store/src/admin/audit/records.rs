@@ -10,12 +10,12 @@ use postino_store_db::Family;
 use postino_store_state::model::{Flow, Rows, decode, directory};
 use tonic::{Request, Response, Status};
 
-use crate::service::Context;
+use super::AuditLog;
 
 /// Records in one answer.
 const PAGE: u32 = 1_000;
 
-impl Context {
+impl AuditLog {
     /// A client for the node at `endpoint`.
     fn audit_at(&self, endpoint: &str) -> Result<AuditClient<Channel>, Status> {
         let max = self.shards.max_message();
@@ -25,7 +25,7 @@ impl Context {
 }
 
 #[tonic::async_trait]
-impl Audit for Context {
+impl Audit for AuditLog {
     async fn list_records(
         &self,
         request: Request<ListRecordsRequest>,

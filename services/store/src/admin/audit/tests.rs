@@ -42,7 +42,7 @@ impl Bench {
         };
         let store = Store::alone(config, directory.path()).await;
         Self {
-            audited: Audited(store.context().clone()),
+            audited: Audited(store.services().admin.clone()),
             store,
             _directory: directory,
         }
@@ -258,7 +258,7 @@ async fn an_act_has_an_outcome_also_if_the_caller_goes_while_it_is_recorded() {
     bench.form().await;
     let request = Request::new(ReleaseQueueRequest {});
     let name = ("Admin", "release_queue");
-    let act = Act::new(&bench.audited.0, name, &request, How::EachTime);
+    let act = Act::new(&bench.audited.0.audit, name, &request, How::EachTime);
     // Asked once, and dropped: the record is on its way.
     assert!(act.begin().now_or_never().is_none());
     let log = bench.log_of(2).await;
@@ -280,7 +280,7 @@ async fn what_cannot_be_recorded_is_not_done_the_second_time_either() {
     bench.store.shutdown(Duration::from_secs(1)).await;
     for _ in 0..2 {
         let caller = Caller::of(&Request::new(()));
-        let context = &bench.audited.0;
+        let context = &bench.audited.0.audit;
         let show = ShowLetterRequest {
             queue_id: "x".into(),
         };

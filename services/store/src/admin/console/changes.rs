@@ -13,6 +13,7 @@ use tonic::{Response, Status};
 use super::view::Side;
 use super::{Session, local};
 use crate::admin::audit::{Arguments, How};
+use crate::request::lookup;
 use crate::request::names::{address, alias_address};
 
 impl Session {
@@ -25,6 +26,7 @@ impl Session {
         let action = (method, request.arguments());
         let done = self
             .context
+            .audit
             .record_for(&self.person, action, How::EachTime, work);
         done.await.map(Response::into_inner)
     }
@@ -32,8 +34,8 @@ impl Session {
     /// Refuses an account outside the scope, and one whose own grant reaches beyond it.
     async fn check_account(&self, text: &str) -> Result<(), Status> {
         self.own_domain(&address(text)?.domain)?;
-        let entry = self.context.find_account(&self.group, text).await?;
-        match self.context.scope_of(entry.account).await? {
+        let entry = lookup::find_account(&self.context.shards, &self.group, text).await?;
+        match self.context.identity.scope_of(entry.account).await? {
             Some(scope) if !self.person.scope.includes(&scope) => Err(Status::permission_denied(
                 "this account is an administrator with rights that you do not have",
             )),
@@ -49,7 +51,7 @@ impl Session {
                 address: request.address.clone(),
                 credential: Some(self.passwords.credential(password).await?),
             };
-            Admin::add_account(&self.context, local(add)).await
+            Admin::add_account(&self.context.directory, local(add)).await
         };
         let shown = AddAccountRequest {
             address: request.address.clone(),
@@ -68,7 +70,7 @@ impl Session {
                 credential: Some(self.passwords.credential(password).await?),
                 revoke_app_passwords: request.revoke_app_passwords,
             };
-            Admin::set_password(&self.context, local(set)).await
+            Admin::set_password(&self.context.directory, local(set)).await
         };
         self.audited("Admin/SetPassword", &request, work).await?;
         Ok(Empty {})
@@ -77,7 +79,7 @@ impl Session {
     pub(super) async fn set_quota(&self, request: SetQuotaRequest) -> Result<Empty, Status> {
         let work = async {
             self.check_account(&request.address).await?;
-            Admin::set_quota(&self.context, local(request.clone())).await
+            Admin::set_quota(&self.context.directory, local(request.clone())).await
         };
         self.audited("Admin/SetQuota", &request, work).await?;
         Ok(Empty {})
@@ -86,7 +88,7 @@ impl Session {
     pub(super) async fn set_disabled(&self, request: SetDisabledRequest) -> Result<Empty, Status> {
         let work = async {
             self.check_account(&request.address).await?;
-            Accounts::set_disabled(&self.context, local(request.clone())).await
+            Accounts::set_disabled(&self.context.directory, local(request.clone())).await
         };
         self.audited("Accounts/SetDisabled", &request, work).await?;
         Ok(Empty {})
@@ -98,7 +100,7 @@ impl Session {
     ) -> Result<Empty, Status> {
         let work = async {
             self.check_account(&request.address).await?;
-            Admin::remove_account(&self.context, local(request.clone())).await
+            Admin::remove_account(&self.context.directory, local(request.clone())).await
         };
         self.audited("Admin/RemoveAccount", &request, work).await?;
         Ok(Empty {})
@@ -114,7 +116,7 @@ impl Session {
                     return Err(Status::permission_denied(why));
                 }
             }
-            Admin::add_alias(&self.context, local(request.clone())).await
+            Admin::add_alias(&self.context.directory, local(request.clone())).await
         };
         self.audited("Admin/AddAlias", &request, work).await?;
         Ok(Empty {})
@@ -123,7 +125,7 @@ impl Session {
     pub(super) async fn remove_alias(&self, request: RemoveAliasRequest) -> Result<Empty, Status> {
         let work = async {
             self.own_domain(&alias_address(&request.address)?.domain)?;
-            Admin::remove_alias(&self.context, local(request.clone())).await
+            Admin::remove_alias(&self.context.directory, local(request.clone())).await
         };
         self.audited("Admin/RemoveAlias", &request, work).await?;
         Ok(Empty {})
@@ -135,7 +137,7 @@ impl Session {
     ) -> Result<DkimKeyList, Status> {
         let work = async {
             self.own_domain(&request.domain)?;
-            Dkim::generate_key(&self.context, local(request.clone())).await
+            Dkim::generate_key(&self.context.dkim, local(request.clone())).await
         };
         self.audited("Dkim/GenerateKey", &request, work).await
     }
@@ -146,7 +148,7 @@ impl Session {
     ) -> Result<DkimKeyList, Status> {
         let work = async {
             self.own_domain(&request.domain)?;
-            Dkim::rotate_key(&self.context, local(request.clone())).await
+            Dkim::rotate_key(&self.context.dkim, local(request.clone())).await
         };
         self.audited("Dkim/RotateKey", &request, work).await
     }
@@ -154,14 +156,14 @@ impl Session {
     pub(super) async fn retire_key(&self, request: RetireDkimKeyRequest) -> Result<Empty, Status> {
         let work = async {
             self.own_domain(&request.domain)?;
-            Dkim::retire_key(&self.context, local(request.clone())).await
+            Dkim::retire_key(&self.context.dkim, local(request.clone())).await
         };
         self.audited("Dkim/RetireKey", &request, work).await?;
         Ok(Empty {})
     }
 
     pub(super) async fn add_domain(&self, request: AddDomainRequest) -> Result<Empty, Status> {
-        let work = Admin::add_domain(&self.context, local(request.clone()));
+        let work = Admin::add_domain(&self.context.directory, local(request.clone()));
         self.audited("Admin/AddDomain", &request, work).await?;
         Ok(Empty {})
     }
@@ -170,7 +172,7 @@ impl Session {
         &self,
         request: RemoveDomainRequest,
     ) -> Result<Empty, Status> {
-        let work = Admin::remove_domain(&self.context, local(request.clone()));
+        let work = Admin::remove_domain(&self.context.directory, local(request.clone()));
         self.audited("Admin/RemoveDomain", &request, work).await?;
         Ok(Empty {})
     }
@@ -179,7 +181,8 @@ impl Session {
         &self,
         request: GrantAdministratorRequest,
     ) -> Result<Empty, Status> {
-        let work = Administrators::grant_administrator(&self.context, local(request.clone()));
+        let work =
+            Administrators::grant_administrator(&self.context.identity, local(request.clone()));
         self.audited("Administrators/GrantAdministrator", &request, work)
             .await?;
         Ok(Empty {})
@@ -189,7 +192,8 @@ impl Session {
         &self,
         request: RevokeAdministratorRequest,
     ) -> Result<Empty, Status> {
-        let work = Administrators::revoke_administrator(&self.context, local(request.clone()));
+        let work =
+            Administrators::revoke_administrator(&self.context.identity, local(request.clone()));
         self.audited("Administrators/RevokeAdministrator", &request, work)
             .await?;
         Ok(Empty {})

@@ -29,6 +29,7 @@ impl Session {
         arguments.retain(|it| !it.value.is_empty());
         let action = ("Tracking/SearchHistory", arguments);
         self.context
+            .audit
             .record_for(&self.person, action, How::Once, found)
             .await
     }

@@ -23,7 +23,7 @@ use tonic::Status;
 use super::view::{Side, View};
 use super::{Session, bad_cursor, cut, local, page_size, until_past};
 use crate::identities::administrators::Scope;
-use crate::request::lookup::account_entry;
+use crate::request::lookup::{self, account_entry};
 use crate::request::names::{Folded, address, alias_address, domain};
 
 /// A checked [`Listing`] of accounts or aliases.
@@ -132,7 +132,7 @@ impl Session {
 
     pub(super) async fn get_account(&self, request: Name) -> Result<AccountEntry, Status> {
         self.own_domain(&address(&request.name)?.domain)?;
-        self.context.find_account(&self.group, &request.name).await
+        lookup::find_account(&self.context.shards, &self.group, &request.name).await
     }
 
     pub(super) async fn list_aliases(&self, listing: Listing) -> Result<AliasPage, Status> {
@@ -185,8 +185,9 @@ impl Session {
     pub(super) async fn get_domain(&self, request: Name) -> Result<DomainDetails, Status> {
         let name = self.own_domain(&request.name)?;
         let domain = name.clone();
-        let keys = Dkim::list_keys(&self.context, local(ListDkimKeysRequest { domain })).await?;
-        let site = Web::get_site(&self.context, local(GetWebSiteRequest {})).await?;
+        let keys =
+            Dkim::list_keys(&self.context.dkim, local(ListDkimKeysRequest { domain })).await?;
+        let site = Web::get_site(&self.context.directory, local(GetWebSiteRequest {})).await?;
         let mut details = DomainDetails {
             keys: keys.into_inner().keys,
             site: site.into_inner().site,
@@ -228,7 +229,7 @@ impl Session {
         _: Empty,
     ) -> Result<ListAdministratorsResponse, Status> {
         let request = local(ListAdministratorsRequest {});
-        let list = Administrators::list_administrators(&self.context, request).await?;
+        let list = Administrators::list_administrators(&self.context.identity, request).await?;
         let (mut list, view) = (list.into_inner(), self.view("").await?);
         list.administrators.retain(|entry| {
             let scope = match entry.global {
@@ -242,7 +243,8 @@ impl Session {
     }
 
     pub(super) async fn get_overview(&self, _: Empty) -> Result<Overview, Status> {
-        let overview = Nodes::get_overview(&self.context, local(GetOverviewRequest::default()));
+        let overview =
+            Nodes::get_overview(&self.context.nodes, local(GetOverviewRequest::default()));
         Ok(overview.await?.into_inner())
     }
 }

@@ -23,7 +23,7 @@ use postino_client::credential::Authenticator;
 use postino_config::AuthConfig;
 use postino_proto::admin::v1 as admin;
 use postino_proto::cluster::v1::Overview;
-use postino_proto::console::v1::console_server::{Console, ConsoleServer};
+use postino_proto::console::v1::console_server::Console;
 use postino_proto::console::v1::*;
 use postino_proto::store::v1::AccountEntry;
 use postino_store_cluster::shards::{FORWARDED, broken};
@@ -32,16 +32,14 @@ use postino_store_raft::Group;
 use postino_store_state::model::{Flow as Step, Rows, directory};
 use postino_types::ShardId;
 use tonic::metadata::MetadataValue;
-use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status};
 
+use super::AdminServices;
 use super::audit::Caller;
 use super::tracking::flow::Flows;
 use crate::identities::account::OwnAccounts;
 use crate::identities::administrators::Scope;
 use crate::request::names;
-use crate::request::same_cluster::SameCluster;
-use crate::service::Context;
 pub(super) use view::View;
 
 const DEFAULT_PAGE: usize = 50;
@@ -50,7 +48,7 @@ const PAGE: usize = 200;
 /// The service.
 #[derive(Clone)]
 pub struct AdminConsole {
-    context: Context,
+    context: AdminServices,
     /// Checks and hashes new passwords.
     passwords: OwnAccounts,
     flows: Arc<Flows>,
@@ -68,32 +66,33 @@ pub(super) struct Person {
 
 /// One authenticated call, on the leader of the control group.
 struct Session {
-    context: Context,
+    context: AdminServices,
     passwords: OwnAccounts,
     flows: Arc<Flows>,
     group: Group,
     person: Person,
 }
 
-impl Context {
-    pub(crate) fn console(
-        &self,
+impl AdminConsole {
+    pub(crate) fn new(
+        context: AdminServices,
         authenticator: Authenticator,
         auth: &AuthConfig,
-    ) -> InterceptedService<ConsoleServer<AdminConsole>, SameCluster> {
-        let server = ConsoleServer::new(AdminConsole {
-            context: self.clone(),
-            passwords: self.accounts_of_users(authenticator, auth),
+    ) -> Self {
+        Self {
+            passwords: OwnAccounts::new(context.identity.clone(), authenticator, auth),
+            context,
             flows: Arc::default(),
-        });
-        InterceptedService::new(server, SameCluster::new(self.shards.cluster()))
+        }
     }
-}
 
-impl AdminConsole {
     async fn session(&self, token: AdminToken, process: Caller) -> Result<Session, Status> {
         let group = self.context.shards.led(ShardId::CONTROL)?;
-        let administrator = self.context.administrator(token.secret.expose()).await?;
+        let administrator = self
+            .context
+            .identity
+            .administrator(token.secret.expose())
+            .await?;
         Ok(Session {
             context: self.context.clone(),
             passwords: self.passwords.clone(),

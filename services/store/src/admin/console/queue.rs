@@ -74,7 +74,7 @@ impl Session {
     pub(super) async fn count_queue(&self, _: Empty) -> Result<QueueCounts, Status> {
         let view = self.view("").await?;
         let (mut counts, mut incomplete) = (Counts::new(), false);
-        let groups = admin_queue::mail_groups(&self.context)?;
+        let groups = admin_queue::mail_groups(&self.context.queue)?;
         for groups in groups.chunks(CONCURRENCY) {
             let mut shards = Vec::new();
             for group in groups {
@@ -102,7 +102,10 @@ impl Session {
     async fn count_shard(&self, group: &Group, view: &View) -> Option<Counts> {
         let (mut counts, mut after) = (Counts::new(), String::new());
         loop {
-            let page = timeout(TIMEOUT, admin_queue::page(&self.context, group, after));
+            let page = timeout(
+                TIMEOUT,
+                admin_queue::page(&self.context.queue, group, after),
+            );
             let page = page.await.ok()?.ok()?;
             let last = page.letters.last().map(|last| last.queue_id.clone());
             let letters = page.letters.into_iter().map(|it| view.queued(it).letter);
@@ -129,14 +132,14 @@ impl Session {
             id => Some(convert::queue_id(id).map_err(|_| bad_cursor())?.shard()),
         };
         let (view, mut found) = (self.view("").await?, Vec::new());
-        for group in admin_queue::mail_groups(&self.context)? {
+        for group in admin_queue::mail_groups(&self.context.queue)? {
             let mut position = match start {
                 Some(shard) if group.shard() < shard => continue,
                 Some(shard) if group.shard() == shard => after.to_owned(),
                 _ => String::new(),
             };
             while found.len() <= limit {
-                let page = admin_queue::page(&self.context, &group, position.clone()).await?;
+                let page = admin_queue::page(&self.context.queue, &group, position.clone()).await?;
                 let last = page.letters.last().map(|last| last.queue_id.clone());
                 for letter in page.letters {
                     let queued = view.queued(letter);
@@ -162,7 +165,7 @@ impl Session {
         }
         let (view, mut found) = (self.view("").await?, Vec::new());
         for id in queue_ids {
-            match admin_queue::show(&self.context, id.clone()).await {
+            match admin_queue::show(&self.context.queue, id.clone()).await {
                 Ok(letter) => {
                     let queued = view.queued(letter);
                     if !queued.letter.recipients.is_empty() {
@@ -200,6 +203,7 @@ impl Session {
         };
         let (action, work) = ((method, request.arguments()), self.change(&request));
         self.context
+            .audit
             .record_for(&self.person, action, How::EachTime, work)
             .await
     }
@@ -242,7 +246,7 @@ impl Session {
         shard: ShardId,
         letters: &[Letter],
     ) -> Result<(usize, u64), Status> {
-        let context = &self.context;
+        let context = &self.context.queue;
         let action = match request.action() {
             QueueAction::Hold => ControlAction::Hold,
             QueueAction::Release => ControlAction::Release,
@@ -268,7 +272,10 @@ impl Session {
     ) -> Result<(usize, u64), Status> {
         let mut retries = Vec::new();
         for letter in letters {
-            retries.push(admin_queue::retry(&self.context, letter.queue_id.clone()));
+            retries.push(admin_queue::retry(
+                &self.context.queue,
+                letter.queue_id.clone(),
+            ));
         }
         let counts = try_join_all(retries).await?;
         let (mut messages, mut recipients) = (0, 0);

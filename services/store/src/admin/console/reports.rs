@@ -158,7 +158,7 @@ impl Session {
         };
         let mut sums = Sums::default();
         loop {
-            let page = Reports::list_reports(&self.context, local(list.clone())).await?;
+            let page = Reports::list_reports(&self.context.reports, local(list.clone())).await?;
             let page = page.into_inner();
             for report in page.reports {
                 if report.kind == request.kind && self.person.scope.covers(&report.domain) {

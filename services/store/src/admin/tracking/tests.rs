@@ -36,7 +36,7 @@ async fn filled(directory: &std::path::Path) -> Store {
             number,
             events: (number * 100..(number + 1) * 100).map(event).collect(),
         });
-        store.context().append_events(request).await.unwrap();
+        store.services().spool.append_events(request).await.unwrap();
     }
     store
 }
@@ -70,7 +70,11 @@ async fn a_search_gives_whole_timelines_of_the_latest_matches() {
         ),
         (period, "[[3]]"),
     ] {
-        let found = store.context().search_history(Request::new(search.clone()));
+        let found = store
+            .services()
+            .admin
+            .tracking
+            .search_history(Request::new(search.clone()));
         let found = found.await.unwrap().into_inner();
         let numbers = |events: &[TrackingEvent]| -> Vec<u64> {
             events.iter().map(|event| event.at_ms - 1_000).collect()
@@ -92,7 +96,7 @@ async fn pages_give_each_event_once_from_any_cursor() {
     let store = filled(directory.path()).await;
     let read = async |after, since_ms| {
         let request = Request::new(ReadEventsRequest { after, since_ms });
-        let page = store.context().read_events(request).await;
+        let page = store.services().spool.read_events(request).await;
         page.map(Response::into_inner)
     };
     for start in [0, 1, 66, 150, 1_199, 1_200] {

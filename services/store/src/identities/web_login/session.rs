@@ -86,7 +86,7 @@ impl OwnAccounts {
         checked.await.map_err(|error| refusal(&error))
     }
 
-    /// Changes the logins of a session's account, as `Context::change_logins` does.
+    /// Changes the logins of a session's account, as `IdentityService::change_logins` does.
     pub(super) async fn change<T: Send>(
         &self,
         session: &Session,

@@ -16,9 +16,9 @@ use postino_types::ShardId;
 use tonic::{Code, Request, Response, Status};
 
 use super::token;
+use crate::identities::IdentityService;
 use crate::request::accounts::{self, no_account};
 use crate::request::lookup::account_entry;
-use crate::service::Context;
 
 /// How often a change is tried while other changes get in first.
 const ATTEMPTS: usize = 32;
@@ -66,7 +66,7 @@ pub(crate) fn without_secrets(mut credential: Credential) -> Credential {
     }
 }
 
-impl Context {
+impl IdentityService {
     /// NOT_FOUND unless the account is active.
     async fn stored(&self, account: u64) -> Result<Stored, Status> {
         let request = GetLoginAccountRequest { account };
@@ -173,7 +173,7 @@ fn is_stale(status: &Status) -> bool {
 }
 
 #[tonic::async_trait]
-impl LoginState for Context {
+impl LoginState for IdentityService {
     async fn get_stored_credential(
         &self,
         request: Request<GetCredentialRequest>,

@@ -11,8 +11,9 @@ use postino_store_state::model::{Flow, Rows, last_u32};
 use tonic::Status;
 
 use super::{Listed, Place};
+use crate::mailbox::MailboxService;
+use crate::request::accounts::{self, read_account};
 use crate::request::pages::{self, End, Pages};
-use crate::service::Context;
 
 /// Tombstones in one page.
 const TOMBSTONES_PAGE: usize = 10_000;
@@ -20,18 +21,18 @@ const TOMBSTONES_PAGE: usize = 10_000;
 /// Mod-sequence and UID behind which the next page starts.
 type After = Option<(u64, u32)>;
 
-impl Context {
+impl MailboxService {
     pub(crate) async fn changes(
         &self,
         request: ListChangesRequest,
     ) -> Result<Pages<ChangePage>, Status> {
-        let (group, account) = self.readable(request.account)?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
         let place = Place {
             account,
             mailbox: request.mailbox,
         };
         let since = request.since_mod_seq;
-        let whole = self.read_account(&group, account, move |snapshot, space| {
+        let whole = read_account(&self.shards, &group, account, move |snapshot, space| {
             let row = mailbox::find(snapshot, space, place.account, place.mailbox);
             match row.map_err(broken)? {
                 Some(row) => all_changes(snapshot, space, place, since, &row),
@@ -112,20 +113,25 @@ fn all_changes(
 }
 
 async fn change_page(
-    context: &Context,
+    context: &MailboxService,
     group: &Group,
     place: Place,
     from: (u64, u32),
 ) -> Result<(MailboxRow, ChangePage, After), Status> {
-    let read = context.read_account(group, place.account, move |snapshot, space| {
-        let row = place.row(snapshot, space)?;
-        let (changed, after) = changed(snapshot, space, place, from, &row)?;
-        let page = ChangePage {
-            changed,
-            ..ChangePage::default()
-        };
-        Ok((row, page, after))
-    });
+    let read = read_account(
+        &context.shards,
+        group,
+        place.account,
+        move |snapshot, space| {
+            let row = place.row(snapshot, space)?;
+            let (changed, after) = changed(snapshot, space, place, from, &row)?;
+            let page = ChangePage {
+                changed,
+                ..ChangePage::default()
+            };
+            Ok((row, page, after))
+        },
+    );
     read.await
 }
 
@@ -157,16 +163,21 @@ fn changed(
 }
 
 async fn tombstone_page(
-    context: &Context,
+    context: &MailboxService,
     group: &Group,
     place: Place,
     from: (u64, u32),
     upto: u64,
 ) -> Result<(Vec<UidRange>, After), Status> {
-    let read = context.read_account(group, place.account, move |snapshot, space| {
-        let row = place.row(snapshot, space)?;
-        expunged(snapshot, space, place, from, upto, &row)
-    });
+    let read = read_account(
+        &context.shards,
+        group,
+        place.account,
+        move |snapshot, space| {
+            let row = place.row(snapshot, space)?;
+            expunged(snapshot, space, place, from, upto, &row)
+        },
+    );
     read.await
 }
 

@@ -15,9 +15,9 @@ use tonic::Status;
 use super::changes::{self, After};
 use super::emails::{self, Parts};
 use super::rows::{Mailbox, RowPage};
-use crate::request::accounts::{check_standing, no_mailbox};
+use crate::mailbox::MailboxService;
+use crate::request::accounts::{self, check_standing, no_mailbox};
 use crate::request::pages::{self, End, Pages};
-use crate::service::Context;
 
 /// A request for more messages than this goes to a blocking thread at once.
 const FEW: u64 = 32;
@@ -42,10 +42,10 @@ enum Cursor {
 }
 
 pub(crate) async fn pages(
-    context: &Context,
+    context: &MailboxService,
     request: FetchRequest,
 ) -> Result<Pages<FetchPage>, Status> {
-    let (group, account) = context.readable(request.account)?;
+    let (group, account) = accounts::readable(&context.shards, request.account)?;
     let wanted = (!request.all_uids).then(|| uid_set::decode(&request.uids));
     let wanted = wanted.transpose();
     let wanted = wanted.map_err(|error| Status::invalid_argument(error.to_string()))?;
