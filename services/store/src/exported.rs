@@ -8,12 +8,11 @@ use postino_proto::account::v1::rehash_server::Rehash;
 use postino_proto::account::v1::web_login_server::WebLogin;
 use postino_proto::account::v1::*;
 use postino_store_cluster::Cluster;
+use postino_store_identity::{account, rehash};
+use postino_store_request::same_cluster;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status};
-
-use crate::identities::{account, rehash};
-use crate::request::same_cluster;
 
 /// The services by which users manage their own passwords, sessions, tokens and TOTP.
 #[derive(Clone)]

@@ -9,8 +9,11 @@ use postino_proto::store::v1::command::Kind;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::Family;
+use postino_store_directory::accounts::Accounts;
 use postino_store_placement::{self as placement, Placement};
 use postino_store_raft::Group;
+use postino_store_spool::lease::Leases;
+use postino_store_spool::tracking::expire_history;
 use postino_store_state::model::Rows;
 use postino_store_state::model::spool::{self, ShardRow};
 use tokio::sync::Notify;
@@ -18,11 +21,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::census::{self, Census};
-use crate::directory::accounts::Accounts;
 use crate::reaper::Reaper;
 use crate::scrub::{self, Scrubber};
-use crate::spool::lease::Leases;
-use crate::spool::tracking::expire_history;
 
 /// How often accounts that are under way are looked for.
 const SAGAS: Duration = Duration::from_secs(5);

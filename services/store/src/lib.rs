@@ -1,29 +1,23 @@
 //! The replicated store: mailboxes, spool and directory, in Raft groups on RocksDB.
 //!
-//! This crate has the gRPC services and the background jobs (`lead`). The layers below it are crates
-//! of their own, bottom first: `postino-store-db`, `-raft`, `-state`, `-cluster` and `-placement`.
-//! They are internal; the public API is what this crate exports.
+//! This crate has the admin services, the background jobs (`lead`) and the wiring (`service`). The
+//! layers below it are crates of their own, bottom first: `postino-store-db`, `-raft`, `-state`,
+//! `-cluster`, `-placement` and `-request`, then the service groups `-search`, `-filter`, `-identity`,
+//! `-directory`, `-spool` and `-mailbox`. They are internal; the public API is what this crate exports.
 //!
-//! How a call travels: `service` checks it and proposes a command to the group of its shard; [`raft`]
+//! How a call travels: a service checks it and proposes a command to the group of its shard; [`raft`]
 //! has it on disk at a quorum; the state's `apply` changes the rows of the shard in [`db`]; the answer
 //! goes back, and `notify` tells the watchers. Reads pass a barrier and look at a snapshot. [`backup`]
 //! takes all shards out as files, and in again.
 
 mod admin;
 mod census;
-mod directory;
 mod exported;
-mod filter;
-mod identities;
 mod lead;
-mod mailbox;
 mod metrics;
 mod reaper;
-mod request;
 mod scrub;
-mod search;
 mod service;
-mod spool;
 mod store;
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,18 @@ use std::sync::Arc;
 use postino_config::AuthConfig;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
+use postino_store_directory::DirectoryService;
+use postino_store_directory::accounts::Accounts;
+use postino_store_filter::FilterService;
+use postino_store_identity::IdentityService;
+use postino_store_mailbox::MailboxService;
 use postino_store_placement::{self as placement, Placement};
+use postino_store_request::propose;
+use postino_store_request::router::Router;
+use postino_store_request::uploads::Uploads;
+use postino_store_request::work::Work;
+use postino_store_search::SearchService;
+use postino_store_spool::SpoolService;
 use postino_store_state::checksum::Checksummer;
 use postino_store_state::notify::Notifier;
 use tokio::sync::Notify;
@@ -13,19 +24,8 @@ use tonic::service::Routes;
 
 use crate::admin::checksums::Comparer;
 use crate::admin::{AdminParts, AdminServices};
-use crate::directory::DirectoryService;
-use crate::directory::accounts::Accounts;
-use crate::filter::FilterService;
-use crate::identities::IdentityService;
 use crate::lead::Jobs;
-use crate::mailbox::MailboxService;
-use crate::request::propose;
-use crate::request::router::Router;
-use crate::request::uploads::Uploads;
-use crate::request::work::Work;
 use crate::scrub::Scrubber;
-use crate::search::SearchService;
-use crate::spool::SpoolService;
 
 /// The service groups and background jobs of a node. Only the `Store` and its metrics see them all.
 #[derive(Clone)]

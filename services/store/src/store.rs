@@ -21,6 +21,7 @@ use postino_store_cluster::{
     self as cluster, Cluster, ClusterError, ClusterParts, NodeIds, damage, disk,
 };
 use postino_store_db::{Db, DbError, Family, RoomWatch};
+use postino_store_identity::{account, rehash};
 use postino_store_placement as placement;
 use postino_store_raft::{Applied, CounterSnapshot, Group, Proposal, ProposeError, RaftNode};
 use postino_store_state::apply::Applier;
@@ -38,7 +39,6 @@ use tonic::service::interceptor::InterceptedService;
 
 use crate::admin::console::AdminConsole;
 use crate::exported::{OwnAccounts, Rehasher, SameCluster};
-use crate::identities::{account, rehash};
 use crate::service::Services;
 use crate::{lead, metrics};
 

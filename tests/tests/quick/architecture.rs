@@ -32,12 +32,19 @@ const SERVICES: [&str; 6] = [
     "postino-web",
 ];
 /// The crates of the store, bottom first.
-const STORE: [&str; 6] = [
+const STORE: [&str; 13] = [
     "postino-store-db",
     "postino-store-raft",
     "postino-store-state",
     "postino-store-cluster",
     "postino-store-placement",
+    "postino-store-request",
+    "postino-store-search",
+    "postino-store-filter",
+    "postino-store-identity",
+    "postino-store-directory",
+    "postino-store-spool",
+    "postino-store-mailbox",
     "postino-store",
 ];
 /// The crates of the web service, bottom first.

@@ -169,6 +169,11 @@ impl Cluster {
         let _ = self.inner.gate.set(gate);
     }
 
+    /// The node's database.
+    pub fn db(&self) -> &Db {
+        &self.inner.parts.db
+    }
+
     /// Makes a new cluster of this one node; `shard_count` 0 takes the setting.
     #[postino_boxed::boxed]
     pub async fn init(&self, shard_count: u32) -> Result<Identity, ClusterError> {

@@ -11,12 +11,11 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::shards::Shards;
 use postino_store_raft::Group;
+use postino_store_request::convert;
+use postino_store_request::pages::{self, End, Pages};
+use postino_store_spool::SpoolService;
+use postino_store_spool::letter_filter::LetterFilter;
 use tonic::{Request, Status};
-
-use crate::request::convert;
-use crate::request::pages::{self, End, Pages};
-use crate::spool::SpoolService;
-use crate::spool::letter_filter::LetterFilter;
 
 /// Lists and changes the queued messages of all shards.
 #[derive(Clone)]

@@ -6,11 +6,11 @@ use postino_client::{CallError, StoreClient};
 use postino_proto::admin::v1::mailboxes_server::Mailboxes;
 use postino_proto::store::v1::append_request::Step;
 use postino_proto::store::v1::*;
+use postino_store_request::pages::Pages;
+use postino_store_request::work::Work;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::audit::{AuditLog, Caller};
-use crate::request::pages::Pages;
-use crate::request::work::Work;
 
 /// Reads and imports the mail of accounts for operators, and records each use in the audit log.
 #[derive(Clone)]

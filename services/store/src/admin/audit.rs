@@ -30,10 +30,10 @@ use postino_proto::store::v1::{
     ChangeScriptsResponse, CompareRequest, CompareResponse, EventPage, GetScriptResponse,
     ReadEventsRequest, ScriptSet,
 };
+use postino_store_request::pages::Pages;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::AdminServices;
-use crate::request::pages::Pages;
 use act::Act;
 pub(super) use act::{AuditLog, How};
 pub(super) use arguments::Arguments;

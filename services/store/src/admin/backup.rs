@@ -19,11 +19,10 @@ use postino_store_cluster::RestoreError;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, internal};
 use postino_store_raft::{self as raft, Cut, Pacer};
+use postino_store_request::pages::{self, End, Pages, Sender};
 use postino_types::ShardId;
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
-
-use crate::request::pages::{self, End, Pages, Sender};
 
 /// Shards that are asked at once.
 const AT_ONCE: usize = 64;

@@ -9,11 +9,11 @@ use postino_proto::admin::v1::{
 use postino_proto::store::v1::SetDisabledCommand;
 use postino_proto::store::v1::command::Kind;
 use postino_store_cluster::control_or_forward;
+use postino_store_request::accounts::credential_of;
+use postino_store_request::lookup::{self, in_force};
 use tonic::{Request, Response, Status};
 
 use super::service::DirectoryAdmin;
-use crate::request::accounts::credential_of;
-use crate::request::lookup::{self, in_force};
 
 impl DirectoryAdmin {
     fn accounts_at(&self, endpoint: &str) -> Result<AccountsClient<Channel>, Status> {

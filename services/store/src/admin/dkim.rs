@@ -18,12 +18,12 @@ use postino_proto::store::v1::{DkimKey, DkimKeyState, DkimKeys, PutRecordRequest
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::{Shards, internal};
 use postino_store_raft::Group;
+use postino_store_request::lookup::{self, in_force};
+use postino_store_request::records::SharedRecords;
 use postino_store_state::model::Rows;
 use prost::Message as _;
 use tonic::{Request, Response, Status};
 
-use crate::request::lookup::{self, in_force};
-use crate::request::records::SharedRecords;
 use change::Change;
 
 /// How often a change is tried when others change the same keys.

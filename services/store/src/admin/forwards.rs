@@ -13,13 +13,13 @@ use postino_proto::store::v1::{Forward, SetDomainAliasCommand, SetForwardCommand
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
+use postino_store_request::lookup::{self, in_force};
+use postino_store_request::names::{address, domain};
 use postino_store_state::model::directory::{self, DomainRow};
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::{Request, Response, Status};
 
 use super::service::DirectoryAdmin;
-use crate::request::lookup::{self, in_force};
-use crate::request::names::{address, domain};
 
 /// Most targets of one account.
 const TARGETS: usize = 100;

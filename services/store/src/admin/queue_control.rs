@@ -15,15 +15,15 @@ use postino_proto::store::v1::{
     ControlAction, ControlRecipientsCommand, Letter, RemovedLetter, SuspensionStep,
 };
 use postino_store_cluster::shards::unexpected;
+use postino_store_request::convert;
+use postino_store_request::pages::Pages;
+use postino_store_spool::letter_filter::LetterFilter;
+use postino_store_spool::suspensions::is_remote;
 use postino_types::{Domain, ShardId};
 use tonic::{Code, Request, Response, Status};
 
 use super::admin_queue::{self, QueueAdmin};
 use super::{queue_survey, suspensions};
-use crate::request::convert;
-use crate::request::pages::Pages;
-use crate::spool::letter_filter::LetterFilter;
-use crate::spool::suspensions::is_remote;
 
 /// An action, and the recipients that it is for.
 struct Control<'a> {

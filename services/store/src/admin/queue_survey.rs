@@ -9,14 +9,14 @@ use postino_proto::QUEUE_AGE_MINUTES;
 use postino_proto::admin::v1::{DestinationCount, SurveyQueueRequest, SurveyQueueResponse};
 use postino_proto::store::v1::Letter;
 use postino_store_raft::Group;
+use postino_store_request::pages::{self, End, Pages, Sender};
+use postino_store_spool::letter_filter::LetterFilter;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
 use super::admin_queue::{self, QueueAdmin};
 use super::suspensions;
-use crate::request::pages::{self, End, Pages, Sender};
-use crate::spool::letter_filter::LetterFilter;
 
 /// How long a shard has for each page. Longer than an election.
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -9,12 +9,12 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{Letter, RemoveLettersCommand, RemovedLetter};
 use postino_store_cluster::shards::unexpected;
+use postino_store_request::convert;
+use postino_store_spool::letter_filter::LetterFilter;
 use postino_types::ShardId;
 use tonic::Status;
 
 use super::admin_queue::{self, QueueAdmin};
-use crate::request::convert;
-use crate::spool::letter_filter::LetterFilter;
 
 pub(super) async fn remove(
     context: &QueueAdmin,

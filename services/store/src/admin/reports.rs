@@ -18,13 +18,13 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::{Shards, internal};
+use postino_store_request::lookup;
+use postino_store_request::records::SharedRecords;
 use postino_types::ShardId;
 use prost::Message as _;
 use tokio::sync::Mutex;
 use tonic::{Code, Request, Response, Status};
 
-use crate::request::lookup;
-use crate::request::records::SharedRecords;
 use quota::Stored;
 
 const DAY_MS: u64 = 86_400_000;

@@ -14,21 +14,21 @@ use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::{Shards, broken, unexpected};
 use postino_store_db::Family;
+use postino_store_directory::accounts::Accounts;
+use postino_store_directory::{mover, saga};
+use postino_store_identity::{IdentityService, app_passwords};
 use postino_store_raft::Group;
+use postino_store_request::lookup::{self, account_entry, in_force};
+use postino_store_request::names::{account_address, address, alias_address, domain};
+use postino_store_request::pages::Pages;
+use postino_store_request::required;
+use postino_store_spool::letter_filter::LetterFilter;
 use postino_store_state::model::directory::{self as rows, AddressRow};
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::{Code, Request, Response, Status};
 
 use super::admin_queue::{self, QueueAdmin};
 use super::{removal, trace};
-use crate::directory::accounts::Accounts;
-use crate::directory::{mover, saga};
-use crate::identities::{IdentityService, app_passwords};
-use crate::request::lookup::{self, account_entry, in_force};
-use crate::request::names::{account_address, address, alias_address, domain};
-use crate::request::pages::Pages;
-use crate::request::required;
-use crate::spool::letter_filter::LetterFilter;
 
 /// Domains, accounts or aliases in one answer.
 const PAGE: usize = 1_000;

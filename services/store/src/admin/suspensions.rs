@@ -8,11 +8,11 @@ use postino_proto::store::v1::{
     GetSuspensionsRequest, SetSuspensionCommand, SuspensionList, SuspensionStep,
 };
 use postino_store_raft::Group;
+use postino_store_spool::letter_filter::LetterFilter;
 use postino_store_state::model::Rows;
 use tonic::{Code, Response, Status};
 
 use super::admin_queue::{self, QueueAdmin};
-use crate::spool::letter_filter::LetterFilter;
 
 /// Changes a suspension in every mail shard. A shard that fails does not stop the others. NOT_FOUND
 /// only if no shard has the suspension.

@@ -9,12 +9,12 @@ use postino_proto::store::v1::marks_server::Marks;
 use postino_proto::store::v1::{FindMarksRequest, FindMarksResponse, LetterFate};
 use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
+use postino_store_request::convert;
+use postino_store_request::lookup::account_entry;
 use postino_store_state::model::Rows;
 use tonic::{Code, Request, Status};
 
 use super::admin_queue::{self, QueueAdmin};
-use crate::request::convert;
-use crate::request::lookup::account_entry;
 
 /// Asks everybody who may know something, on the leader of the control group.
 pub(super) async fn tell(

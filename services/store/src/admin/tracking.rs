@@ -16,11 +16,10 @@ use postino_proto::store::v1::{EventPage, ReadEventsRequest};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_placement::Placement;
+use postino_store_request::pages::{self, Pages};
+use postino_store_spool::tracking::search;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status};
-
-use crate::request::pages::{self, Pages};
-use crate::spool::tracking::search;
 
 /// How often a stream looks for new events.
 const POLL: Duration = Duration::from_millis(250);

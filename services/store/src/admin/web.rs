@@ -13,11 +13,11 @@ use postino_proto::store::v1::domains_server::Domains;
 use postino_proto::store::v1::{ListHostedRequest, ListHostedResponse, RecordKind};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::internal;
+use postino_store_request::records::SharedRecords;
 use prost::Message as _;
 use tonic::{Request, Response, Status};
 
 use super::service::DirectoryAdmin;
-use crate::request::records::SharedRecords;
 
 impl DirectoryAdmin {
     fn web_at(&self, endpoint: &str) -> Result<WebClient<Channel>, Status> {

@@ -1,5 +1,7 @@
 //! Tests of the lower crates that need a whole store.
 
 mod backup;
+mod body;
 mod checksum;
+mod records;
 mod shards;

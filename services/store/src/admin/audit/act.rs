@@ -11,6 +11,7 @@ use postino_proto::store::v1::{Account, RecordActCommand};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
+use postino_store_identity::administrators::Scope;
 use postino_types::ShardId;
 use prost::Message as _;
 use tokio::runtime::Handle;
@@ -20,7 +21,6 @@ use tonic::{Code, Request, Response, Status};
 use super::arguments::{Arguments, argument};
 use super::caller::{Caller, is_handed_on};
 use crate::admin::console::Person;
-use crate::identities::administrators::Scope;
 
 /// How long something that is recorded once for each connection is not recorded again.
 const ONCE: Duration = Duration::from_secs(3600);

@@ -7,14 +7,14 @@ use postino_proto::admin::v1::administrators_server::Administrators;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::*;
 use postino_proto::console::v1::{Empty, NewPassword};
+use postino_store_request::lookup;
+use postino_store_request::names::{address, alias_address};
 use postino_types::Secret;
 use tonic::{Response, Status};
 
 use super::view::Side;
 use super::{Session, local};
 use crate::admin::audit::{Arguments, How};
-use crate::request::lookup;
-use crate::request::names::{address, alias_address};
 
 impl Session {
     async fn audited<T>(

@@ -16,15 +16,15 @@ use postino_proto::console::v1::{
 use postino_proto::store::v1::AccountEntry;
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
+use postino_store_identity::administrators::Scope;
+use postino_store_request::lookup::{self, account_entry};
+use postino_store_request::names::{Folded, address, alias_address, domain};
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::Status;
 
 use super::view::{Side, View};
 use super::{Session, bad_cursor, cut, local, page_size, until_past};
-use crate::identities::administrators::Scope;
-use crate::request::lookup::{self, account_entry};
-use crate::request::names::{Folded, address, alias_address, domain};
 
 /// A checked [`Listing`] of accounts or aliases.
 struct Addresses {

@@ -14,6 +14,8 @@ use postino_proto::console::v1::{
 };
 use postino_proto::store::v1::{ControlAction, Letter};
 use postino_store_raft::Group;
+use postino_store_request::convert;
+use postino_store_spool::letter_filter::LetterFilter;
 use postino_types::ShardId;
 use tokio::time::timeout;
 use tonic::{Code, Status};
@@ -22,8 +24,6 @@ use super::view::{Queued, View};
 use super::{PAGE, Session, bad_cursor, cut, page_size};
 use crate::admin::audit::{Arguments as _, How};
 use crate::admin::{admin_queue, queue_control, queue_survey, removal};
-use crate::request::convert;
-use crate::spool::letter_filter::LetterFilter;
 
 /// Destinations in one answer.
 const DESTINATIONS: usize = 1000;

@@ -7,13 +7,13 @@ use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
 use postino_proto::console::v1::TimelinePage;
 use postino_proto::store::v1::TrackingEvent;
 use postino_store_db::{DbError, Space};
+use postino_store_spool::tracking::search::{RESPONSE_BYTES, messages, visit};
+use postino_store_spool::tracking::{events_of, terms};
 use postino_store_state::model::tracking::{self, BatchEntry, Class};
 use postino_store_state::model::{Flow, Rows};
 use prost::Message as _;
 
 use crate::admin::console::View;
-use crate::spool::tracking::search::{RESPONSE_BYTES, messages, visit};
-use crate::spool::tracking::{events_of, terms};
 
 /// The order of results: an event's time, then its queue id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,10 +8,10 @@ use postino_proto::FLOW_BUCKET_MS;
 use postino_proto::console::v1::{Flow, FlowBucket};
 use postino_proto::store::v1::{ReadEventsRequest, TrackingEvent, TrackingKind};
 use postino_store_db::{DbError, Space};
+use postino_store_spool::tracking::page;
 use postino_store_state::model::Rows;
 
 use crate::admin::console::View;
-use crate::spool::tracking::page;
 
 /// How far back counts are kept.
 const KEPT_MS: u64 = 31 * 86_400_000;

@@ -1,0 +1,43 @@
+//! What creates, removes and moves accounts: `saga`, `mover` and `transfer` work with this.
+
+use std::sync::Arc;
+
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
+use tokio::sync::Notify;
+
+use super::mover::{self, Mover};
+use super::saga;
+
+/// The state of account creation, removal and moves on one node.
+#[derive(Clone)]
+pub struct Accounts {
+    pub(crate) config: Arc<StoreConfig>,
+    pub(crate) shards: Shards,
+    /// The progress of account moves.
+    pub mover: Arc<Mover>,
+    /// Wakes the reapers after an account is dropped.
+    pub(crate) reaper: Arc<Notify>,
+}
+
+impl Accounts {
+    /// `reaper` is notified after an account is dropped.
+    pub fn new(config: Arc<StoreConfig>, shards: Shards, reaper: Arc<Notify>) -> Self {
+        Self {
+            mover: Arc::new(Mover::new(config.placement.account_rate.get())),
+            config,
+            shards,
+            reaper,
+        }
+    }
+
+    /// Completes every account that is half created or half removed.
+    pub async fn advance_sagas(&self) {
+        saga::advance_all(self).await;
+    }
+
+    /// Drives account moves until the future is dropped.
+    pub async fn conduct_moves(&self) {
+        mover::conduct(self).await;
+    }
+}

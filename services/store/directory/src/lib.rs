@@ -1,0 +1,49 @@
+//! The store's directory services: lookups on shard 0, and the life cycle of accounts.
+//!
+//! [`saga`] creates and removes accounts. [`mover`] drives their moves, and `transfer` copies their mail.
+
+pub mod accounts;
+mod announce;
+pub mod mover;
+pub mod saga;
+mod service;
+mod transfer;
+
+use std::sync::Arc;
+
+use postino_proto::store::v1::directory_server::DirectoryServer;
+use postino_proto::store::v1::records_server::RecordsServer;
+use postino_proto::store::v1::transfer_server::TransferServer;
+use postino_store_cluster::shards::Shards;
+use postino_store_request::add_routes;
+use postino_store_request::records::SharedRecords;
+use postino_store_request::router::Router;
+
+use accounts::Accounts;
+use announce::Announced;
+
+/// The directory services of a node. Clones share their state.
+#[derive(Clone)]
+pub struct DirectoryService {
+    shards: Shards,
+    announced: Arc<Announced>,
+    accounts: Accounts,
+}
+
+impl DirectoryService {
+    /// `accounts` serves the transfers of moving accounts.
+    pub fn new(shards: Shards, accounts: Accounts) -> Self {
+        Self {
+            shards,
+            announced: Arc::default(),
+            accounts,
+        }
+    }
+
+    /// Adds `Directory`, `Records` and `Transfer`.
+    pub fn add_routes(&self, router: &mut Router) {
+        add_routes!(router, *self => DirectoryServer);
+        add_routes!(router, SharedRecords(self.shards.clone()) => RecordsServer);
+        add_routes!(router, self.accounts => TransferServer);
+    }
+}

@@ -1,0 +1,150 @@
+//! Accounts that are half made or half removed. Making or removing one spans the control group and
+//! the account's shard; each step is a command that can be repeated. Whoever leads the control
+//! group completes what it finds.
+
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{
+    AccountEntry, AccountState, ActivateAccountCommand, Credential, DropAccountCommand,
+    ForgetAccountCommand, InitAccountCommand,
+};
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::broken;
+use postino_store_db::Family;
+use postino_store_raft::Group;
+use postino_store_request::accounts::{Owner, credential_of};
+use postino_store_state::model::directory::{self, AccountRow, ControlRow};
+use postino_store_state::model::{Flow, Rows, last_u64};
+use postino_types::{AccountId, ShardId};
+use tonic::{Code, Status};
+
+use super::accounts::Accounts;
+
+/// Goes through all accounts that are under way.
+pub(crate) async fn advance_all(context: &Accounts) {
+    let under_way = context.shards.look(ShardId::CONTROL, |snapshot, space| {
+        let mut ids = Vec::new();
+        let range = directory::sagas(space);
+        let visited = snapshot.visit(Family::Directory, &range, &mut |key, _| {
+            ids.push(last_u64(key)?);
+            Ok(Flow::Continue(()))
+        });
+        visited.map_err(broken)?;
+        Ok(ids)
+    });
+    for id in under_way.await.unwrap_or_default() {
+        if let Err(status) = advance(context, id).await {
+            tracing::info!(account = id, %status, "an account is still under way");
+        }
+    }
+}
+
+/// Whether an account was made by this very request, which is asked again since its answer was
+/// lost: no other one has this credential, which has a salt of its own.
+pub async fn made_by(
+    context: &Accounts,
+    control: &Group,
+    entry: &AccountEntry,
+    asked: &Credential,
+) -> Result<bool, Status> {
+    let id = entry.account;
+    let row = context.shards.read(control, move |snapshot, space| {
+        directory::find_account(snapshot, space, id).map_err(broken)
+    });
+    let known = match (entry.state(), row.await?.and_then(|row| row.credential)) {
+        (_, Some(credential)) => Some(credential),
+        (AccountState::Active, None) => {
+            let owner = Owner {
+                account: AccountId::new(id),
+                shard: ShardId::new(entry.shard),
+            };
+            credential_of(&context.shards, owner).await?
+        }
+        (_, None) => None,
+    };
+    Ok(known.is_some_and(|known| known.password_hash == asked.password_hash))
+}
+
+/// What the caller is told when an account is half made or half removed: whoever leads the control
+/// group goes on with it.
+pub fn under_way(entry: &AccountEntry, status: &Status) -> Status {
+    tracing::info!(account = entry.account, %status, "an account is still under way");
+    let what = match entry.state() {
+        AccountState::Removing => "closed and will be removed",
+        _ => "recorded and will be complete",
+    };
+    let message = format!(
+        "the account is {what} once shard {} has a leader",
+        entry.shard
+    );
+    Fault::new(FaultKind::Unknown, message).into()
+}
+
+/// Takes an account through the steps that are left.
+pub async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
+    let row = context
+        .shards
+        .look(ShardId::CONTROL, move |snapshot, space| {
+            directory::find_account(snapshot, space, id).map_err(broken)
+        });
+    let Some(row) = row.await? else {
+        return Ok(());
+    };
+    if row.state == i32::from(AccountState::Creating) {
+        return create(context, id, row).await;
+    }
+    if row.state == i32::from(AccountState::Removing) {
+        return remove(context, id, ShardId::new(row.shard)).await;
+    }
+    Ok(())
+}
+
+async fn create(context: &Accounts, id: u64, row: AccountRow) -> Result<(), Status> {
+    let shard = ShardId::new(row.shard);
+    let control = context.shards.look(ShardId::CONTROL, |snapshot, space| {
+        let key = directory::control(space);
+        let row = snapshot.row::<ControlRow>(Family::Directory, key);
+        Ok(row.map_err(broken)?.unwrap_or_default())
+    });
+    let init = InitAccountCommand {
+        account: id,
+        address: row.address,
+        credential: row.credential,
+        quota_octets: row.quota_octets,
+        quota_messages: row.quota_messages,
+        uid_validity_floor: control.await?.last_uid_validity,
+    };
+    context
+        .shards
+        .propose_anywhere(shard, Kind::InitAccount(init))
+        .await?;
+    let activate = Kind::ActivateAccount(ActivateAccountCommand { account: id });
+    context
+        .shards
+        .propose_anywhere(ShardId::CONTROL, activate)
+        .await?;
+    Ok(())
+}
+
+async fn remove(context: &Accounts, id: u64, shard: ShardId) -> Result<(), Status> {
+    let drop = Kind::DropAccount(DropAccountCommand { account: id });
+    let dropped = context.shards.propose_anywhere(shard, drop).await?;
+    context.reaper.notify_waiters();
+    let last_uid_validity = match dropped.answer {
+        Answer::Dropped(dropped) => dropped.last_uid_validity,
+        // Below the level that brings that.
+        _ => 0,
+    };
+    let forget = Kind::ForgetAccount(ForgetAccountCommand {
+        account: id,
+        last_uid_validity,
+    });
+    match context
+        .shards
+        .propose_anywhere(ShardId::CONTROL, forget)
+        .await
+    {
+        Err(status) if status.code() == Code::NotFound => Ok(()),
+        outcome => outcome.map(|_| ()),
+    }
+}

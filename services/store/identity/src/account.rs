@@ -1,0 +1,151 @@
+//! `Account`: what users do with their own account. The store checks their password itself, so that no
+//! process that serves them can act in their name.
+
+use std::net::IpAddr;
+
+use postino_client::credential::{AuthError, Authenticator, CredentialError, Params};
+use postino_config::AuthConfig;
+use postino_proto::account::v1::account_server::Account;
+use postino_proto::account::v1::*;
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::{Credential, SetCredentialCommand};
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::internal;
+use postino_store_request::accounts::Owner;
+use postino_store_request::lookup::in_force;
+use postino_store_request::required;
+use postino_types::Secret;
+use tonic::{Request, Response, Status};
+
+use super::{IdentityService, app_passwords};
+
+/// The service, with what it checks passwords with.
+#[derive(Clone)]
+pub struct OwnAccounts {
+    pub(crate) context: IdentityService,
+    pub(crate) authenticator: Authenticator,
+    params: Params,
+    shortest_password: usize,
+}
+
+/// The status for a proof that was not accepted.
+pub(crate) fn refusal(error: &AuthError) -> Status {
+    match error {
+        AuthError::Rejected => Status::unauthenticated(error.to_string()),
+        AuthError::Throttled => Status::resource_exhausted(error.to_string()),
+        AuthError::Unavailable(_) => Fault::new(FaultKind::Overloaded, error.to_string()).into(),
+    }
+}
+
+impl OwnAccounts {
+    /// `auth` sets the minimum length and the hashing cost of new passwords.
+    pub fn new(context: IdentityService, authenticator: Authenticator, auth: &AuthConfig) -> Self {
+        Self {
+            context,
+            authenticator,
+            params: Params::new(auth),
+            shortest_password: usize::try_from(auth.shortest_password).unwrap_or(usize::MAX),
+        }
+    }
+
+    /// Whose account it is, if the proof is good.
+    async fn owner(&self, proof: Option<Proof>) -> Result<Owner, Status> {
+        let proof = required(proof, "the proof")?;
+        let client: IpAddr = proof
+            .client_address
+            .parse()
+            .map_err(|_| Status::invalid_argument("the client address is not valid"))?;
+        let password = Secret::new(proof.password);
+        let checked = self
+            .authenticator
+            .authenticate_owner(&proof.address, &password, client);
+        match checked.await {
+            Ok(user) => Ok(Owner {
+                account: user.account,
+                shard: user.shard,
+            }),
+            Err(error) => Err(refusal(&error)),
+        }
+    }
+
+    /// The credential of a password that a user has chosen.
+    pub async fn credential(&self, password: Secret) -> Result<Credential, Status> {
+        if password.expose().chars().count() < self.shortest_password {
+            let why = format!(
+                "a password must have at least {} characters",
+                self.shortest_password
+            );
+            return Err(Status::invalid_argument(why));
+        }
+        let made = self.authenticator.credential_of(password, &self.params);
+        made.await.map_err(|error| match error {
+            CredentialError::Password => Status::invalid_argument(error.to_string()),
+            CredentialError::Busy(_) => Fault::new(FaultKind::Overloaded, error.to_string()).into(),
+            CredentialError::Cost(_) | CredentialError::Random(_) => internal(error),
+        })
+    }
+}
+
+#[tonic::async_trait]
+impl Account for OwnAccounts {
+    async fn set_password(
+        &self,
+        request: Request<SetPasswordRequest>,
+    ) -> Result<Response<SetPasswordResponse>, Status> {
+        let request = request.into_inner();
+        let owner = self.owner(request.proof).await?;
+        let credential = self.credential(Secret::new(request.new_password)).await?;
+        let command = SetCredentialCommand {
+            account: owner.account.get(),
+            credential: Some(credential),
+            revoke_app_passwords: request.revoke_app_passwords,
+            rehash: false,
+        };
+        let shards = &self.context.shards;
+        shards
+            .propose_anywhere(owner.shard, Kind::SetCredential(command))
+            .await?;
+        tracing::info!(account = %owner.account, "a user has changed the password");
+        in_force().await;
+        Ok(Response::new(SetPasswordResponse {}))
+    }
+
+    async fn add_app_password(
+        &self,
+        request: Request<AddAppPasswordRequest>,
+    ) -> Result<Response<AddAppPasswordResponse>, Status> {
+        let request = request.into_inner();
+        let owner = self.owner(request.proof).await?;
+        let password = app_passwords::add(&self.context, owner, &request.name).await?;
+        tracing::info!(account = %owner.account, "a user has made an app password");
+        Ok(Response::new(AddAppPasswordResponse {
+            password: password.expose().to_owned(),
+        }))
+    }
+
+    async fn list_app_passwords(
+        &self,
+        request: Request<ListAppPasswordsRequest>,
+    ) -> Result<Response<ListAppPasswordsResponse>, Status> {
+        let owner = self.owner(request.into_inner().proof).await?;
+        let known = app_passwords::list(&self.context, owner).await?.into_iter();
+        let known = known.map(|known| AppPassword {
+            name: known.name,
+            created_ms: known.created_ms,
+        });
+        Ok(Response::new(ListAppPasswordsResponse {
+            app_passwords: known.collect(),
+        }))
+    }
+
+    async fn revoke_app_password(
+        &self,
+        request: Request<RevokeAppPasswordRequest>,
+    ) -> Result<Response<RevokeAppPasswordResponse>, Status> {
+        let request = request.into_inner();
+        let owner = self.owner(request.proof).await?;
+        app_passwords::revoke(&self.context, owner, &request.name).await?;
+        tracing::info!(account = %owner.account, "a user has revoked an app password");
+        Ok(Response::new(RevokeAppPasswordResponse {}))
+    }
+}

@@ -1,0 +1,51 @@
+//! The store's identity services: passwords, app passwords, web logins and administrators.
+//!
+//! [`account`] and [`web_login`] serve users, and [`administrators`] operators. `logins` throttles
+//! wrong passwords by the rules in `throttle`.
+
+pub mod account;
+pub mod administrators;
+pub mod app_passwords;
+mod logins;
+pub mod rehash;
+mod throttle;
+pub mod web_login;
+
+use std::sync::Arc;
+
+use postino_client::StoreClient;
+use postino_config::ThrottleConfig;
+use postino_proto::store::v1::login_state_server::LoginStateServer;
+use postino_proto::store::v1::logins_server::LoginsServer;
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
+use postino_store_request::add_routes;
+use postino_store_request::router::Router;
+
+use logins::Throttle;
+
+/// The credentials of accounts, from any node.
+#[derive(Clone)]
+pub struct IdentityService {
+    config: Arc<StoreConfig>,
+    shards: Shards,
+    /// Reaches the shards that other nodes lead.
+    everywhere: StoreClient,
+}
+
+impl IdentityService {
+    /// Reads and changes credentials through `shards` and `everywhere`.
+    pub fn new(config: Arc<StoreConfig>, shards: Shards, everywhere: StoreClient) -> Self {
+        Self {
+            config,
+            shards,
+            everywhere,
+        }
+    }
+
+    /// Adds `LoginState` and `Logins`. The admin services add `Administrators`, behind the audit log.
+    pub fn add_routes(&self, router: &mut Router, throttle: &ThrottleConfig) {
+        add_routes!(router, *self => LoginStateServer);
+        add_routes!(router, Throttle::new(self.shards.clone(), throttle) => LoginsServer);
+    }
+}

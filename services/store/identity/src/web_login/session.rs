@@ -1,0 +1,101 @@
+//! The proof that a call comes from an account's owner.
+
+use postino_client::credential::{AuthError, Authenticated};
+use postino_proto::account::v1::SessionProof;
+use postino_proto::store::v1::WebLogins;
+use postino_store_request::accounts::Owner;
+use postino_types::{AccountId, Secret, ShardId};
+use tonic::Status;
+
+use super::stored::{Stored, invalid_token};
+use super::token;
+use crate::account::{OwnAccounts, refusal};
+
+/// A valid session.
+pub(super) struct Session {
+    /// The id of its token.
+    pub(super) id: u64,
+    pub(super) stored: Stored,
+}
+
+impl Session {
+    pub(super) fn account(&self) -> u64 {
+        self.stored.entry.account
+    }
+
+    pub(super) fn owner(&self) -> Owner {
+        Owner {
+            account: AccountId::new(self.account()),
+            shard: ShardId::new(self.stored.entry.shard),
+        }
+    }
+
+    /// Fails if the session has ended since it was checked.
+    pub(super) fn check_in(&self, logins: &WebLogins) -> Result<(), Status> {
+        match logins.tokens.iter().any(|row| row.id == self.id) {
+            true => Ok(()),
+            false => Err(invalid_token()),
+        }
+    }
+
+    /// Ends the account's other sessions.
+    pub(super) fn end_others(&self, logins: &mut WebLogins) {
+        let tokens = &mut logins.tokens;
+        tokens.retain(|row| row.id == self.id || !token::is_session(row));
+    }
+}
+
+impl OwnAccounts {
+    /// Checks the session's token. API tokens cannot change an account.
+    pub(super) async fn session(&self, proof: &SessionProof) -> Result<Session, Status> {
+        let (stored, row) = self.context.holder(&proof.token).await?;
+        match token::is_session(&row) {
+            true => Ok(Session { id: row.id, stored }),
+            false => Err(Status::permission_denied("this needs a session")),
+        }
+    }
+
+    /// Checks the session's token and the account's password.
+    pub(super) async fn session_with_password(
+        &self,
+        proof: &SessionProof,
+    ) -> Result<Session, Status> {
+        let session = self.session(proof).await?;
+        let address = &session.stored.entry.address;
+        let checked = self.first_factor(address, &proof.password, &proof.client_address);
+        match checked.await?.account.get() == session.account() {
+            true => Ok(session),
+            false => Err(refusal(&AuthError::Rejected)),
+        }
+    }
+
+    /// Checks a main password, also while TOTP is on.
+    pub(super) async fn first_factor(
+        &self,
+        login: &str,
+        password: &str,
+        client_address: &str,
+    ) -> Result<Authenticated, Status> {
+        let client = client_address
+            .parse()
+            .map_err(|_| Status::invalid_argument("the client address is not valid"))?;
+        let password = Secret::new(password);
+        let checked = self
+            .authenticator
+            .authenticate_first_factor(login, &password, client);
+        checked.await.map_err(|error| refusal(&error))
+    }
+
+    /// Changes the logins of a session's account, as `IdentityService::change_logins` does.
+    pub(super) async fn change<T: Send>(
+        &self,
+        session: &Session,
+        change: impl Fn(&mut WebLogins) -> Result<T, Status> + Send + Sync,
+    ) -> Result<T, Status> {
+        let change = |_: &Stored, logins: &mut WebLogins| {
+            session.check_in(logins)?;
+            change(logins)
+        };
+        self.context.change_logins(session.account(), change).await
+    }
+}

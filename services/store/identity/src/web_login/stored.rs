@@ -1,0 +1,241 @@
+//! Reading and changing an account's logins from any node, and what other roles see of them.
+
+use postino_clock::now_ms;
+use postino_proto::login::INVALID_TOKEN;
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::login_state_server::LoginState;
+use postino_proto::store::v1::{
+    Account, AccountEntry, AccountState, Credential, GetCredentialRequest, GetCredentialResponse,
+    GetLoginAccountRequest, GetLoginAccountResponse, Grant, LoginToken, SetWebLoginsCommand,
+    WebLogins,
+};
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::broken;
+use postino_store_request::accounts::{self, no_account};
+use postino_store_request::lookup::account_entry;
+use postino_store_state::model::grants;
+use postino_types::ShardId;
+use tonic::{Code, Request, Response, Status};
+
+use super::token;
+use crate::IdentityService;
+
+/// How often a change is tried while other changes get in first.
+const ATTEMPTS: usize = 32;
+/// An argon2id record without its hash, for an account whose own record is an imported one.
+const ARGON2: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA";
+
+/// An active account, as of every acknowledged change.
+pub(crate) struct Stored {
+    pub(crate) entry: AccountEntry,
+    pub(crate) grant: Option<Grant>,
+    /// Without `web`.
+    pub(super) credential: Credential,
+    /// Without expired tokens.
+    pub(super) logins: WebLogins,
+}
+
+/// A password that is set in the same commit as the logins.
+pub(super) struct NewPassword {
+    pub(super) credential: Credential,
+    pub(super) revoke_app_passwords: bool,
+}
+
+pub(super) fn invalid_token() -> Status {
+    Status::unauthenticated(INVALID_TOKEN)
+}
+
+/// A credential for `GetCredential`. With TOTP on, no password matches it, at the usual cost, so
+/// processes of any release accept only app passwords.
+pub fn without_secrets(mut credential: Credential) -> Credential {
+    let logins = credential.web.take();
+    if logins.is_none_or(|logins| logins.totp.is_none()) {
+        return credential;
+    }
+    let own = credential.password_hash.rsplit_once('$');
+    let own = own.filter(|(head, _)| head.starts_with("$argon2id$"));
+    let head = own.map_or(ARGON2, |(head, _)| head);
+    Credential {
+        epoch: credential.epoch,
+        // 32 zero bytes.
+        password_hash: format!("{head}${}", "A".repeat(43)),
+        app_passwords: credential.app_passwords,
+        disabled: credential.disabled,
+        web: Some(Box::default()),
+        ..Credential::default()
+    }
+}
+
+impl IdentityService {
+    /// NOT_FOUND unless the account is active.
+    async fn stored(&self, account: u64) -> Result<Stored, Status> {
+        let request = GetLoginAccountRequest { account };
+        let found = self.everywhere.get_login_account(request).await?;
+        let entry = found.entry;
+        let entry = entry.filter(|entry| entry.state() == AccountState::Active);
+        let entry = entry.ok_or_else(no_account)?;
+        let shard = entry.shard;
+        let account = Some(Account { account, shard });
+        let request = GetCredentialRequest { account };
+        let response = self.everywhere.get_stored_credential(request).await?;
+        let mut credential = response.credential.unwrap_or_default();
+        let mut logins = *credential.web.take().unwrap_or_default();
+        let now_ms = now_ms();
+        logins.tokens.retain(|row| token::is_live(row, now_ms));
+        Ok(Stored {
+            entry,
+            grant: found.grant,
+            credential,
+            logins,
+        })
+    }
+
+    /// A token's account and row. UNAUTHENTICATED unless the token is valid.
+    pub(crate) async fn holder(&self, text: &str) -> Result<(Stored, LoginToken), Status> {
+        let account = token::account_of(text).ok_or_else(invalid_token)?;
+        let stored = match self.stored(account).await {
+            Err(status) if status.code() == Code::NotFound => return Err(invalid_token()),
+            stored => stored?,
+        };
+        let row = token::find(&stored.logins, text, now_ms());
+        let row = row.filter(|_| !stored.credential.disabled).cloned();
+        let row = row.ok_or_else(invalid_token)?;
+        if token::is_use_due(&row, now_ms()) {
+            tokio::spawn(self.clone().record_use_of(account, row.id));
+        }
+        Ok((stored, row))
+    }
+
+    async fn record_use_of(self, account: u64, id: u64) {
+        let now_ms = now_ms();
+        let change = |_: &Stored, logins: &mut WebLogins| {
+            let row = logins.tokens.iter_mut().find(|row| row.id == id);
+            if let Some(row) = row.filter(|row| token::is_use_due(row, now_ms)) {
+                row.used_ms = now_ms;
+            }
+            Ok(())
+        };
+        if let Err(status) = self.change_logins(account, change).await {
+            tracing::debug!(account, %status, "the use of a token was not recorded");
+        }
+    }
+
+    /// Changes an account's logins by compare-and-set; `change` may run several times. What it changes
+    /// is stored even if it returns an error, which is how a wrong code counts.
+    pub(crate) async fn change_logins<T: Send>(
+        &self,
+        account: u64,
+        change: impl Fn(&Stored, &mut WebLogins) -> Result<T, Status> + Send + Sync,
+    ) -> Result<T, Status> {
+        self.change_logins_and_password(account, None, change).await
+    }
+
+    /// The same, and sets the password unless `change` returns an error.
+    pub(super) async fn change_logins_and_password<T: Send>(
+        &self,
+        account: u64,
+        password: Option<&NewPassword>,
+        change: impl Fn(&Stored, &mut WebLogins) -> Result<T, Status> + Send + Sync,
+    ) -> Result<T, Status> {
+        for _ in 0..ATTEMPTS {
+            let stored = self.stored(account).await?;
+            let mut logins = stored.logins.clone();
+            let outcome = change(&stored, &mut logins);
+            let password = password.filter(|_| outcome.is_ok());
+            if logins == stored.logins && password.is_none() {
+                return outcome;
+            }
+            logins.version = fastrand::u64(1..);
+            let command = Kind::SetWebLogins(SetWebLoginsCommand {
+                account,
+                if_epoch: stored.credential.epoch,
+                if_version: stored.logins.version,
+                logins: Some(logins),
+                password: password.map(|new| new.credential.clone()),
+                revoke_app_passwords: password.is_some_and(|new| new.revoke_app_passwords),
+            });
+            let shard = ShardId::new(stored.entry.shard);
+            match self.shards.propose_anywhere(shard, command).await {
+                Ok(_) => return outcome,
+                Err(status) if is_stale(&status) => {}
+                Err(status) => return Err(status),
+            }
+        }
+        let why = "too many concurrent changes of the account's logins";
+        Err(Fault::new(FaultKind::Overloaded, why).into())
+    }
+}
+
+/// Whether the credential has changed or moved since it was read.
+fn is_stale(status: &Status) -> bool {
+    status.code() == Code::AlreadyExists
+        || Fault::of(status).is_some_and(|fault| fault.shard.is_some())
+}
+
+#[tonic::async_trait]
+impl LoginState for IdentityService {
+    async fn get_stored_credential(
+        &self,
+        request: Request<GetCredentialRequest>,
+    ) -> Result<Response<GetCredentialResponse>, Status> {
+        let account = request.into_inner().account;
+        let credential = Some(accounts::credential(&self.shards, account).await?);
+        Ok(Response::new(GetCredentialResponse { credential }))
+    }
+
+    async fn get_login_account(
+        &self,
+        request: Request<GetLoginAccountRequest>,
+    ) -> Result<Response<GetLoginAccountResponse>, Status> {
+        let account = request.into_inner().account;
+        let group = self.shards.replica(ShardId::CONTROL)?;
+        let found = self.shards.read_small(&group, move |snapshot, space| {
+            Ok(GetLoginAccountResponse {
+                entry: account_entry(snapshot, space, account).map_err(broken)?,
+                grant: grants::find(snapshot, space, account).map_err(broken)?,
+            })
+        });
+        found.await.map(Response::new)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::store::v1::{AppPassword, Totp};
+
+    use super::*;
+
+    #[test]
+    fn other_roles_see_no_tokens_and_with_totp_no_password() {
+        let stored = |password_hash: &str, totp| Credential {
+            password_hash: password_hash.to_owned(),
+            has_scram: true,
+            scram_stored_key: "K".into(),
+            import_id: "I".into(),
+            app_passwords: vec![AppPassword::default()],
+            web: Some(Box::new(WebLogins {
+                tokens: vec![LoginToken::default()],
+                totp,
+                ..WebLogins::default()
+            })),
+            ..Credential::default()
+        };
+        let plain = Credential {
+            web: None,
+            ..stored("h", None)
+        };
+        assert_eq!(without_secrets(stored("h", None)), plain);
+        for (hash, head) in [
+            ("$argon2id$v=19$m=8$salt$hash", "$argon2id$v=19$m=8$salt"),
+            ("{SHA512-CRYPT}$6$salt$hash", ARGON2),
+        ] {
+            let hidden = Credential {
+                password_hash: format!("{head}${}", "A".repeat(43)),
+                app_passwords: vec![AppPassword::default()],
+                web: Some(Box::default()),
+                ..Credential::default()
+            };
+            assert_eq!(without_secrets(stored(hash, Some(Totp::default()))), hidden);
+        }
+    }
+}

@@ -1,0 +1,486 @@
+//! Messages: changing, filing and removing them. A request for many messages becomes several
+//! commands, so that no command holds a shard up for long.
+
+use bytes::Bytes;
+use postino_proto::mail::v1::TraceContext;
+use postino_proto::store::v1::append_request::Step as AppendStep;
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::deliver_request::Step as DeliverStep;
+use postino_proto::store::v1::open_mailbox_request::Which;
+use postino_proto::store::v1::*;
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_db::Family;
+use postino_store_raft::Group;
+use postino_store_request::accounts::{self, no_mailbox, read_account_small, standing};
+use postino_store_request::intake::Intake;
+use postino_store_request::{convert, required};
+use postino_store_state::apply;
+use postino_store_state::model::Rows;
+use postino_store_state::model::mailbox::{self, MailboxRow};
+use postino_store_state::model::spool::{self, LetterRow};
+use postino_telemetry::propagate;
+use postino_types::QueueId;
+use prost::Message;
+use tonic::{Status, Streaming};
+
+use super::MailboxService;
+use super::steps::{Chain, Steps};
+
+impl MailboxService {
+    pub(crate) async fn flags(
+        &self,
+        request: StoreFlagsRequest,
+    ) -> Result<StoreFlagsResponse, Status> {
+        let (group, account) = accounts::of(&self.shards, request.account)?;
+        let keywords = convert::keywords(&request.keywords)?;
+        let which = Which::Mailbox(request.mailbox);
+        let keywords = self.spelled(&group, account, which, keywords).await?;
+        let command = StoreFlagsCommand {
+            account,
+            mailbox: request.mailbox,
+            uids: convert::uid_ranges(request.uids),
+            operation: request.operation,
+            system_flags: request.system_flags,
+            keywords,
+            unchanged_since: request.unchanged_since,
+            limit: self.config.messages_page,
+        };
+        // Programs set \Seen again and again: what is so already costs no commit.
+        let looked = command.clone();
+        let unchanged =
+            read_account_small(&self.shards, &group, account, move |snapshot, space| {
+                apply::unchanged_flags(snapshot, space, &looked).map_err(broken)
+            });
+        if let Some(answer) = unchanged.await? {
+            return Ok(StoreFlagsResponse {
+                messages: answer.messages,
+                modified: Vec::new(),
+                highest_mod_seq: answer.highest_mod_seq,
+                previous_mod_seq: answer.previous_mod_seq,
+            });
+        }
+        self.to_the_end(&group, |steps| store_flags(steps, command))
+            .await
+    }
+
+    pub(crate) async fn copy(
+        &self,
+        request: CopyMessagesRequest,
+    ) -> Result<CopyMessagesResponse, Status> {
+        let (group, account) = accounts::of(&self.shards, request.account)?;
+        let command = TransferCommand {
+            account,
+            mailbox: request.mailbox,
+            uids: convert::uid_ranges(request.uids),
+            target: convert::mailbox_name(&request.target)?,
+            mode: TransferMode::Copy.into(),
+            limit: self.config.messages_page,
+        };
+        let answer = self.transfer(&group, command).await?;
+        Ok(CopyMessagesResponse {
+            target_uid_validity: answer.target_uid_validity,
+            copied: answer.pairs,
+            highest_mod_seq: Some(answer.highest_mod_seq),
+        })
+    }
+
+    pub(crate) async fn shift(
+        &self,
+        request: MoveMessagesRequest,
+    ) -> Result<MoveMessagesResponse, Status> {
+        let (group, account) = accounts::of(&self.shards, request.account)?;
+        let command = TransferCommand {
+            account,
+            mailbox: request.mailbox,
+            uids: convert::uid_ranges(request.uids),
+            target: convert::mailbox_name(&request.target)?,
+            mode: TransferMode::Move.into(),
+            limit: self.config.messages_page,
+        };
+        let answer = self.transfer(&group, command).await?;
+        Ok(MoveMessagesResponse {
+            target_uid_validity: answer.target_uid_validity,
+            moved: answer.pairs,
+            previous_mod_seq: answer.previous_mod_seq,
+            highest_mod_seq: answer.highest_mod_seq,
+        })
+    }
+
+    async fn transfer(
+        &self,
+        group: &Group,
+        mut command: TransferCommand,
+    ) -> Result<TransferAnswer, Status> {
+        // Messages that are put into the same mailbox must not be copied again.
+        if let Some(last) = command.uids.last()
+            && last.last == u32::MAX
+        {
+            self.bound_uids(group, &mut command).await?;
+        }
+        self.to_the_end(group, |steps| transfer(steps, command))
+            .await
+    }
+
+    /// Ends an open range at the last UID that there is.
+    async fn bound_uids(&self, group: &Group, command: &mut TransferCommand) -> Result<(), Status> {
+        let row = self
+            .mailbox_row(group, command.account, command.mailbox)
+            .await?;
+        for range in &mut command.uids {
+            range.last = range.last.min(row.uid_next.saturating_sub(1));
+        }
+        command.uids.retain(|range| range.first <= range.last);
+        Ok(())
+    }
+
+    async fn mailbox_row(
+        &self,
+        group: &Group,
+        account: u64,
+        id: u64,
+    ) -> Result<MailboxRow, Status> {
+        let row = read_account_small(&self.shards, group, account, move |snapshot, space| {
+            mailbox::find(snapshot, space, account, id).map_err(broken)
+        });
+        row.await?.ok_or_else(no_mailbox)
+    }
+
+    pub(crate) async fn remove(&self, request: ExpungeRequest) -> Result<ExpungeResponse, Status> {
+        let (group, account) = accounts::of(&self.shards, request.account)?;
+        // Without UIDs, all \Deleted messages are meant; with UIDs that are none, no message is.
+        let none = !request.uids.is_empty();
+        let command = ExpungeCommand {
+            account,
+            mailbox: request.mailbox,
+            uids: convert::uid_ranges(request.uids),
+            ignore_deleted_flag: request.ignore_deleted_flag,
+            limit: self.config.messages_page,
+        };
+        if none && command.uids.is_empty() {
+            return Err(Status::invalid_argument("the UIDs are not valid"));
+        }
+        // Programs CLOSE again and again: where no message is \Deleted, that costs no commit.
+        if !command.ignore_deleted_flag {
+            let row = self.mailbox_row(&group, account, command.mailbox).await?;
+            if row.deleted == 0 {
+                return Ok(ExpungeResponse {
+                    expunged: Vec::new(),
+                    highest_mod_seq: row.highest_mod_seq,
+                    previous_mod_seq: Some(row.highest_mod_seq),
+                });
+            }
+        }
+        let change = |mut steps: Steps| async move { expunge(&mut steps, command).await };
+        self.to_the_end(&group, change).await
+    }
+
+    pub(crate) async fn append_message(
+        &self,
+        mut steps: Streaming<AppendRequest>,
+    ) -> Result<AppendResponse, Status> {
+        let _work = self.work.begin();
+        let Some(AppendStep::Begin(begin)) = steps.message().await?.and_then(|step| step.step)
+        else {
+            return Err(Status::invalid_argument("an append starts with begin"));
+        };
+        let (group, account) = accounts::of(&self.shards, begin.account)?;
+        let mailbox = convert::mailbox_name(&begin.mailbox)?;
+        convert::upload_id(&begin.upload_id)?;
+        self.check_append(&group, account, mailbox.clone(), &begin)
+            .await?;
+        let mut intake = Intake::new(
+            &self.uploads,
+            group.clone(),
+            &format!("p{account}.{}", begin.upload_id),
+        )
+        .of(Some(account));
+        let finish = loop {
+            match steps.message().await?.and_then(|request| request.step) {
+                Some(AppendStep::Chunk(chunk)) => intake.push(chunk).await?,
+                Some(AppendStep::Finish(finish)) => break finish,
+                Some(AppendStep::Begin(_)) => {
+                    return Err(Status::invalid_argument("a second begin"));
+                }
+                None => return Err(Status::cancelled("the message ended without finish")),
+            }
+        };
+        if intake.octets() != begin.size {
+            return Err(Status::invalid_argument(
+                "the message size differs from the announced size",
+            ));
+        }
+        let email = required(finish.email, "the email")?;
+        let keywords = convert::keywords(&finish.keywords)?;
+        let which = Which::Name(mailbox.clone());
+        let keywords = self.spelled(&group, account, which, keywords).await?;
+        let taken = intake.finish(Bytes::new()).await?;
+        let command = AppendCommand {
+            account,
+            mailbox,
+            upload_id: begin.upload_id,
+            system_flags: finish.system_flags,
+            keywords,
+            internal_date_ms: finish.internal_date_ms,
+            internal_date_offset: finish.internal_date_offset,
+            email_size: email.size,
+            email: email.encode_to_vec().into(),
+            body: Some(taken.source),
+        };
+        let command = match finish.origin {
+            None => Kind::Append(command),
+            origin => Kind::AppendImported(AppendImportedCommand {
+                append: Some(command),
+                origin,
+                after_upload_id: String::new(),
+            }),
+        };
+        let committed = self.shards.propose_following(&group, command, taken.body);
+        match committed.await?.answer {
+            Answer::Appended(appended) => Ok(appended),
+            answer => unexpected(&answer),
+        }
+    }
+
+    /// Refuses what apply would refuse, before the octets come.
+    async fn check_append(
+        &self,
+        group: &Group,
+        id: u64,
+        name: String,
+        begin: &AppendBegin,
+    ) -> Result<(), Status> {
+        let (size, upload_id) = (begin.size, begin.upload_id.clone());
+        if size > self.config.message_limit.get() {
+            return Err(Fault::new(FaultKind::TooBig, "the message is over the size limit").into());
+        }
+        let check = self.shards.read_small(group, move |snapshot, space| {
+            let account = standing(snapshot, space, id)?;
+            // A repeated append gets its answer again, whatever has changed since: the quota may be used
+            // up by this very message.
+            let key = spool::appended(space, id, &upload_id);
+            let mark = snapshot.get(Family::Dedupe, key).map_err(broken)?;
+            if mark.is_some() {
+                return Ok(());
+            }
+            let mailbox = mailbox::find_named(snapshot, space, id, &name).map_err(broken)?;
+            mailbox.ok_or_else(no_mailbox)?;
+            match account.has_room(size, 1) {
+                true => Ok(()),
+                false => {
+                    let message = "the account is over quota";
+                    Err(Fault::new(FaultKind::OverQuota, message).into())
+                }
+            }
+        });
+        check.await
+    }
+
+    pub(crate) async fn deliver_letter(
+        &self,
+        mut steps: Streaming<DeliverRequest>,
+    ) -> Result<DeliverResponse, Status> {
+        let _work = self.work.begin();
+        let Some(DeliverStep::Begin(begin)) = steps.message().await?.and_then(|step| step.step)
+        else {
+            return Err(Status::invalid_argument("a delivery starts with begin"));
+        };
+        let group = self.shards.mail(begin.shard)?;
+        let id = convert::queue_id(&begin.queue_id)?;
+        let email = required(begin.email, "the email")?;
+        let span = tracing::Span::current();
+        span.record("mail.queue_id", tracing::field::display(id));
+        span.record("email.message_id", email.message_id.as_str());
+        // A letter of this very shard is here already.
+        let spooled = id.shard() == group.shard() && self.is_spooled(&group, id).await?;
+        let intake = Intake::new(&self.uploads, group.clone(), &format!("d{id}"));
+        let account = match begin.targets.as_slice() {
+            [target] => Some(target.account),
+            _ => None,
+        };
+        let mut intake = intake.accepted(begin.size).of(account);
+        loop {
+            match steps.message().await?.and_then(|request| request.step) {
+                Some(DeliverStep::Chunk(_)) if spooled => {}
+                Some(DeliverStep::Chunk(chunk)) => intake.push(chunk).await?,
+                Some(DeliverStep::Finish(_)) => break,
+                Some(DeliverStep::Begin(_)) => {
+                    return Err(Status::invalid_argument("a second begin"));
+                }
+                None => return Err(Status::cancelled("the message ended without finish")),
+            }
+        }
+        let (source, mut body) = match spooled {
+            true => {
+                let source = BodySource {
+                    spooled_queue_id: id.to_string(),
+                    ..BodySource::default()
+                };
+                (source, None)
+            }
+            false if intake.octets() != begin.size => {
+                return Err(Status::invalid_argument("the message is missing data"));
+            }
+            false => {
+                let taken = intake.finish(Bytes::new()).await?;
+                (taken.source, taken.body)
+            }
+        };
+        let wanted = begin.targets.len();
+        let mut command = DeliverCommand {
+            queue_id: id.to_string(),
+            targets: begin.targets,
+            email_size: email.size,
+            email: email.encode_to_vec().into(),
+            body: Some(source),
+            trace: current_trace(),
+        };
+        self.filter
+            .filter_delivered((group.shard(), id), begin.size, &mut command, &mut body)
+            .await?;
+        let committed = self.shards.propose(&group, Kind::Deliver(command), body);
+        let is_settled = |result: &&DeliverResult| result.status() != DeliverStatus::Unspecified;
+        match committed.await?.answer {
+            Answer::Delivered(done) if done.results.iter().filter(is_settled).count() < wanted => {
+                let why = "the scripts of some recipients have yet to run; try again";
+                Err(Fault::new(FaultKind::Overloaded, why).into())
+            }
+            Answer::Delivered(delivered) => Ok(delivered),
+            answer => unexpected(&answer),
+        }
+    }
+
+    async fn is_spooled(&self, group: &Group, id: QueueId) -> Result<bool, Status> {
+        let row = self.shards.read(group, move |snapshot, space| {
+            let key = spool::letter(space, &id);
+            snapshot
+                .row::<LetterRow>(Family::Spool, key)
+                .map_err(broken)
+        });
+        Ok(row.await?.is_some())
+    }
+}
+
+async fn store_flags(
+    mut steps: Steps,
+    mut command: StoreFlagsCommand,
+) -> Result<StoreFlagsResponse, Status> {
+    let mut response = StoreFlagsResponse::default();
+    let mut chain = Chain::default();
+    loop {
+        let answer = match steps.next(Kind::StoreFlags(command.clone())).await? {
+            Answer::Flags(answer) => answer,
+            answer => return unexpected(&answer),
+        };
+        response.messages.extend(answer.messages);
+        response.modified.extend(answer.modified);
+        response.previous_mod_seq = chain.add(answer.previous_mod_seq, answer.highest_mod_seq);
+        response.highest_mod_seq = answer.highest_mod_seq;
+        if answer.next_uid == 0 {
+            return Ok(response);
+        }
+        command.uids = convert::from_uid(&command.uids, answer.next_uid);
+    }
+}
+
+/// Copies or moves, a page at a time. A COPY that fails midway takes back what it did
+/// (RFC 3501 section 6.4.7); a MOVE need not (RFC 6851 section 3.3).
+async fn transfer(
+    mut steps: Steps,
+    mut command: TransferCommand,
+) -> Result<TransferAnswer, Status> {
+    let mut whole = TransferAnswer::default();
+    let mut chain = Chain::default();
+    loop {
+        let answer = match steps.next(Kind::Transfer(command.clone())).await {
+            Ok(Answer::Transferred(answer)) => answer,
+            Ok(answer) => return unexpected(&answer),
+            Err(status) => {
+                if command.mode() == TransferMode::Copy && !whole.pairs.is_empty() {
+                    // What it could not take back, nobody may do once more.
+                    let unknown = |why: Status| Fault::new(FaultKind::Unknown, why.message());
+                    let taken_back = take_back(steps, &command, &whole).await;
+                    taken_back.map_err(unknown)?;
+                }
+                return Err(status);
+            }
+        };
+        whole.target_uid_validity = answer.target_uid_validity;
+        whole.highest_mod_seq = answer.highest_mod_seq;
+        whole.previous_mod_seq = chain.add(answer.previous_mod_seq, answer.highest_mod_seq);
+        whole.pairs.extend(answer.pairs);
+        if answer.next_uid == 0 {
+            return Ok(whole);
+        }
+        command.uids = convert::from_uid(&command.uids, answer.next_uid);
+    }
+}
+
+async fn take_back(
+    mut steps: Steps,
+    command: &TransferCommand,
+    done: &TransferAnswer,
+) -> Result<(), Status> {
+    let (account, validity) = (command.account, done.target_uid_validity);
+    // By its UIDVALIDITY, which no other has: it may have another name by now.
+    let id = steps.read(move |snapshot, space| {
+        let mailboxes = mailbox::all(snapshot, space, account).map_err(broken)?;
+        let mut mailboxes = mailboxes.into_iter();
+        let target = mailboxes.find(|(_, row)| row.uid_validity == validity);
+        Ok(target.map(|(id, _)| id))
+    });
+    let Some(mailbox) = id.await? else {
+        return Ok(());
+    };
+    let uid = |pair: &UidPair| UidRange {
+        first: pair.target,
+        last: pair.target,
+    };
+    let command = ExpungeCommand {
+        account,
+        mailbox,
+        uids: convert::uid_ranges(done.pairs.iter().map(uid).collect()),
+        ignore_deleted_flag: true,
+        limit: command.limit,
+    };
+    steps.renew();
+    expunge(&mut steps, command).await.map(drop)
+}
+
+async fn expunge(
+    steps: &mut Steps,
+    mut command: ExpungeCommand,
+) -> Result<ExpungeResponse, Status> {
+    let mut response = ExpungeResponse::default();
+    let mut chain = Chain::default();
+    loop {
+        let answer = match steps.next(Kind::Expunge(command.clone())).await? {
+            Answer::Expunged(answer) => answer,
+            answer => return unexpected(&answer),
+        };
+        response.expunged.extend(answer.expunged);
+        response.previous_mod_seq = chain.add(answer.previous_mod_seq, answer.highest_mod_seq);
+        response.highest_mod_seq = answer.highest_mod_seq;
+        if answer.next_uid == 0 {
+            return Ok(response);
+        }
+        if command.uids.is_empty() {
+            command.uids.push(UidRange {
+                first: 1,
+                last: u32::MAX,
+            });
+        }
+        command.uids = convert::from_uid(&command.uids, answer.next_uid);
+    }
+}
+
+/// The trace of the call that is being served, encoded; empty if it is not traced.
+fn current_trace() -> Bytes {
+    let (traceparent, tracestate) = propagate::to_record();
+    let trace = TraceContext {
+        traceparent,
+        tracestate,
+    };
+    trace.encode_to_vec().into()
+}

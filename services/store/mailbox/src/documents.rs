@@ -1,0 +1,77 @@
+//! `Documents`: small values of one account.
+
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::documents_server::Documents;
+use postino_proto::store::v1::{
+    DocumentKind, DocumentWrite, GetDocumentsRequest, GetDocumentsResponse, WriteDocumentsCommand,
+    WriteDocumentsRequest, WriteDocumentsResponse,
+};
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_request::accounts::{self, read_account};
+use postino_store_state::model::documents;
+use prost::Message;
+use tonic::{Request, Response, Status};
+
+use super::MailboxService;
+
+/// Ids of one read.
+const MAX_IDS: usize = 1000;
+/// Bytes of one write request.
+const MAX_WRITE: usize = 512 << 10;
+
+#[tonic::async_trait]
+impl Documents for MailboxService {
+    async fn get_documents(
+        &self,
+        request: Request<GetDocumentsRequest>,
+    ) -> Result<Response<GetDocumentsResponse>, Status> {
+        let request = request.into_inner();
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
+        if request.ids.len() > MAX_IDS {
+            let why = format!("a request may name at most {MAX_IDS} documents");
+            return Err(Status::invalid_argument(why));
+        }
+        let read = read_account(&self.shards, &group, account, move |snapshot, space| {
+            let kind = request.kind();
+            let find = |id: &String| documents::find(snapshot, space, account, kind, id);
+            let found = match request.all {
+                true => documents::list(snapshot, space, account, kind),
+                false => {
+                    let found = request.ids.iter().map(find);
+                    found.filter_map(Result::transpose).collect()
+                }
+            };
+            Ok(GetDocumentsResponse {
+                documents: found.map_err(broken)?,
+                states: documents::states(snapshot, space, account).map_err(broken)?,
+            })
+        });
+        read.await.map(Response::new)
+    }
+
+    async fn write_documents(
+        &self,
+        request: Request<WriteDocumentsRequest>,
+    ) -> Result<Response<WriteDocumentsResponse>, Status> {
+        let request = request.into_inner();
+        let (group, account) = accounts::of(&self.shards, request.account)?;
+        if request.encoded_len() > MAX_WRITE {
+            return Err(Fault::new(FaultKind::TooBig, "the documents are too large").into());
+        }
+        let is_valid = |write: &DocumentWrite| {
+            write.kind() != DocumentKind::Unspecified && (1..=255).contains(&write.id.len())
+        };
+        if !request.writes.iter().all(is_valid) {
+            let why = "a document needs a kind, and an id of 1 to 255 bytes";
+            return Err(Status::invalid_argument(why));
+        }
+        let writes = request.writes;
+        let command = Kind::WriteDocuments(WriteDocumentsCommand { account, writes });
+        match self.shards.propose(&group, command, None).await?.answer {
+            Answer::Documents(response) => Ok(Response::new(response)),
+            answer => unexpected(&answer),
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! `MailImport`: batches of messages, and mailboxes that keep the UIDs of another server.
+
+use bytes::Bytes;
+use futures::future::join_all;
+use futures::{StreamExt, stream};
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::mail_import_server::MailImport;
+use postino_proto::store::v1::open_mailbox_request::Which;
+use postino_proto::store::v1::*;
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::unexpected;
+use postino_store_raft::Group;
+use postino_store_request::intake::Intake;
+use postino_store_request::{accounts, convert, required};
+use prost::Message;
+use tonic::{Code, Request, Response, Status};
+
+use super::MailboxService;
+
+/// Most messages that are proposed at once.
+const WINDOW: usize = 256;
+/// Messages of a batch that are prepared at once; those over `inline_limit` wait for their upload.
+const UPLOADS: usize = 8;
+
+/// A message that is ready to be proposed. Each has a command of its own, so that its body is read and
+/// freed alone; Raft puts the commands of a window into few entries.
+struct Prepared {
+    /// Its index in the batch.
+    place: usize,
+    append: AppendCommand,
+    origin: Option<MessageOrigin>,
+    body: Option<Bytes>,
+}
+
+#[tonic::async_trait]
+impl MailImport for MailboxService {
+    async fn import_mailbox(
+        &self,
+        request: Request<ImportMailboxRequest>,
+    ) -> Result<Response<ImportMailboxResponse>, Status> {
+        let request = request.into_inner();
+        let (group, account) = accounts::of(&self.shards, request.account)?;
+        let command = Kind::ImportMailbox(ImportMailboxCommand {
+            account,
+            name: convert::mailbox_name(&request.name)?,
+            uid_validity: request.uid_validity,
+            uid_next: request.uid_next,
+            finish: request.finish,
+        });
+        if request.uid_validity == 0 {
+            self.shards.check_level(group.shard(), &command)?;
+            return Ok(Response::new(ImportMailboxResponse::default()));
+        }
+        match self.shards.propose(&group, command, None).await?.answer {
+            Answer::ImportedMailbox(answer) => Ok(Response::new(answer)),
+            answer => unexpected(&answer),
+        }
+    }
+
+    async fn append_batch(
+        &self,
+        request: Request<AppendBatchRequest>,
+    ) -> Result<Response<AppendBatchResponse>, Status> {
+        let _work = self.work.begin();
+        let request = request.into_inner();
+        let (group, account) = accounts::of(&self.shards, request.account)?;
+        let mailbox = convert::mailbox_name(&request.mailbox)?;
+        let mut results = vec![BatchResult::default(); request.messages.len()];
+        let mut preparing = Vec::new();
+        for (place, message) in request.messages.into_iter().enumerate() {
+            preparing.push(self.prepare_import(&group, account, &mailbox, place, message));
+        }
+        let outcomes: Vec<_> = stream::iter(preparing).buffered(UPLOADS).collect().await;
+        let mut prepared = Vec::new();
+        for (result, outcome) in results.iter_mut().zip(outcomes) {
+            match outcome {
+                Ok(message) => prepared.push(message),
+                Err(status) => result.rejection = rejection(status)?,
+            }
+        }
+        self.propose_in_order(&group, &prepared, &mut results)
+            .await?;
+        Ok(Response::new(AppendBatchResponse { results }))
+    }
+}
+
+impl MailboxService {
+    async fn prepare_import(
+        &self,
+        group: &Group,
+        account: u64,
+        mailbox: &str,
+        place: usize,
+        message: BatchMessage,
+    ) -> Result<Prepared, Status> {
+        convert::upload_id(&message.upload_id)?;
+        let finish = required(message.finish, "the message's attributes")?;
+        let email = required(finish.email, "the email")?;
+        let keywords = convert::keywords(&finish.keywords)?;
+        let which = Which::Name(mailbox.to_owned());
+        let keywords = self.spelled(group, account, which, keywords).await?;
+        let upload_id = format!("p{account}.{}", message.upload_id);
+        let mut intake = Intake::new(&self.uploads, group.clone(), &upload_id).of(Some(account));
+        intake.push(message.content).await?;
+        let taken = intake.finish(Bytes::new()).await?;
+        let append = AppendCommand {
+            account,
+            mailbox: mailbox.to_owned(),
+            upload_id: message.upload_id,
+            system_flags: finish.system_flags,
+            keywords,
+            internal_date_ms: finish.internal_date_ms,
+            internal_date_offset: finish.internal_date_offset,
+            email_size: email.size,
+            email: email.encode_to_vec().into(),
+            body: Some(taken.source),
+        };
+        Ok(Prepared {
+            place,
+            append,
+            origin: finish.origin,
+            body: taken.body,
+        })
+    }
+
+    /// Proposes a window at a time. Each command names the one before it, so all that follow a failure
+    /// are refused, and are proposed again in a smaller window.
+    async fn propose_in_order(
+        &self,
+        group: &Group,
+        mut rest: &[Prepared],
+        results: &mut [BatchResult],
+    ) -> Result<(), Status> {
+        let mut size = WINDOW;
+        while !rest.is_empty() {
+            let window = &rest[..size.min(rest.len())];
+            let mut proposals = Vec::with_capacity(window.len());
+            let mut previous = "";
+            for message in window {
+                let command = Kind::AppendImported(AppendImportedCommand {
+                    append: Some(message.append.clone()),
+                    origin: message.origin.clone(),
+                    after_upload_id: previous.to_owned(),
+                });
+                proposals.push(self.shards.propose(group, command, message.body.clone()));
+                previous = &message.append.upload_id;
+            }
+            let mut done = 0;
+            for outcome in join_all(proposals).await {
+                let result = &mut results[window[done].place];
+                match outcome.map(|committed| committed.answer) {
+                    Ok(Answer::Appended(appended)) => result.uid = appended.uid,
+                    Ok(answer) => return unexpected(&answer),
+                    Err(_) if done > 0 => break,
+                    Err(status) => {
+                        result.rejection = rejection(status)?;
+                        done = 1;
+                        break;
+                    }
+                }
+                done += 1;
+            }
+            size = match done == window.len() {
+                true => WINDOW.min(2 * size),
+                false => done,
+            };
+            rest = &rest[done..];
+        }
+        Ok(())
+    }
+}
+
+/// Why one message is rejected; an error if the failure is not that message's.
+fn rejection(status: Status) -> Result<String, Status> {
+    let is_own = match Fault::of(&status) {
+        Some(fault) => matches!(
+            fault.kind,
+            FaultKind::OverQuota | FaultKind::TooBig | FaultKind::Limit
+        ),
+        None => status.code() == Code::InvalidArgument,
+    };
+    match is_own {
+        true => Ok(status.message().to_owned()),
+        false => Err(status),
+    }
+}

@@ -1,0 +1,91 @@
+//! The store's mailbox services, for delivery, IMAP, POP3 and JMAP.
+//!
+//! `mailstore` serves delivery and IMAP's changes, `reads` IMAP's reads, and `catalog`, `blobs` and
+//! `documents` JMAP. `local` serves clients in the same process without gRPC.
+
+mod append_all;
+mod blobs;
+mod catalog;
+mod change;
+mod details;
+mod documents;
+mod import;
+mod keywords;
+mod local;
+mod mailboxes;
+mod mailstore;
+mod messages;
+mod reads;
+mod steps;
+mod watch;
+
+use std::sync::Arc;
+
+use postino_proto::store::v1::blobs_server::BlobsServer;
+use postino_proto::store::v1::catalog_server::CatalogServer;
+use postino_proto::store::v1::documents_server::DocumentsServer;
+use postino_proto::store::v1::mail_append_server::MailAppendServer;
+use postino_proto::store::v1::mail_import_server::MailImportServer;
+use postino_proto::store::v1::mail_store_server::MailStoreServer;
+use postino_proto::store::v1::mailbox_details_server::MailboxDetailsServer;
+use postino_proto::store::v1::mailbox_reads_server::MailboxReadsServer;
+use postino_store_cluster::config::StoreConfig;
+use postino_store_cluster::shards::Shards;
+use postino_store_filter::FilterService;
+use postino_store_request::add_routes;
+use postino_store_request::router::Router;
+use postino_store_request::uploads::Uploads;
+use postino_store_request::work::Work;
+use postino_store_state::notify::Notifier;
+use tokio::sync::{Notify, Semaphore};
+
+use watch::Maildrops;
+
+/// The mailbox services of a node. Clones share their state.
+#[derive(Clone)]
+pub struct MailboxService {
+    config: Arc<StoreConfig>,
+    shards: Shards,
+    notifier: Arc<Notifier>,
+    reaper: Arc<Notify>,
+    maildrops: Arc<Maildrops>,
+    /// One permit for each stream that follows an account.
+    watches: Arc<Semaphore>,
+    uploads: Uploads,
+    work: Work,
+    filter: FilterService,
+}
+
+impl MailboxService {
+    /// `reaper` is notified after a mailbox is deleted. `filter` runs the scripts of a delivery.
+    pub fn new(
+        config: Arc<StoreConfig>,
+        shards: Shards,
+        notifier: Arc<Notifier>,
+        reaper: Arc<Notify>,
+        uploads: Uploads,
+        work: Work,
+        filter: FilterService,
+    ) -> Self {
+        let watches = usize::try_from(config.watch_limit).unwrap_or(usize::MAX);
+        let watches = Arc::new(Semaphore::new(watches.min(Semaphore::MAX_PERMITS)));
+        Self {
+            config,
+            shards,
+            notifier,
+            reaper,
+            maildrops: Arc::default(),
+            watches,
+            uploads,
+            work,
+            filter,
+        }
+    }
+
+    /// Adds the services that deliver, read and change the mail of accounts.
+    pub fn add_routes(&self, router: &mut Router) {
+        add_routes!(router, *self => MailStoreServer, MailboxReadsServer, MailboxDetailsServer);
+        add_routes!(router, *self => MailAppendServer, MailImportServer);
+        add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer);
+    }
+}

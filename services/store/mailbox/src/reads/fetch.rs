@@ -1,0 +1,178 @@
+//! `Fetch`: pages of changes, then pages of messages. Each page has its own snapshot, so a slow
+//! client holds none.
+
+use std::sync::Arc;
+
+use postino_proto::store::v1::{FetchPage, FetchRequest, MailboxChanges};
+use postino_proto::uid_set;
+use postino_store_cluster::shards::{broken, check_reach};
+use postino_store_db::{DbError, Snapshot, Space};
+use postino_store_raft::Group;
+use postino_store_request::accounts::{self, check_standing, no_mailbox};
+use postino_store_request::pages::{self, End, Pages};
+use postino_store_state::model::{Flow, account};
+use roaring::RoaringBitmap;
+use tonic::Status;
+
+use super::changes::{self, After};
+use super::emails::{self, Parts};
+use super::rows::{Mailbox, RowPage};
+use crate::MailboxService;
+
+/// A request for more messages than this goes to a blocking thread at once.
+const FEW: u64 = 32;
+
+/// A checked request whose read barrier has passed.
+struct Fetch {
+    group: Group,
+    /// The index of the barrier.
+    index: u64,
+    account: u64,
+    mailbox: u64,
+    /// `None`: all messages.
+    wanted: Option<RoaringBitmap>,
+    parts: Parts,
+}
+
+/// Where a page starts.
+#[derive(Clone, Copy)]
+enum Cursor {
+    Changes { since: u64, after: After },
+    Messages { from: u32 },
+}
+
+pub(crate) async fn pages(
+    context: &MailboxService,
+    request: FetchRequest,
+) -> Result<Pages<FetchPage>, Status> {
+    let (group, account) = accounts::readable(&context.shards, request.account)?;
+    let wanted = (!request.all_uids).then(|| uid_set::decode(&request.uids));
+    let wanted = wanted.transpose();
+    let wanted = wanted.map_err(|error| Status::invalid_argument(error.to_string()))?;
+    let is_small = wanted.as_ref().is_some_and(|uids| uids.len() <= FEW);
+    let (shards, shard) = (&context.shards, group.shard());
+    let fetch = Arc::new(Fetch {
+        index: shards.barrier(&group).await?,
+        group,
+        account,
+        mailbox: request.mailbox,
+        wanted,
+        parts: Parts::of(&request),
+    });
+    let start = match request.changes_since {
+        Some(since) => Cursor::Changes {
+            since,
+            after: changes::start(since),
+        },
+        None => Cursor::Messages { from: 1 },
+    };
+    // The first page is read before the call is answered, so that its error is the call's.
+    let first = Arc::clone(&fetch);
+    let first = move |snapshot: &Snapshot<'_>, space: Space| first.read(snapshot, space, start);
+    let (first, mut next) = match is_small {
+        true => shards.look_small(shard, first).await?,
+        false => shards.look(shard, first).await?,
+    };
+    if next.is_none() {
+        return Ok(pages::one(first));
+    }
+    let shards = shards.clone();
+    Ok(pages::stream(move |pages| async move {
+        pages.send(first).await?;
+        // One page waits in the channel while the next is read.
+        while let Some(cursor) = next {
+            let fetch = Arc::clone(&fetch);
+            let read = shards.look(shard, move |snapshot, space| {
+                fetch.read(snapshot, space, cursor)
+            });
+            let (page, following) = read.await?;
+            pages.send(page).await?;
+            next = following;
+        }
+        Ok::<(), End>(())
+    }))
+}
+
+impl Fetch {
+    /// One page, and where the next starts.
+    fn read(
+        &self,
+        snapshot: &Snapshot<'_>,
+        space: Space,
+        cursor: Cursor,
+    ) -> Result<(FetchPage, Option<Cursor>), Status> {
+        check_reach(&self.group, snapshot, space, self.index)?;
+        check_standing(account::standing(snapshot, space, self.account).map_err(broken)?)?;
+        let mailbox = Mailbox::find(snapshot, space, self.account, self.mailbox).map_err(broken)?;
+        match (mailbox, cursor) {
+            (Some(mailbox), Cursor::Changes { since, after }) => {
+                self.changes(&mailbox, since, after).map_err(broken)
+            }
+            (Some(mailbox), Cursor::Messages { from }) => {
+                self.messages(&mailbox, from).map_err(broken)
+            }
+            (None, Cursor::Changes { .. }) => Ok((gone(), None)),
+            (None, Cursor::Messages { .. }) => Err(no_mailbox()),
+        }
+    }
+
+    /// A page of changes. The last one also has the first messages.
+    fn changes(
+        &self,
+        mailbox: &Mailbox<'_>,
+        since: u64,
+        after: After,
+    ) -> Result<(FetchPage, Option<Cursor>), DbError> {
+        let (changes, more) = changes::page(mailbox, since, after)?;
+        let (mut page, next) = match more {
+            Some(after) => (FetchPage::default(), Some(Cursor::Changes { since, after })),
+            None => self.messages(mailbox, 1)?,
+        };
+        page.changes = Some(changes);
+        Ok((page, next))
+    }
+
+    fn messages(
+        &self,
+        mailbox: &Mailbox<'_>,
+        from: u32,
+    ) -> Result<(FetchPage, Option<Cursor>), DbError> {
+        let wanted = self.wanted.as_ref();
+        let (page, next) = match self.parts.is_empty() {
+            true => row_page(mailbox, wanted, from)?,
+            false => emails::page(mailbox, wanted, from, self.parts)?,
+        };
+        Ok((page, next.map(|from| Cursor::Messages { from })))
+    }
+}
+
+fn row_page(
+    mailbox: &Mailbox<'_>,
+    wanted: Option<&RoaringBitmap>,
+    from: u32,
+) -> Result<(FetchPage, Option<u32>), DbError> {
+    let mut rows = RowPage::new(&mailbox.row);
+    let next = mailbox.visit(wanted, from, |uid, row| {
+        if rows.is_full() {
+            return Flow::Break(());
+        }
+        rows.push(uid, &row);
+        Flow::Continue(())
+    })?;
+    let page = FetchPage {
+        rows: Some(rows.finish()),
+        ..FetchPage::default()
+    };
+    Ok((page, next))
+}
+
+fn gone() -> FetchPage {
+    FetchPage {
+        changes: Some(MailboxChanges {
+            highest_mod_seq: Some(0),
+            mailbox_gone: true,
+            ..MailboxChanges::default()
+        }),
+        ..FetchPage::default()
+    }
+}

@@ -1,0 +1,72 @@
+//! The mod-sequences and small deltas that a `Watch` event carries.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use postino_proto::store::v1::TouchedMailbox;
+use postino_store_cluster::shards::{Shards, broken};
+use postino_store_db::DbError;
+use postino_store_raft::Group;
+use postino_store_request::accounts::standing;
+use tonic::Status;
+
+use super::changes;
+use super::rows::Mailbox;
+
+/// Mailboxes that one event describes, and that one stream remembers.
+const MAILBOXES: usize = 8;
+/// Changed rows, and tombstones, in one delta.
+const DELTA_ROWS: usize = 32;
+
+/// The mod-sequence that one stream last reported for each of a few mailboxes.
+#[derive(Default)]
+pub(crate) struct Reported(BTreeMap<u64, u64>);
+
+impl Reported {
+    /// The account's mod-sequence and the state of some of these mailboxes, from one snapshot.
+    pub(crate) async fn read(
+        &mut self,
+        shards: &Shards,
+        group: &Group,
+        account: u64,
+        mailboxes: &BTreeSet<u64>,
+    ) -> Result<(u64, Vec<TouchedMailbox>), Status> {
+        let asked = mailboxes.iter().take(MAILBOXES);
+        let asked: Vec<_> = asked.map(|id| (*id, self.0.get(id).copied())).collect();
+        let read = shards.look_small(group.shard(), move |snapshot, space| {
+            let mod_seq = standing(snapshot, space, account)?.highest_mod_seq;
+            let mut touched = Vec::with_capacity(asked.len());
+            for (id, since) in asked {
+                if let Some(mailbox) =
+                    Mailbox::find(snapshot, space, account, id).map_err(broken)?
+                {
+                    touched.push(describe(&mailbox, since).map_err(broken)?);
+                }
+            }
+            Ok((mod_seq, touched))
+        });
+        let (mod_seq, touched) = read.await?;
+        for mailbox in &touched {
+            self.0.insert(mailbox.mailbox, mailbox.highest_mod_seq);
+        }
+        while self.0.len() > MAILBOXES {
+            let oldest = self.0.iter().min_by_key(|(_, mod_seq)| **mod_seq);
+            if let Some(id) = oldest.map(|(id, _)| *id) {
+                self.0.remove(&id);
+            }
+        }
+        Ok((mod_seq, touched))
+    }
+}
+
+fn describe(mailbox: &Mailbox<'_>, since: Option<u64>) -> Result<TouchedMailbox, DbError> {
+    let changes = match since {
+        Some(since) => changes::at_most(mailbox, since, DELTA_ROWS)?,
+        None => None,
+    };
+    Ok(TouchedMailbox {
+        mailbox: mailbox.id,
+        highest_mod_seq: mailbox.row.highest_mod_seq,
+        changes,
+        since_mod_seq: since.unwrap_or(0),
+    })
+}

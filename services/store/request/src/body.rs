@@ -1,0 +1,271 @@
+//! Reading bodies: a piece at a time, from wherever the parts lie.
+
+use bytes::Bytes;
+use postino_proto::mail::v1::Segment;
+use postino_proto::mail::v1::segment::Piece;
+use postino_proto::store::v1::BodyChunk;
+use postino_store_cluster::shards::{Shards, broken, check_reach};
+use postino_store_db::{DbError, Family, Key, Read, Snapshot, Space};
+use postino_store_raft::BodyRef;
+use postino_store_state::model::email::BodyPart;
+use postino_types::ShardId;
+use tonic::Status;
+
+use super::pages::{self, End, Pages};
+
+/// From here on a piece is one of many, which would drive everything else out of the cache.
+pub const LARGE: u64 = 64 << 10;
+
+/// Octets to be read, in order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Octets {
+    /// Bytes that the email record holds itself.
+    Literal(Bytes),
+    /// A range of a stored body.
+    Stored(BodyPart),
+}
+
+/// The range of a body from `offset`, `length` octets at most.
+pub fn slice(body: &[BodyPart], offset: u64, length: u64) -> Vec<BodyPart> {
+    let end = offset.saturating_add(length);
+    let mut found = Vec::new();
+    let mut at = 0_u64;
+    for part in body {
+        let part_end = at + part.length;
+        let (from, to) = (offset.max(at), end.min(part_end));
+        if from < to {
+            found.push(BodyPart {
+                offset: part.offset + (from - at),
+                length: to - from,
+                ..*part
+            });
+        }
+        at = part_end;
+    }
+    found
+}
+
+/// The range of a delivered message, which is `segments` of the accepted `body`. A `length` of 0
+/// reaches to the end.
+pub fn delivered(
+    segments: &[Segment],
+    body: &[BodyPart],
+    offset: u64,
+    length: u64,
+) -> Result<Vec<Octets>, DbError> {
+    let end = match length {
+        0 => u64::MAX,
+        length => offset.saturating_add(length),
+    };
+    let mut found = Vec::new();
+    let mut at = 0_u64;
+    for segment in segments {
+        let piece = segment.piece.as_ref();
+        let piece = piece.ok_or_else(|| DbError::corrupt("a segment of an email"))?;
+        let segment_length = match piece {
+            Piece::Literal(literal) => literal.len() as u64,
+            Piece::Range(range) => range.length,
+        };
+        let segment_end = at.saturating_add(segment_length);
+        let (from, to) = (offset.max(at), end.min(segment_end));
+        if from < to {
+            let (skip, take) = (from - at, to - from);
+            match piece {
+                Piece::Literal(literal) => found.push(Octets::Literal(cut(literal, skip, take))),
+                Piece::Range(range) => {
+                    let parts = slice(body, range.offset.saturating_add(skip), take);
+                    found.extend(parts.into_iter().map(Octets::Stored));
+                }
+            }
+        }
+        at = segment_end;
+    }
+    Ok(found)
+}
+
+fn cut(bytes: &Bytes, skip: u64, take: u64) -> Bytes {
+    let length = bytes.len();
+    let start = usize::try_from(skip).unwrap_or(length).min(length);
+    let end = usize::try_from(skip + take).unwrap_or(length).min(length);
+    bytes.slice(start..end)
+}
+
+/// Streams octets of a shard's bodies.
+pub fn read(shards: &Shards, shard: ShardId, octets: Vec<Octets>) -> Pages<BodyChunk> {
+    let shards = shards.clone();
+    pages::stream(move |pages| async move {
+        for piece in octets {
+            let data = match piece {
+                Octets::Literal(literal) => literal,
+                Octets::Stored(part) => read_part(&shards, shard, part).await?,
+            };
+            pages.send(BodyChunk { data }).await?;
+        }
+        Ok::<(), End>(())
+    })
+}
+
+/// Reads one stored part of a body from this node's replica.
+pub async fn read_part(shards: &Shards, shard: ShardId, part: BodyPart) -> Result<Bytes, Status> {
+    let group = shards.group(shard)?;
+    let look = shards.look(shard, move |snapshot, space| {
+        let found = find_part(snapshot, space, shard, part).map_err(broken)?;
+        if found.is_none() {
+            check_reach(&group, snapshot, space, part.index)?;
+        }
+        // The last reference went since the caller looked: another session's EXPUNGE, say.
+        found.ok_or_else(|| Status::not_found("the message was removed meanwhile"))
+    });
+    look.await
+}
+
+/// Octets of a body, unless nothing refers to it any more.
+fn find_part(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    shard: ShardId,
+    part: BodyPart,
+) -> Result<Option<Bytes>, DbError> {
+    let key = key_of(space, shard, part);
+    let stored = match part.length >= LARGE {
+        true => snapshot.get_once(Family::Bodies, key)?,
+        false => Read::get(snapshot, Family::Bodies, key)?,
+    };
+    stored.map(|stored| part_of(&stored, part)).transpose()
+}
+
+fn key_of(space: Space, shard: ShardId, part: BodyPart) -> Key {
+    let body = BodyRef {
+        shard,
+        index: part.index,
+        number: part.number,
+    };
+    body.key(space)
+}
+
+fn part_of(stored: &Bytes, part: BodyPart) -> Result<Bytes, DbError> {
+    let end = part.offset.saturating_add(part.length);
+    match end <= stored.len() as u64 {
+        true => Ok(cut(stored, part.offset, part.length)),
+        false => Err(DbError::corrupt("a body that state refers to")),
+    }
+}
+
+/// As [`copy`] for each of several small messages, with their bodies read in one batch.
+pub fn copy_all(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    messages: &[Vec<Octets>],
+) -> Result<Vec<Option<Bytes>>, DbError> {
+    let key = |part: &BodyPart| key_of(space, space.shard(), *part);
+    let keys = messages.iter().flatten().filter_map(|piece| match piece {
+        Octets::Stored(part) => Some(key(part)),
+        Octets::Literal(_) => None,
+    });
+    let mut keys: Vec<Key> = keys.collect();
+    keys.sort_unstable();
+    keys.dedup();
+    let bodies = snapshot.multi_get(Family::Bodies, &keys)?;
+    let body = |part: &BodyPart| bodies[keys.binary_search(&key(part)).ok()?].as_ref();
+    let join = |octets: &Vec<Octets>| -> Result<Option<Bytes>, DbError> {
+        let mut pieces = Vec::with_capacity(octets.len());
+        for piece in octets {
+            pieces.push(match piece {
+                Octets::Literal(literal) => literal.clone(),
+                Octets::Stored(part) => match body(part) {
+                    // The whole body, so there is nothing to copy.
+                    Some(stored)
+                        if octets.len() == 1
+                            && (part.offset, part.length) == (0, stored.len() as u64) =>
+                    {
+                        return Ok(Some(stored.clone()));
+                    }
+                    Some(stored) => part_of(stored, *part)?,
+                    None => return Ok(None),
+                },
+            });
+        }
+        Ok(Some(pieces.concat().into()))
+    };
+    messages.iter().map(join).collect()
+}
+
+/// Few octets, copied together: a slice would hold on to the whole body. `None` as for a part.
+pub fn copy(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    shard: ShardId,
+    octets: Vec<Octets>,
+) -> Result<Option<Bytes>, DbError> {
+    let mut copy = Vec::new();
+    for piece in octets {
+        let found = match piece {
+            Octets::Literal(literal) => Some(literal),
+            Octets::Stored(part) => find_part(snapshot, space, shard, part)?,
+        };
+        let Some(found) = found else {
+            return Ok(None);
+        };
+        copy.extend_from_slice(&found);
+    }
+    Ok(Some(copy.into()))
+}
+
+#[cfg(test)]
+mod tests {
+
+    use postino_proto::mail::v1::Range;
+
+    use super::*;
+
+    fn part(index: u64, offset: u64, length: u64) -> BodyPart {
+        BodyPart {
+            index,
+            number: 0,
+            offset,
+            length,
+        }
+    }
+
+    #[test]
+    fn a_slice_crosses_parts() {
+        let body = [part(1, 5, 10), part(2, 0, 10), part(3, 0, 10)];
+        assert_eq!(slice(&body, 0, 30), body);
+        assert_eq!(
+            slice(&body, 8, 15),
+            [part(1, 13, 2), part(2, 0, 10), part(3, 0, 3)]
+        );
+        assert_eq!(slice(&body, 30, 5), []);
+    }
+
+    #[test]
+    fn a_delivered_message_is_literals_and_ranges() {
+        let segment = |piece| Segment { piece: Some(piece) };
+        let range = |offset, length| segment(Piece::Range(Range { offset, length }));
+        let literal = Bytes::from_static(b"Return-Path: <>\r\n");
+        let segments = [
+            segment(Piece::Literal(literal.clone())),
+            range(0, 4),
+            range(10, 6),
+        ];
+        let body = [part(1, 0, 12), part(2, 0, 4)];
+        let all = delivered(&segments, &body, 0, 0).unwrap();
+        assert_eq!(
+            all,
+            [
+                Octets::Literal(literal.clone()),
+                Octets::Stored(part(1, 0, 4)),
+                Octets::Stored(part(1, 10, 2)),
+                Octets::Stored(part(2, 0, 4)),
+            ]
+        );
+        let middle = delivered(&segments, &body, 15, 5).unwrap();
+        assert_eq!(
+            middle,
+            [
+                Octets::Literal(literal.slice(15..)),
+                Octets::Stored(part(1, 0, 3)),
+            ]
+        );
+    }
+}

@@ -1,0 +1,63 @@
+//! Parses the domains and addresses of requests into their form in the directory.
+
+use postino_types::{Domain, EmailAddress};
+use tonic::Status;
+
+use super::convert;
+
+/// A domain in its canonical form. Address literals are rejected.
+pub fn domain(text: &str) -> Result<String, Status> {
+    let domain: Domain = convert::parsed(text)?;
+    match domain.is_literal() {
+        true => Err(Status::invalid_argument(
+            "an address literal cannot be added as a domain",
+        )),
+        false => Ok(domain.as_str().to_owned()),
+    }
+}
+
+/// An address, folded into domain and local part.
+pub struct Folded {
+    /// The canonical domain.
+    pub domain: String,
+    /// The case-folded local part.
+    pub local_part: String,
+    /// As it is printed.
+    pub address: String,
+}
+
+/// Parses and folds an address.
+pub fn address(text: &str) -> Result<Folded, Status> {
+    let address: EmailAddress = convert::parsed(text)?;
+    Ok(Folded {
+        domain: domain(address.domain().as_str())?,
+        local_part: address.local().folded(),
+        address: address.to_string(),
+    })
+}
+
+/// An address of an account: without a tag, which would never be looked up.
+pub fn account_address(text: &str) -> Result<Folded, Status> {
+    let parsed = text.parse::<EmailAddress>();
+    if parsed.is_ok_and(|address| address.without_tag().is_some()) {
+        return Err(Status::invalid_argument(
+            "an account's address must not have a +tag",
+        ));
+    }
+    address(text)
+}
+
+/// An address, or a whole domain as `@domain`.
+pub fn alias_address(text: &str) -> Result<Folded, Status> {
+    match text.strip_prefix('@') {
+        Some(rest) => {
+            let domain = domain(rest)?;
+            Ok(Folded {
+                address: format!("@{domain}"),
+                domain,
+                local_part: String::new(),
+            })
+        }
+        None => account_address(text),
+    }
+}

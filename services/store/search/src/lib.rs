@@ -1,0 +1,124 @@
+//! `SearchIndex`: the full-text index of this node's replicas.
+//!
+//! The index is derived data in plain files, outside the database, the log, checksums and backups. A
+//! mailbox is indexed from its first search on, by the node that serves the search. Its index is a set
+//! of immutable segments, each exact for one range of UIDs. UIDs that no readable segment covers are
+//! reported as possible matches, so any file may be lost or deleted at any time.
+
+mod build;
+mod files;
+mod filter;
+mod indexer;
+mod plan;
+mod query;
+mod segment;
+mod sweep;
+#[cfg(test)]
+mod tests;
+mod words;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use postino_proto::store::v1::search_index_server::{SearchIndex, SearchIndexServer};
+use postino_proto::store::v1::{FindTextRequest, FindTextResponse};
+use postino_store_cluster::shards::{Shards, broken};
+use postino_store_request::accounts::{self, no_mailbox, read_account};
+use postino_store_request::add_routes;
+use postino_store_request::router::Router;
+use postino_store_state::model::mailbox;
+use postino_telemetry::metric::Exposition;
+use tonic::{Request, Response, Status};
+
+use files::Source;
+use indexer::Indexer;
+use plan::Plan;
+use query::Needle;
+
+const MAX_NEEDLES: usize = 256;
+
+/// Unindexed messages from which a search waits for the indexer; the caller scans fewer faster.
+const WAIT_FROM: u32 = 256;
+
+/// How long one call waits for the indexer; less than the default `store_client.attempt_timeout`.
+const WAIT: Duration = Duration::from_secs(2);
+
+/// The full-text index of a node. Clones share it.
+#[derive(Clone)]
+pub struct SearchService {
+    shards: Shards,
+    indexer: Arc<Indexer>,
+}
+
+impl SearchService {
+    /// Keeps its files beside the database of `shards`.
+    pub fn new(shards: Shards) -> Self {
+        let indexer = Arc::new(Indexer::new(shards.db().clone()));
+        Self { shards, indexer }
+    }
+
+    /// Adds the `SearchIndex` service.
+    pub fn add_routes(&self, router: &mut Router) {
+        add_routes!(router, *self => SearchIndexServer);
+    }
+
+    /// Starts the task that deletes the index of removed mail. It ends at [`Self::shutdown`].
+    pub fn start_sweeping(&self) {
+        let nodes = self.shards.cluster().nodes();
+        tokio::spawn(Arc::clone(&self.indexer).keep_sweeping(nodes));
+    }
+
+    /// Stops indexing, and waits for the segment that is being written.
+    pub async fn shutdown(&self) {
+        self.indexer.shutdown().await;
+    }
+
+    /// Writes the size of the index and of its backlog.
+    pub fn write_metrics(&self, to: &mut Exposition) {
+        self.indexer.write_metrics(to);
+    }
+}
+
+#[tonic::async_trait]
+impl SearchIndex for SearchService {
+    async fn find_text(
+        &self,
+        request: Request<FindTextRequest>,
+    ) -> Result<Response<FindTextResponse>, Status> {
+        let request = request.into_inner();
+        if request.needles.len() > MAX_NEEDLES {
+            return Err(Status::invalid_argument(format!(
+                "more than {MAX_NEEDLES} needles"
+            )));
+        }
+        let needles = request.needles.iter().map(Needle::parse);
+        let needles = needles.collect::<Result<Vec<_>, _>>()?;
+        let (group, account) = accounts::readable(&self.shards, request.account)?;
+        let (cluster, mailbox) = (self.shards.node()?.identity().cluster, request.mailbox);
+        let indexer = Arc::clone(&self.indexer);
+        let read = read_account(&self.shards, &group, account, move |snapshot, space| {
+            let row = mailbox::find(snapshot, space, account, mailbox).map_err(broken)?;
+            let row = row.ok_or_else(no_mailbox)?;
+            let source = Source {
+                cluster,
+                space,
+                account,
+                mailbox,
+                uid_validity: row.uid_validity,
+            };
+            let plan = Plan::new(&indexer.files.list(source), row.uid_next, row.exists);
+            Ok((source, row.uid_next, plan))
+        });
+        let (source, uid_next, plan) = read.await?;
+        let waits = plan.unindexed >= WAIT_FROM;
+        let indexing = match self.indexer.start(source, plan) {
+            Some(done) if waits => tokio::time::timeout(WAIT, done.cancelled()).await.is_err(),
+            _ => false,
+        };
+        let indexer = Arc::clone(&self.indexer);
+        let find = move || query::find(&indexer.files, source, uid_next, &needles);
+        let matches = tokio::task::spawn_blocking(find).await;
+        let matches = matches.map_err(|_| Status::internal("the search index failed"))?;
+        Ok(Response::new(FindTextResponse { matches, indexing }))
+    }
+}

@@ -1,0 +1,68 @@
+//! `Dispatch`: a due message with its content, so that relaying a small one takes a single read.
+
+use postino_proto::store::v1::dispatch_server::Dispatch;
+use postino_proto::store::v1::{GetDueResponse, GetLetterRequest, Letter, RecipientStatus};
+use postino_store_cluster::shards::broken;
+use postino_store_db::Family;
+use postino_store_request::body::{self, Octets};
+use postino_store_request::convert;
+use postino_store_state::model::Rows;
+use postino_store_state::model::spool::{self, LetterRow};
+use tonic::{Request, Response, Status};
+
+use super::{SpoolService, letter, outbox, suspensions};
+
+/// The largest content that comes with its envelope, in bytes.
+const SMALL: u64 = 32 << 10;
+
+#[tonic::async_trait]
+impl Dispatch for SpoolService {
+    async fn get_due(
+        &self,
+        request: Request<GetLetterRequest>,
+    ) -> Result<Response<GetDueResponse>, Status> {
+        let id = convert::queue_id(&request.into_inner().queue_id)?;
+        let group = self.shards.mail(id.shard().get())?;
+        let read = || {
+            self.shards.read(&group, move |snapshot, space| {
+                let letter = letter::read(snapshot, space, &id).map_err(broken)?;
+                let letter = letter.ok_or_else(super::service::no_letter)?;
+                // Content that cannot be read is left out: `ReadBody` reports the reason.
+                let read = || {
+                    let row = snapshot.row::<LetterRow>(Family::Spool, spool::letter(space, &id));
+                    let parts = row.ok()??.body.into_iter().map(Octets::Stored).collect();
+                    body::copy(snapshot, space, id.shard(), parts).ok()?
+                };
+                let content = is_about_to_be_relayed(&letter).then(read).flatten();
+                let suspend = suspensions::to_record(snapshot, space, &letter).map_err(broken)?;
+                let letter = Some(letter);
+                Ok((GetDueResponse { letter, content }, suspend))
+            })
+        };
+        let (mut due, mut suspend) = read().await?;
+        if let Some(letter) = &due.letter
+            && self.release_if_due(&group, letter).await?
+        {
+            (due, suspend) = read().await?;
+        }
+        if let Some(command) = suspend {
+            suspensions::record(self, &group, command).await?;
+        }
+        due.letter.iter().try_for_each(outbox::check_released)?;
+        Ok(Response::new(due))
+    }
+}
+
+/// Retries are left out, since most of them fail before they need the content.
+fn is_about_to_be_relayed(letter: &Letter) -> bool {
+    let Some(envelope) = letter.envelope.as_ref().filter(|_| letter.size <= SMALL) else {
+        return false;
+    };
+    letter.recipients.iter().any(|state| {
+        let recipient = envelope.recipient(state.recipient);
+        state.status() == RecipientStatus::Pending
+            && state.attempts == 0
+            && state.next_attempt_ms != postino_proto::NEVER_MS
+            && recipient.is_some_and(|recipient| recipient.local.is_none())
+    })
+}

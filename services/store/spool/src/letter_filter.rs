@@ -1,0 +1,207 @@
+//! Which letters of the queue an operator means: those of a sender, those for a domain, or both.
+
+use postino_proto::admin::v1::QueueFilter;
+use postino_proto::mail::v1::{Envelope, Recipient};
+use postino_proto::store::v1::{Letter, RecipientStatus};
+use postino_store_request::convert;
+use postino_types::{Domain, EmailAddress, ReversePath};
+use tonic::Status;
+
+/// Letters, by who sent them and by who still waits for them.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LetterFilter {
+    sender: Option<ReversePath>,
+    domain: Option<Domain>,
+    /// Unix milliseconds.
+    accepted_by_ms: Option<u64>,
+    /// In lower case.
+    reply: Option<String>,
+}
+
+impl LetterFilter {
+    /// The filter that a request describes; an empty word is no condition.
+    pub fn new(sender: &str, domain: &str) -> Result<Self, Status> {
+        let sender = match sender {
+            "" => None,
+            "<>" => Some(ReversePath::Null),
+            text => Some(ReversePath::Address(convert::parsed(text)?)),
+        };
+        let domain = match domain {
+            "" => None,
+            text => Some(convert::parsed(text)?),
+        };
+        Ok(Self {
+            sender,
+            domain,
+            ..Self::default()
+        })
+    }
+
+    /// The same with conditions on age and reply.
+    pub fn at(filter: Option<QueueFilter>, now_ms: u64) -> Result<Self, Status> {
+        let filter = filter.unwrap_or_default();
+        let age_ms = filter.older_than_ms;
+        Ok(Self {
+            accepted_by_ms: (age_ms > 0).then_some(now_ms.saturating_sub(age_ms)),
+            reply: Some(filter.reply.to_lowercase()).filter(|text| !text.is_empty()),
+            ..Self::new(&filter.sender, &filter.domain)?
+        })
+    }
+
+    /// Sender and domain in one spelling, as a suspension stores them.
+    pub fn canonical(&self) -> (String, String) {
+        let sender = self.sender.as_ref().map(|path| match path.address() {
+            Some(address) => address.to_string().to_ascii_lowercase(),
+            None => "<>".to_owned(),
+        });
+        let domain = self.domain.as_ref().map(Domain::to_string);
+        (sender.unwrap_or_default(), domain.unwrap_or_default())
+    }
+
+    /// Whether it has no condition, so that all letters pass.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether a letter passes.
+    pub fn passes(&self, letter: &Letter) -> bool {
+        self.is_empty() || !self.recipients(letter).is_empty()
+    }
+
+    /// The recipients of a letter who pass and still wait, by their indexes in the envelope. A letter of
+    /// another sender has none.
+    pub fn recipients(&self, letter: &Letter) -> Vec<u32> {
+        let envelope = letter.envelope.as_ref();
+        let Some(envelope) = envelope.filter(|envelope| self.is_from(envelope)) else {
+            return Vec::new();
+        };
+        if self
+            .accepted_by_ms
+            .is_some_and(|by_ms| envelope.accepted_ms > by_ms)
+        {
+            return Vec::new();
+        }
+        let states = letter.recipients.iter();
+        let states = states.filter(|state| self.has_reply(&state.last_reply));
+        let waiting = states.filter(|state| state.status() == RecipientStatus::Pending);
+        let waiting = waiting.map(|state| state.recipient);
+        waiting.filter(|one| self.is_to(envelope, *one)).collect()
+    }
+
+    /// The address that logged in counts, too: whoever has a user's password can send from any address that
+    /// leads to him.
+    fn is_from(&self, envelope: &Envelope) -> bool {
+        let Some(sender) = &self.sender else {
+            return true;
+        };
+        let path = envelope.parsed_reverse_path();
+        let origin = envelope.origin.as_ref();
+        let user = origin.map(|origin| origin.authenticated_address.parse::<EmailAddress>());
+        path.is_ok_and(|path| path == *sender)
+            || matches!(&user, Some(Ok(user)) if sender.address() == Some(user))
+    }
+
+    fn has_reply(&self, reply: &str) -> bool {
+        let wanted = self.reply.as_deref();
+        wanted.is_none_or(|text| reply.to_lowercase().contains(text))
+    }
+
+    fn is_to(&self, envelope: &Envelope, recipient: u32) -> bool {
+        let Some(domain) = &self.domain else {
+            return true;
+        };
+        let address = envelope.recipient(recipient).map(Recipient::parsed_address);
+        address.is_some_and(|address| address.is_ok_and(|it| it.domain() == domain))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::mail::v1::Origin;
+    use postino_proto::store::v1::RecipientState;
+
+    use super::*;
+
+    fn letter(from: &str, user: &str, to: &[(&str, RecipientStatus)]) -> Letter {
+        let recipients = to.iter().map(|(address, _)| Recipient {
+            address: (*address).to_owned(),
+            ..Recipient::default()
+        });
+        let states = (0..)
+            .zip(to)
+            .map(|(recipient, (_, status))| RecipientState {
+                recipient,
+                status: (*status).into(),
+                ..RecipientState::default()
+            });
+        Letter {
+            recipients: states.collect(),
+            envelope: Some(Envelope {
+                reverse_path: from.to_owned(),
+                recipients: recipients.collect(),
+                origin: Some(Origin {
+                    authenticated_address: user.to_owned(),
+                    ..Origin::default()
+                }),
+                ..Envelope::default()
+            }),
+            ..Letter::default()
+        }
+    }
+
+    #[test]
+    fn age_and_reply_narrow_the_selection() {
+        let to = ["x@b.test", "y@b.test"].map(|to| (to, RecipientStatus::Pending));
+        let mut letter = letter("alice@a.test", "", &to);
+        letter.envelope.as_mut().unwrap().accepted_ms = 900;
+        letter.recipients[1].last_reply = "421 4.7.0 Rate Limited".into();
+        let table: [(u64, &str, &[u32]); 5] = [
+            (100, "", &[0, 1]),
+            (101, "", &[]),
+            (u64::MAX, "", &[]),
+            (100, "rate LIMITED", &[1]),
+            (0, "4.2.2", &[]),
+        ];
+        for (older_than_ms, reply, expected) in table {
+            let filter = QueueFilter {
+                older_than_ms,
+                reply: reply.into(),
+                ..QueueFilter::default()
+            };
+            let filter = LetterFilter::at(Some(filter), 1_000).unwrap();
+            assert_eq!(filter.recipients(&letter), expected, "{filter:?}");
+        }
+    }
+
+    #[test]
+    fn letters_are_told_by_who_sent_them_and_by_who_waits() {
+        use RecipientStatus::{Delivered, Pending};
+        let to = [
+            ("x@b.test", Pending),
+            ("y@c.test", Pending),
+            ("z@b.test", Delivered),
+            ("z@B.test", Pending),
+        ];
+        let spam = letter("Alice+1@a.test", "alice@a.test", &to);
+        let bounce = letter("", "", &to[1..2]);
+        let table: [(&str, &str, &[u32], &[u32]); 8] = [
+            ("", "", &[0, 1, 3], &[0]),
+            ("alice@A.test", "", &[0, 1, 3], &[]),
+            ("alice+1@a.test", "", &[0, 1, 3], &[]),
+            ("bob@a.test", "", &[], &[]),
+            ("<>", "", &[], &[0]),
+            ("", "b.TEST", &[0, 3], &[]),
+            ("alice@a.test", "c.test", &[1], &[]),
+            ("<>", "b.test", &[], &[]),
+        ];
+        for (sender, domain, of_spam, of_bounce) in table {
+            let filter = LetterFilter::new(sender, domain).unwrap();
+            assert_eq!(filter.recipients(&spam), of_spam, "{sender} {domain}");
+            assert_eq!(filter.recipients(&bounce), of_bounce, "{sender} {domain}");
+            assert_eq!(filter.passes(&spam), !of_spam.is_empty());
+        }
+        for (sender, domain) in [("alice", ""), ("", "b test"), ("", "x@b.test")] {
+            assert!(LetterFilter::new(sender, domain).is_err());
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! Search terms: hashes of the values that an event can be found by. They are stored, so the hash
+//! function must not change.
+
+use bytes::Bytes;
+use postino_proto::admin::v1::SearchHistoryRequest;
+use postino_proto::store::v1::TrackingEvent;
+
+const TO: u64 = 1;
+const FROM: u64 = 2;
+const MESSAGE_ID: u64 = 3;
+const CLIENT: u64 = 4;
+const QUEUE_ID: u64 = 5;
+
+/// FNV-1a of a value without case and angle brackets, starting from `field`.
+fn term(field: u64, value: &str) -> u64 {
+    let mix = |hash: u64, unit: u64| (hash ^ unit).wrapping_mul(0x0100_0000_01b3);
+    let start = mix(0xcbf2_9ce4_8422_2325, field);
+    let value = value.trim_matches(['<', '>', ' ']);
+    if value.is_ascii() {
+        let bytes = value.bytes().map(|byte| byte.to_ascii_lowercase());
+        return bytes.map(u64::from).fold(start, mix);
+    }
+    let letters = value.chars().flat_map(char::to_lowercase);
+    letters.map(u64::from).fold(start, mix)
+}
+
+pub(crate) fn of_queue_id(id: &str) -> u64 {
+    term(QUEUE_ID, id)
+}
+
+/// The terms of which an event has one if its sender or a recipient is in the domain.
+pub fn of_domain(domain: &str) -> [u64; 2] {
+    [term(TO, domain), term(FROM, domain)]
+}
+
+/// An address, and its domain.
+fn forms(address: &str) -> impl Iterator<Item = &str> {
+    let domain = address.rsplit_once('@').map(|(_, domain)| domain);
+    std::iter::once(address).chain(domain)
+}
+
+/// Adds the terms of an event.
+pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
+    let original = Some(&event.original_recipient).filter(|address| !address.is_empty());
+    let recipients = || event.recipients.iter().chain(original);
+    terms.extend(recipients().flat_map(|to| forms(to)).map(|to| term(TO, to)));
+    if let Some(sender) = &event.sender {
+        terms.extend(forms(sender).map(|from| term(FROM, from)));
+        // A busy sender and a busy recipient are in every batch, but seldom in one event.
+        let from = term(FROM, sender);
+        terms.extend(recipients().map(|to| term(from, to)));
+    }
+    let others = [
+        (MESSAGE_ID, &event.message_id),
+        (CLIENT, &event.client),
+        (QUEUE_ID, &event.queue_id),
+    ];
+    let others = others.into_iter().filter(|(_, value)| !value.is_empty());
+    terms.extend(others.map(|(field, value)| term(field, value)));
+}
+
+/// The terms that an event must all have.
+pub fn of_search(search: &SearchHistoryRequest) -> Vec<u64> {
+    let [to, from] = [&search.to, &search.from].map(|it| it.strip_prefix('@').unwrap_or(it));
+    let given = [
+        (TO, to),
+        (FROM, from),
+        (MESSAGE_ID, &search.message_id),
+        (CLIENT, &search.client),
+        (QUEUE_ID, &search.queue_id),
+    ];
+    let given = given.into_iter().filter(|(_, value)| !value.is_empty());
+    let mut terms: Vec<u64> = given.map(|(field, value)| term(field, value)).collect();
+    if to.contains('@') && from.contains('@') {
+        terms.push(term(term(FROM, from), to));
+    }
+    terms
+}
+
+/// A term as a batch's index has it.
+pub(crate) fn short(term: u64) -> [u8; 4] {
+    let [.., a, b, c, d] = (term ^ (term >> 32)).to_be_bytes();
+    [a, b, c, d]
+}
+
+/// The index of a batch.
+pub(crate) fn index(events: &[TrackingEvent]) -> Bytes {
+    let mut terms = Vec::with_capacity(events.len() * 8);
+    for event in events {
+        of_event(event, &mut terms);
+    }
+    let mut terms: Vec<[u8; 4]> = terms.into_iter().map(short).collect();
+    terms.sort_unstable_by_key(|term| u32::from_be_bytes(*term));
+    terms.dedup();
+    terms.into_flattened().into()
+}
+
+/// Whether a batch may have an event with this term.
+pub fn has(index: &[u8], term: u64) -> bool {
+    let wanted = u32::from_be_bytes(short(term));
+    let terms = index.as_chunks::<4>().0;
+    let found = terms.binary_search_by_key(&wanted, |term| u32::from_be_bytes(*term));
+    found.is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_terms_are_golden() {
+        let event = TrackingEvent {
+            queue_id: "Q".into(),
+            ..TrackingEvent::default()
+        };
+        assert_eq!(index(&[event])[..], [0xbc, 0xfd, 0x42, 0xe4]);
+    }
+}
