@@ -5,8 +5,7 @@ use postino_proto::mail::v1::Segment;
 use postino_proto::mail::v1::segment::Piece;
 use postino_proto::store::v1::BodyChunk;
 use postino_store_cluster::shards::{Shards, broken, check_reach};
-use postino_store_db::{DbError, Family, Key, Read, Snapshot, Space};
-use postino_store_raft::BodyRef;
+use postino_store_db::{Bodies, BodyId, DbError, Snapshot, Space};
 use postino_store_state::model::email::BodyPart;
 use postino_types::ShardId;
 use tonic::Status;
@@ -126,21 +125,17 @@ fn find_part(
     shard: ShardId,
     part: BodyPart,
 ) -> Result<Option<Bytes>, DbError> {
-    let key = key_of(space, shard, part);
+    debug_assert_eq!(space.shard(), shard);
+    let (bodies, id) = (Bodies::of(space), id_of(&part));
     let stored = match part.length >= LARGE {
-        true => snapshot.get_once(Family::Bodies, key)?,
-        false => Read::get(snapshot, Family::Bodies, key)?,
+        true => bodies.get_once(snapshot, id)?,
+        false => bodies.get(snapshot, id)?,
     };
     stored.map(|stored| part_of(&stored, part)).transpose()
 }
 
-fn key_of(space: Space, shard: ShardId, part: BodyPart) -> Key {
-    let body = BodyRef {
-        shard,
-        index: part.index,
-        number: part.number,
-    };
-    body.key(space)
+fn id_of(part: &BodyPart) -> BodyId {
+    BodyId::new(part.index, part.number)
 }
 
 fn part_of(stored: &Bytes, part: BodyPart) -> Result<Bytes, DbError> {
@@ -157,22 +152,17 @@ pub fn copy_all(
     space: Space,
     messages: &[Vec<Octets>],
 ) -> Result<Vec<Option<Bytes>>, DbError> {
-    let key = |part: &BodyPart| key_of(space, space.shard(), *part);
-    let keys = messages.iter().flatten().filter_map(|piece| match piece {
-        Octets::Stored(part) => Some(key(part)),
+    let mut ids = messages.iter().flatten().filter_map(|piece| match piece {
+        Octets::Stored(part) => Some(id_of(part)),
         Octets::Literal(_) => None,
     });
-    let mut keys: Vec<Key> = keys.collect();
-    keys.sort_unstable();
-    keys.dedup();
-    let bodies = snapshot.multi_get(Family::Bodies, &keys)?;
-    let body = |part: &BodyPart| bodies[keys.binary_search(&key(part)).ok()?].as_ref();
+    let bodies = Bodies::of(space).get_batch(snapshot, &mut ids)?;
     let join = |octets: &Vec<Octets>| -> Result<Option<Bytes>, DbError> {
         let mut pieces = Vec::with_capacity(octets.len());
         for piece in octets {
             pieces.push(match piece {
                 Octets::Literal(literal) => literal.clone(),
-                Octets::Stored(part) => match body(part) {
+                Octets::Stored(part) => match bodies.get(id_of(part)) {
                     // The whole body, so there is nothing to copy.
                     Some(stored)
                         if octets.len() == 1
