@@ -1,50 +1,84 @@
 //! What earlier releases have written is read, served and gone on with.
 
-use std::net::SocketAddr;
+use std::path::Path;
 
 use anyhow::{Result, ensure};
 use postino_tests::letter::{below_trace, fresh_id, letter};
 use postino_tests::postfix::Postfix;
-use postino_tests::release::{CAROL, Contents, archives, open, restore, see, see_at};
+use postino_tests::release::{CAROL, Contents, System, archives, arrived, open, restore, see};
 use postino_tests::wait::{seconds, until};
-use postino_tests::{ALICE, PASSWORD, imap, smtp};
+use postino_tests::{ALICE, DOMAIN, PASSWORD, imap, smtp};
+
+/// The archives from before feature level 8. Every other one must have its features.
+const WITHOUT_FEATURES: [&str; 2] = ["0.1.0.tar.gz", "193acd2.tar.gz"];
 
 /// Clients see what they saw, and the app password logs in.
-async fn same(now: Contents, then: &Contents, imap: SocketAddr) -> Result<()> {
+async fn same(system: System<'_>, then: &Contents) -> Result<()> {
+    let now = see(system).await?;
     assert_eq!(now.directory, then.directory);
     assert_eq!(now.mail, then.mail);
     if let Some(password) = &then.app_password {
-        imap::Imap::login(imap, CAROL, password).await?;
+        imap::Imap::login(system.address("imap")?, CAROL, password).await?;
     }
     Ok(())
 }
 
-#[tokio::test]
-async fn the_backup_of_every_release_is_restored() -> Result<()> {
+/// The queue delivers its deferred message, and the archive's features work.
+async fn works(
+    system: System<'_>,
+    archive: &Path,
+    then: &Contents,
+    postfix: &Postfix,
+) -> Result<()> {
+    arrived(postfix, &then.waiting, seconds(30)).await?;
+    match &then.features {
+        Some(features) => features.check(system, postfix).await?,
+        None => assert!(WITHOUT_FEATURES.iter().any(|name| archive.ends_with(name))),
+    }
+    Ok(())
+}
+
+async fn restore_every_backup(stores: usize) -> Result<()> {
     let mut restored = 0;
     for archive in archives()? {
         println!("{}", archive.display());
         let postfix = Postfix::start("remote.test").await?;
-        let Some((cluster, then)) = restore(&archive, postfix.address()).await? else {
+        let Some((cluster, then)) = restore(&archive, stores, postfix.address()).await? else {
             continue;
         };
-        let admin = async |command: &[&str]| cluster.command(command).await?.success();
+        let system = System::Cluster(&cluster);
         // Needs the feature level of this build.
-        admin(&["domain", "dkim", "generate", "kept.test"]).await?;
-        let imap = cluster.imap()?;
-        same(see_at(imap, admin).await?, &then, imap).await?;
+        system
+            .admin(&[
+                "domain",
+                "dkim",
+                "generate",
+                DOMAIN,
+                "--algorithm",
+                "ed25519",
+            ])
+            .await?;
+        same(system, &then).await?;
 
         // A restore holds remote delivery.
-        admin(&["queue", "release"]).await?;
-        let messages = postfix.wait_letters(1).await?;
-        let sent = then.waiting.replace("\r\n", "\n");
-        let came = below_trace(&messages[0], sent.as_bytes());
-        assert_eq!(came, Some(sent.as_bytes()));
+        system.admin(&["queue", "release"]).await?;
+        works(system, &archive, &then, &postfix).await?;
+        cluster.until_queue_is_empty(seconds(30)).await?;
         cluster.down().await?;
         restored += 1;
     }
     ensure!(restored > 0, "no release has left a backup");
     Ok(())
+}
+
+#[tokio::test]
+async fn the_backup_of_every_release_is_restored() -> Result<()> {
+    restore_every_backup(1).await
+}
+
+#[tokio::test]
+async fn the_backup_of_every_release_is_restored_onto_three_stores() -> Result<()> {
+    restore_every_backup(3).await
 }
 
 #[tokio::test]
@@ -55,7 +89,7 @@ async fn data_of_every_release_is_read_and_gone_on_with() -> Result<()> {
         println!("{}", archive.display());
         let postfix = Postfix::start("remote.test").await?;
         let (mut postino, then) = open(&archive, postfix.address()).await?;
-        same(see(&postino).await?, &then, postino.imap()).await?;
+        same(System::Single(&postino), &then).await?;
 
         // Old mail gets threads in the background, and nothing else changes.
         let mut carol = imap::Imap::login(postino.imap(), CAROL, PASSWORD).await?;
@@ -67,13 +101,9 @@ async fn data_of_every_release_is_read_and_gone_on_with() -> Result<()> {
         })
         .await?;
         drop(carol);
-        same(see(&postino).await?, &then, postino.imap()).await?;
+        same(System::Single(&postino), &then).await?;
 
-        // The queue has its letter, and delivers it.
-        let letters = postfix.wait_letters(1).await?;
-        let sent = then.waiting.replace("\r\n", "\n");
-        let came = below_trace(&letters[0], sent.as_bytes());
-        assert_eq!(came, Some(sent.as_bytes()));
+        works(System::Single(&postino), &archive, &then, &postfix).await?;
         postino.until_queue_is_empty(seconds(30)).await?;
 
         // Old data takes new mail, also after it was written by this build.
