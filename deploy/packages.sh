@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs missing Debian packages without starting their daemons. Returns at once if none is missing.
-# usage: packages.sh build|test|bench|browser|webmail|pods|jaeger|lint|fuzz|release|install
+# usage: packages.sh build|test|bench|browser|webmail|pods|jaeger|lint|fuzz|api|release|install
 #   build        tools to build and try Postino
 #   test         those, and the mail clients and servers for the end-to-end tests
 #   bench        those of test, and Dovecot's full-text index
@@ -9,6 +9,7 @@
 #   pods         those of build, and container runtimes
 #   jaeger       those of build, and tools for tests/jaeger.sh
 #   release      those of build, and tools for image.sh and deb.sh
+#   api          those of build, and tools for tests/api.sh
 #   install      those of build, and tools for tests/install.sh
 #   lint, fuzz   only the tools for tests/lint.sh or tests/fuzz.sh
 # Exim and OpenSMTPD cannot be installed beside Postfix: their packages are unpacked, not installed,
@@ -77,8 +78,9 @@ case ${1:-} in
     release) wanted=("${build[@]}" binutils ca-certificates dpkg-dev python3) unpacked=() ;;
     install) wanted=("${build[@]}" binutils buildah debootstrap git iproute2) unpacked=() ;;
     lint) wanted=(shellcheck python3 python3-venv ca-certificates "${node[@]}") unpacked=() ;;
-    fuzz) wanted=(g++ python3) unpacked=() ;;
-    *) echo "usage: packages.sh build|test|bench|browser|webmail|pods|jaeger|lint|fuzz|release|install" >&2; exit 2 ;;
+    fuzz) wanted=(g++ jq python3) unpacked=() ;;
+    api) wanted=("${build[@]}" git python3) unpacked=() ;;
+    *) echo "usage: packages.sh build|test|bench|browser|webmail|pods|jaeger|lint|fuzz|api|release|install" >&2; exit 2 ;;
 esac
 
 unpack() {

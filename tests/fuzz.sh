@@ -1,14 +1,19 @@
 #!/usr/bin/env bash
-# Runs the fuzz targets in tests/fuzz/fuzz_targets, one at a time. Not part of CI.
+# Runs the fuzz targets in tests/fuzz/fuzz_targets, one at a time. CI runs only --check.
 # usage: fuzz.sh [--seconds N] [TARGET…]     each target for N seconds (300); all targets by default
 #        fuzz.sh --replay TARGET FILE        runs one saved input
+#        fuzz.sh --check                     type-checks the targets against the workspace's build
 # cargo-fuzz, the build, the corpus, logs and failing inputs are kept in $POSTINO_FUZZ (~/.cache/postino-fuzz).
 set -euo pipefail
-usage() { sed -n '3,4s/^# //p' "$0" >&2; exit 2; }
+usage() { sed -n '3,5s/^# //p' "$0" >&2; exit 2; }
 top=$(cd "$(dirname "$0")/.." && pwd)
 
 seconds=300 replay=
 case ${1:-} in
+    --check)
+        [ $# -eq 1 ] || usage
+        exec "$top/tests/fuzz/check.sh"
+        ;;
     --seconds)
         [[ ${2:-} =~ ^[1-9][0-9]*$ ]] || usage
         seconds=$2
