@@ -127,6 +127,7 @@ impl Store {
     }
 
     /// The same with these feature levels.
+    #[postino_boxed::boxed]
     pub(crate) async fn start_at(
         levels: Levels,
         config: StoreConfig,
@@ -347,6 +348,7 @@ impl Store {
     /// Then waits for the messages that are coming in here, and for changes of many messages, for as
     /// long as the caller has patience: whoever sends a large message has no other copy, and half a
     /// change must not stay. This node hands both on to the new leader.
+    #[postino_boxed::boxed]
     pub async fn hand_over(&self, deadline: Duration) {
         self.services.jobs.placement.stop();
         let Some(node) = self.cluster.node() else {
@@ -364,6 +366,7 @@ impl Store {
 
     /// Stops: hands leads over to other nodes, then ends the groups. Everything that was
     /// acknowledged is on disk with or without it.
+    #[postino_boxed::boxed]
     pub async fn shutdown(&self, deadline: Duration) {
         self.stop.cancel();
         self.services.jobs.scrubber.comparer.checksummer.close();

@@ -32,11 +32,13 @@ impl Accounts {
     }
 
     /// Completes every account that is half created or half removed.
+    #[postino_boxed::boxed]
     pub async fn advance_sagas(&self) {
         saga::advance_all(self).await;
     }
 
     /// Drives account moves until the future is dropped.
+    #[postino_boxed::boxed]
     pub async fn conduct_moves(&self) {
         mover::conduct(self).await;
     }

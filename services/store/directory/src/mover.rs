@@ -508,6 +508,7 @@ async fn send(
 }
 
 /// The accounts that move, and how far they are.
+#[postino_boxed::boxed]
 pub async fn list(context: &Accounts, control: &Group) -> Result<Vec<AccountMoveProgress>, Status> {
     let moves = context.shards.read(control, |snapshot, space| {
         let mut entries = Vec::new();

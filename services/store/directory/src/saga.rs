@@ -41,6 +41,7 @@ pub(crate) async fn advance_all(context: &Accounts) {
 
 /// Whether an account was made by this very request, which is asked again since its answer was
 /// lost: no other one has this credential, which has a salt of its own.
+#[postino_boxed::boxed]
 pub async fn made_by(
     context: &Accounts,
     control: &Group,
@@ -81,6 +82,7 @@ pub fn under_way(entry: &AccountEntry, status: &Status) -> Status {
 }
 
 /// Takes an account through the steps that are left.
+#[postino_boxed::boxed]
 pub async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
     let row = context
         .shards

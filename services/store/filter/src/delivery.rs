@@ -29,6 +29,7 @@ impl FilterService {
     ///
     /// Fails only if the message's single recipient rejects it, no earlier script has copied or redirected
     /// it, and ingress can tell the client.
+    #[postino_boxed::boxed]
     pub async fn filter_accepted(
         &self,
         id: QueueId,
@@ -78,6 +79,7 @@ impl FilterService {
     }
 
     /// What the scripts of these recipients did in an acceptance that is committed.
+    #[postino_boxed::boxed]
     pub async fn filter_reports(&self, id: QueueId, recipients: Vec<u32>) -> Vec<FilterReport> {
         if recipients.is_empty() {
             return Vec::new();
@@ -102,6 +104,7 @@ impl FilterService {
     }
 
     /// Leaves the recipients of a DSN that have scripts to the queue.
+    #[postino_boxed::boxed]
     pub async fn postpone_filtered(&self, shard: ShardId, targets: &mut Vec<DeliverTarget>) {
         match self.jobs_for(shard, targets).await {
             Ok(jobs) => targets.retain(|to| jobs.iter().all(|job| job.recipient != to.recipient)),
@@ -111,9 +114,11 @@ impl FilterService {
 
     /// Runs the scripts for a delivery from the queue. Removes the targets that must wait for another
     /// command.
+    #[postino_boxed::boxed]
     pub async fn filter_delivered(
         &self,
-        (shard, id): (ShardId, QueueId),
+        shard: ShardId,
+        id: QueueId,
         size: u64,
         command: &mut DeliverCommand,
         body: &mut Option<Bytes>,

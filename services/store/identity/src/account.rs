@@ -69,6 +69,7 @@ impl OwnAccounts {
     }
 
     /// The credential of a password that a user has chosen.
+    #[postino_boxed::boxed]
     pub async fn credential(&self, password: Secret) -> Result<Credential, Status> {
         if password.expose().chars().count() < self.shortest_password {
             let why = format!(

@@ -70,6 +70,7 @@ impl Scope {
 impl IdentityService {
     /// The administrator who holds a session or an admin token, on any node. UNAUTHENTICATED if the token
     /// is not valid; PERMISSION_DENIED for a mail token, or an account without a grant.
+    #[postino_boxed::boxed]
     pub async fn administrator(&self, token: &str) -> Result<Administrator, Status> {
         let (stored, row) = self.holder(token).await?;
         let may_administer = is_session(&row) || row.kind() == LoginTokenKind::Admin;
@@ -82,6 +83,7 @@ impl IdentityService {
     }
 
     /// The scope of an account, if it is an administrator; on any node.
+    #[postino_boxed::boxed]
     pub async fn scope_of(&self, account: u64) -> Result<Option<Scope>, Status> {
         let request = GetLoginAccountRequest { account };
         let found = self.everywhere.get_login_account(request).await?;

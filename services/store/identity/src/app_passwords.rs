@@ -14,6 +14,7 @@ use super::IdentityService;
 const LONGEST: usize = 100;
 
 /// Makes an app password, and gives it.
+#[postino_boxed::boxed]
 pub async fn add(context: &IdentityService, owner: Owner, name: &str) -> Result<Secret, Status> {
     let name = name.trim();
     if name.is_empty() || name.len() > LONGEST || name.chars().any(char::is_control) {
@@ -41,6 +42,7 @@ pub async fn list(context: &IdentityService, owner: Owner) -> Result<Vec<AppPass
 }
 
 /// Takes an app password back.
+#[postino_boxed::boxed]
 pub async fn revoke(context: &IdentityService, owner: Owner, name: &str) -> Result<(), Status> {
     let known = list(context, owner).await?;
     if !known.iter().any(|known| known.name == name) {

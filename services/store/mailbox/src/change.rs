@@ -337,7 +337,7 @@ impl MailboxService {
             trace: current_trace(),
         };
         self.filter
-            .filter_delivered((group.shard(), id), begin.size, &mut command, &mut body)
+            .filter_delivered(group.shard(), id, begin.size, &mut command, &mut body)
             .await?;
         let committed = self.shards.propose(&group, Kind::Deliver(command), body);
         let is_settled = |result: &&DeliverResult| result.status() != DeliverStatus::Unspecified;

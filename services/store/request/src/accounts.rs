@@ -74,6 +74,7 @@ where
 }
 
 /// The credential of an account, from this node's replica.
+#[postino_boxed::boxed]
 pub async fn credential(shards: &Shards, account: Option<Account>) -> Result<Credential, Status> {
     let Account { account: id, shard } = required(account, "the account")?;
     let group = shards.replica(ShardId::new(shard))?;
@@ -116,6 +117,7 @@ pub fn no_mailbox() -> Status {
 }
 
 /// The credential of an account that is complete, from its shard.
+#[postino_boxed::boxed]
 pub async fn credential_of(shards: &Shards, owner: Owner) -> Result<Option<Credential>, Status> {
     let group = shards.group(owner.shard)?;
     let account = Some(Account::on(owner.account, owner.shard));

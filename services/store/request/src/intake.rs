@@ -118,6 +118,7 @@ impl Intake {
     }
 
     /// Proposes a chunk, and waits for an earlier one if enough are under way.
+    #[postino_boxed::boxed]
     async fn send(&mut self, chunk: Bytes) -> Result<(), Status> {
         let window = usize::try_from(self.context.config.upload_window).unwrap_or(usize::MAX);
         while self.under_way.len() >= window {

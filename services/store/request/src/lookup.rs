@@ -14,6 +14,7 @@ use super::convert;
 use super::names::address;
 
 /// The account with the address `text`. `group` is the control group.
+#[postino_boxed::boxed]
 pub async fn find_account(
     shards: &Shards,
     group: &Group,
@@ -45,6 +46,7 @@ pub async fn owner(shards: &Shards, group: &Group, address: &str) -> Result<Owne
 }
 
 /// The canonical name of a domain that exists.
+#[postino_boxed::boxed]
 pub async fn existing_domain(shards: &Shards, group: &Group, text: &str) -> Result<String, Status> {
     let domain = convert::parsed::<Domain>(text)?.to_string();
     let found = shards.read(group, move |snapshot, space| {

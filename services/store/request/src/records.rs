@@ -75,6 +75,7 @@ pub struct SharedRecords(pub Shards);
 
 impl SharedRecords {
     /// One record. This node must hold a replica of the control group.
+    #[postino_boxed::boxed]
     pub async fn get(&self, kind: RecordKind, key: String) -> Result<Option<Record>, Status> {
         let group = self.0.replica(ShardId::CONTROL)?;
         if kind == RecordKind::Cluster && key == postino_proto::FEATURE_LEVEL {
@@ -92,6 +93,7 @@ impl SharedRecords {
     }
 
     /// A page of records. This node must hold a replica of the control group.
+    #[postino_boxed::boxed]
     pub async fn list(
         &self,
         request: ListStoredRecordsRequest,
@@ -106,6 +108,7 @@ impl SharedRecords {
     }
 
     /// Writes or deletes one record. This node must lead the control group.
+    #[postino_boxed::boxed]
     pub async fn put(&self, request: PutRecordRequest) -> Result<PutRecordResponse, Status> {
         if !(1..=KEY_LIMIT).contains(&request.key.len()) || request.key.contains('\0') {
             let why = format!("a record's key has 1 to {KEY_LIMIT} bytes, and no NUL");

@@ -64,6 +64,7 @@ pub fn events_of(
 }
 
 /// Expires old events while no new ones come. Runs on the leader of the control group.
+#[postino_boxed::boxed]
 pub async fn expire_history(shards: &Shards, config: &StoreConfig, group: &Group) {
     let command = limits(&config.tracking);
     loop {
