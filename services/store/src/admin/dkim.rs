@@ -20,7 +20,6 @@ use postino_store_cluster::shards::{Shards, internal};
 use postino_store_raft::Group;
 use postino_store_request::lookup::{self, in_force};
 use postino_store_request::records::SharedRecords;
-use postino_store_state::model::Rows;
 use prost::Message as _;
 use tonic::{Request, Response, Status};
 

@@ -9,7 +9,6 @@ use postino_proto::store::v1::{
 };
 use postino_store_raft::Group;
 use postino_store_spool::letter_filter::LetterFilter;
-use postino_store_state::model::Rows;
 use tonic::{Code, Response, Status};
 
 use super::admin_queue::{self, QueueAdmin};

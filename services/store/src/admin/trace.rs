@@ -11,7 +11,6 @@ use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
 use postino_store_request::convert;
 use postino_store_request::lookup::account_entry;
-use postino_store_state::model::Rows;
 use tonic::{Code, Request, Status};
 
 use super::admin_queue::{self, QueueAdmin};

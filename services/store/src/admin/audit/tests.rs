@@ -160,7 +160,10 @@ async fn acts_are_recorded_before_they_are_done_and_after() {
     };
     for _ in 0..2 {
         let caller = Caller::of(&Request::new(()));
-        let recorded = admin.0.record_use(caller, "ReadMessage", Some(account));
+        let recorded = admin
+            .0
+            .audit
+            .record_use(caller, "ReadMessage", Some(account));
         recorded.await.unwrap();
     }
     let log = bench.log_of(8).await;
@@ -173,7 +176,7 @@ async fn acts_are_recorded_before_they_are_done_and_after() {
     // Somebody who does not wait for the answer is recorded all the same.
     let request = Request::new(ReleaseQueueRequest {});
     let act = Act::new(
-        &admin.0,
+        &admin.0.audit,
         ("Admin", "release_queue"),
         &request,
         How::EachTime,
