@@ -23,19 +23,19 @@ pub(super) struct Scripts {
 impl Scripts {
     pub(super) async fn fill(system: System<'_>) -> Result<Self> {
         let mut mailboxes = Vec::new();
-        for (mailbox, flags) in [
-            ("Before", &["--domain", DOMAIN, "--before"][..]),
-            ("Own", &[BOB, "--name", "main", "--activate"]),
-            ("After", &["--domain", DOMAIN, "--after"]),
+        for (mailbox, owner, flags) in [
+            ("Before", &["--domain", DOMAIN, "--before"][..], &[][..]),
+            ("Own", &[BOB], &["--name", "main", "--activate"]),
+            ("After", &["--domain", DOMAIN, "--after"], &[]),
         ] {
             let script = format!(
                 "require [\"fileinto\", \"mailbox\"];\r\n\
                  if header :is \"subject\" \"{mailbox}\" {{ fileinto :create \"{mailbox}\"; }}\r\n"
             );
-            put(system, flags, &script).await?;
+            put(system, owner, flags, &script).await?;
             mailboxes.push(mailbox.to_owned());
         }
-        put(system, &[BOB, "--name", INACTIVE], "discard;\r\n").await?;
+        put(system, &[BOB], &["--name", INACTIVE], "discard;\r\n").await?;
         Ok(Self {
             mailboxes,
             inactive: system.admin(&["sieve", "get", BOB, INACTIVE]).await?,
@@ -61,13 +61,13 @@ impl Scripts {
     }
 }
 
-async fn put(system: System<'_>, flags: &[&str], script: &str) -> Result<()> {
+async fn put(system: System<'_>, owner: &[&str], flags: &[&str], script: &str) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let file = directory.path().join("script.sieve");
     fs::write(&file, script)?;
     let file = file.to_string_lossy();
     system
-        .admin(&[&["sieve", "put"], flags, &[&file]].concat())
+        .admin(&[&["sieve", "put"], owner, &[&file], flags].concat())
         .await?;
     Ok(())
 }
