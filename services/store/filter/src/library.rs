@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_proto::admin::v1::sieve_client::SieveClient;
 use postino_proto::admin::v1::{DomainScripts, GetDomainScriptsRequest};
 use postino_proto::store::v1::{RecordKind, ScriptKey, VacationResponse};
@@ -115,10 +115,7 @@ impl Default for Library {
         Self {
             accounts: weighed(),
             shared: weighed(),
-            domains: Cache::builder()
-                .max_capacity(10_000)
-                .time_to_live(DOMAIN_TTL)
-                .build(),
+            domains: Cache::builder(10_000).time_to_live(DOMAIN_TTL).build(),
             slow_runs: Arc::new(Semaphore::new(SLOW_RUNS)),
             runs: Default::default(),
         }
@@ -126,9 +123,9 @@ impl Default for Library {
 }
 
 fn weighed<K: std::hash::Hash + Eq + Send + Sync + 'static>() -> Cache<K, Arc<Compiled>> {
-    let cache = Cache::builder().max_capacity(MEMORY);
+    let cache = Cache::builder(MEMORY);
     cache
-        .weigher(|_: &K, compiled: &Arc<Compiled>| compiled.weight())
+        .weigher(|compiled: &Arc<Compiled>| compiled.weight())
         .build()
 }
 
@@ -172,7 +169,7 @@ impl Library {
             found = shared.get(&hash);
             if found.is_none() {
                 let compile =
-                    move || shared.get_with(hash, || Arc::new(Compiled::of_domain(&scripts)));
+                    move || shared.get_with(&hash, || Arc::new(Compiled::of_domain(&scripts)));
                 found = Some(
                     tokio::task::spawn_blocking(compile)
                         .await

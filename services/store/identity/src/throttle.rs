@@ -21,7 +21,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_config::ThrottleConfig;
 
 /// Networks that an account knows at most; the one of the longest ago goes.
@@ -225,7 +225,7 @@ impl Logins {
         password: Password,
         now: Instant,
     ) -> Duration {
-        let account = self.accounts.get_with(account, || {
+        let account = self.accounts.get_with(&account, || {
             Arc::new(Mutex::new(Account {
                 failures: Failures::none(now),
                 wrong: VecDeque::new(),
@@ -269,7 +269,7 @@ impl Logins {
             (Some(failures), _) => failures,
             (None, false) => return Default::default(),
             (None, true) => {
-                (self.networks).get_with(network, || Arc::new(Mutex::new(Failures::none(now))))
+                (self.networks).get_with(&network, || Arc::new(Mutex::new(Failures::none(now))))
             }
         };
         let mut failures = lock(&failures);
@@ -302,10 +302,7 @@ impl Account {
 }
 
 fn bounded<T: Send + Sync + 'static>(entries: u64, idle: Duration) -> Cache<u64, Arc<Mutex<T>>> {
-    Cache::builder()
-        .max_capacity(entries)
-        .time_to_idle(idle)
-        .build()
+    Cache::builder(entries).time_to_idle(idle).build()
 }
 
 fn lock<T>(record: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -26,9 +26,8 @@ pub fn add_routes(router: &mut Router, shards: &shards::Shards) {
     add_routes!(router, ShardService { shards: shards.clone() } => ShardsServer);
     add_routes!(router, *cluster => ClusterServer);
     // Raft streams begin with the cluster id, so they need no interceptor.
-    router
-        .routes
-        .add_service(cluster.raft_service().into_server());
+    let routes = std::mem::take(&mut router.routes);
+    router.routes = routes.add_service(cluster.raft_service().into_server());
 }
 
 #[tonic::async_trait]

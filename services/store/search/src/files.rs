@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 
-use moka::sync::Cache;
+use postino_cache::Cache;
 use postino_store_db::Space;
 use postino_store_db::identity::ClusterId;
 use postino_types::ShardId;
@@ -105,10 +105,9 @@ pub(super) struct Files {
 impl Files {
     /// Nothing is created until the first write.
     pub(super) fn new(root: PathBuf) -> Self {
-        let cache = Cache::builder().max_capacity(CACHE);
-        let cache = cache.weigher(|_: &(Source, Name), segment: &Arc<Segment>| {
-            u32::try_from(segment.weight()).unwrap_or(u32::MAX)
-        });
+        let cache = Cache::builder(CACHE);
+        let cache = cache
+            .weigher(|segment: &Arc<Segment>| u32::try_from(segment.weight()).unwrap_or(u32::MAX));
         Self {
             root,
             cache: cache.build(),
