@@ -236,3 +236,31 @@ fn dependencies_point_one_way() -> Result<()> {
     }
     Ok(())
 }
+
+/// Each linked dependency with its features; `edges` are those of `cargo tree`.
+fn features(edges: &str) -> Result<BTreeSet<String>> {
+    let tree = std::process::Command::new("cargo")
+        .args(["tree", "--locked", "--workspace", "--prefix=none"])
+        .args([
+            "--format={p} {f}",
+            "--edges=no-proc-macro",
+            "--edges",
+            edges,
+        ])
+        .current_dir(top())
+        .output()?;
+    anyhow::ensure!(tree.status.success(), "{tree:?}");
+    let lines = String::from_utf8(tree.stdout)?;
+    let theirs = lines.lines().filter(|line| !line.starts_with("postino"));
+    Ok(theirs.map(|line| line.replace(" (*)", "")).collect())
+}
+
+/// A feature that only tests turn on belongs in services/postino/Cargo.toml.
+#[test]
+fn the_tests_compile_no_dependency_again() -> Result<()> {
+    let (product, tests) = (features("normal")?, features("normal,dev")?);
+    assert!(product.iter().any(|line| line.starts_with("tonic ")));
+    let compiled_again: Vec<_> = product.difference(&tests).collect();
+    assert!(compiled_again.is_empty(), "{compiled_again:?}");
+    Ok(())
+}
