@@ -17,8 +17,8 @@ esac
 export CARGO_TERM_COLOR=never
 
 log=$(mktemp -d)
-background=
-trap '[ -z "$background" ] || kill -- "-$background" 2>/dev/null; rm -rf "$log"' EXIT
+declare -A background
+trap 'for job in "${background[@]}"; do kill -- "-$job" 2>/dev/null; done; rm -rf "$log"' EXIT
 passed=0
 failed=0
 skipped=0
@@ -44,7 +44,7 @@ stage() {
     local name=$1 start status
     shift
     echo "== $name"
-    start=$SECONDS
+    start=${since:-$SECONDS}
     "$@" 2>&1 | tee "$log/$name"
     status=${PIPESTATUS[0]}
     times+=("$name $((SECONDS - start))")
@@ -60,17 +60,52 @@ stage() {
     echo "== $name: $((SECONDS - start)) s"
 }
 
-# record NAME COMMAND…: runs a command at the lowest priority, and keeps its output and status.
-record() {
-    nice -n 19 "${@:2}" >"$log/$1.out" 2>&1
-    echo $? >"$log/$1.status"
+# start NAME COMMAND…: begins a stage in the background, in its own process group.
+start() {
+    set -m
+    "${@:2}" >"$log/$1.out" 2>&1 </dev/null &
+    background[$1]=$!
+    set +m
 }
-# replay NAME: prints the recorded output, and returns the recorded status.
+# finish NAME: waits for that stage and reports it. Its seconds are those of the wait.
+finish() {
+    local began=$SECONDS status
+    wait "${background[$1]}"
+    status=$?
+    unset "background[$1]"
+    since=$began stage "$1" replay "$1" "$status"
+}
 replay() {
     cat "$log/$1.out"
-    return "$(cat "$log/$1.status" || echo 1)"
+    return "$2"
 }
 
+setup() {
+    deploy/packages.sh test && deploy/packages.sh fuzz && { [ -n "$quick" ] || deploy/packages.sh browser; } &&
+        tests/lint.sh
+}
+# build FLAG…: compiles, and fails on a warning of rustc or clippy. cargo repeats those of earlier builds.
+build() {
+    tests/cargo.sh build "$@" 2>&1 | tee "$log/warnings" &&
+        ! grep -E '^warning: .* generated [0-9]+ warning' "$log/warnings"
+}
+# What the end-to-end tests do not need. It takes only the CPU time that they leave.
+other_builds() {
+    renice -n 19 -p "$BASHPID" >/dev/null
+    build --all-targets && tests/fuzz.sh --check && tests/cargo.sh test --doc
+}
+# e2e PROGRAM ARGUMENT…: runs an end-to-end program without cargo, which would wait for the other builds.
+e2e() {
+    local program
+    program=$(jq -er --arg name "$1" 'select(.target.name == $name and .profile.test).executable' "$log/programs") &&
+        cd tests && "$program" "${@:2}"
+}
+# Reports the tests of an end-to-end program as skipped.
+skip() {
+    local list
+    list=$(e2e "$1" --list) || return
+    echo "test result: ok. 0 passed; 0 failed; $(grep -c ': test$' <<<"$list") ignored"
+}
 # The names of the integration tests of all packages in these directories, at any depth.
 targets() {
     local manifest file
@@ -78,65 +113,39 @@ targets() {
         for file in "${manifest%/*}"/tests/{*.rs,*/main.rs}; do
             [ ! -e "$file" ] || basename "${file%/main.rs}" .rs
         done
-    done < <(find "$@" -name Cargo.toml) | sort -u
+    done < <(find "$@" -name node_modules -prune -o -name Cargo.toml -print) | sort -u
 }
-# Reports the tests of these targets as skipped.
-skip() {
-    local list
-    list=$(tests/cargo.sh test "$@" -- --list) || return
-    echo "test result: ok. 0 passed; 0 failed; $(grep -c ': test$' <<<"$list") ignored"
-}
-# Tests are selected by --test. Packages are never selected by -p or --exclude: that would change the features
-# of dependencies, and compile them once more. --test selects a name in every package, so a name that an
-# end-to-end test has too runs in that stage only.
-unit=() e2e=() slow=()
-for name in $(comm -23 <(targets proto services) <(targets tests/Cargo.toml)); do
-    unit+=(--test "$name")
-done
-for name in $(targets tests/Cargo.toml); do
-    case $quick:$name in
-        :jaeger) ;;
-        :* | *:architecture | *:licences | *:first_letter | *:refusals) e2e+=(--test "$name") ;;
-        *) slow+=(--test "$name") ;;
-    esac
-done
 
-stage setup deploy/packages.sh test
-stage lint tests/lint.sh
+# The end-to-end programs, and how many tests of each run at a time.
+programs=(quick parallel heavy jaeger)
+declare -A threads=([quick]=4 [parallel]=6 [heavy]=2 [jaeger]=1)
+[ "$(targets tests/Cargo.toml)" = "$(printf '%s\n' "${programs[@]}" | sort)" ] ||
+    { echo "tests/tests has other programs than run.sh runs" >&2; exit 1; }
+# Tests are selected by --test. Packages are never selected by -p or --exclude: that would change the features
+# of dependencies, and compile them once more.
+mapfile -t unit < <(targets proto services)
+
+stage fmt cargo fmt --all --check
+stage tools deploy/packages.sh build
+start lint setup
 # RocksDB, where it was never compiled.
 stage rocksdb deploy/cargo-env.sh
-stage fmt cargo fmt --all --check
-stage build tests/cargo.sh build --bins "${e2e[@]}"
-# The end-to-end tests mostly wait, so the other builds and the chart tests run beside them. They start once cargo
-# has unlocked the target directory, in their own process group.
-set -m
-{
-    until grep -qs '^running' "$log/e2e"; do sleep 1; done
-    record targets tests/cargo.sh build --all-targets
-    record clippy tests/cargo.sh clippy --all-targets -- -D warnings
-    record chart tests/chart.sh
-} </dev/null &
-background=$!
-set +m
-# One at a time: each has processes of its own, and two cores.
-stage e2e tests/cargo.sh test "${e2e[@]}" -- --test-threads=1
-start=$SECONDS
-wait "$background"
-background=
-times+=("background $((SECONDS - start))")
-for name in targets clippy chart; do
-    stage "$name" replay "$name"
-done
-stage unit tests/cargo.sh test --lib --bins "${unit[@]}"
-stage doc tests/cargo.sh test --doc
-if [ -z "$quick" ]; then
-    stage web tests/web.sh
+stage build build --bins "${programs[@]/#/--test=}"
+finish lint
+tests/cargo.sh build --bins "${programs[@]/#/--test=}" --message-format=json >"$log/programs" || exit 1
+start builds other_builds
+for name in "${programs[@]}"; do
     # deploy/packages.sh installs Jaeger only where there is a micromamba.
-    if [ -d "${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}/jaeger" ]; then
-        stage jaeger tests/cargo.sh test --test jaeger
+    if [[ -n $quick && $name != quick ]] ||
+        [[ $name == jaeger && ! -d ${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}/jaeger ]]; then
+        stage "e2e-$name" skip "$name"
     else
-        stage jaeger skip --test jaeger
+        stage "e2e-$name" e2e "$name" --test-threads="${threads[$name]}"
     fi
-fi
-[ -z "$quick" ] || stage slow skip "${slow[@]}"
+done
+start chart nice -n 19 tests/chart.sh
+[ -n "$quick" ] || stage web tests/web.sh
+finish chart
+finish builds
+stage unit tests/cargo.sh test --lib --bins "${unit[@]/#/--test=}"
 close

@@ -23,7 +23,7 @@ if [ ! -x "$build" ]; then
         git -C "$top" worktree add --force --detach "$tree" "$commit"
     fi
     # They build the tree that they lie in, which may be older than they are.
-    cp "$top/tests/cargo.sh" "$tree/tests/"
+    cp "$top/tests/cargo.sh" "$top/tests/rustc.sh" "$tree/tests/"
     cp "$top/deploy/cargo-env.sh" "$tree/deploy/"
     "$tree/tests/cargo.sh" build --bin postino
     settings=$("$top/deploy/cargo-env.sh")
