@@ -12,12 +12,12 @@ unset CARGO_INCREMENTAL
 ours=(opt-level=1 codegen-units=16 debug-assertions=true)
 if [ "$1" = --dev ]; then
     ours=(opt-level=0 codegen-units=256 debug=0 debug-assertions=true incremental=true)
+    # Unoptimised futures need more stack.
+    export RUST_MIN_STACK=${RUST_MIN_STACK:-16777216}
     shift
 else
     export RUSTC_WORKSPACE_WRAPPER=$top/tests/rustc.sh
 fi
-# Unoptimised futures need more stack.
-export RUST_MIN_STACK=${RUST_MIN_STACK:-16777216}
 command=$1
 shift
 packages=(--workspace)

@@ -18,7 +18,7 @@ export CARGO_TERM_COLOR=never
 
 log=$(mktemp -d)
 declare -A background
-trap 'for job in "${background[@]}"; do kill -- "-$job" 2>/dev/null; done; rm -rf "$log"' EXIT
+trap 'kill -- "${background[@]/#/-}" 2>/dev/null; rm -rf "$log"' EXIT
 passed=0
 failed=0
 skipped=0
@@ -80,9 +80,11 @@ replay() {
     return "$2"
 }
 
-setup() {
-    deploy/packages.sh test && deploy/packages.sh fuzz && { [ -n "$quick" ] || deploy/packages.sh browser; } &&
-        tests/lint.sh
+packages() {
+    deploy/packages.sh test && deploy/packages.sh lint && { [ -n "$quick" ] || deploy/packages.sh browser; }
+}
+lint() {
+    packages && tests/lint.sh
 }
 # build FLAG…: compiles, and fails on a warning of rustc or clippy. cargo repeats those of earlier builds.
 build() {
@@ -97,8 +99,8 @@ other_builds() {
 # e2e PROGRAM ARGUMENT…: runs an end-to-end program without cargo, which would wait for the other builds.
 e2e() {
     local program
-    program=$(jq -er --arg name "$1" 'select(.target.name == $name and .profile.test).executable' "$log/programs") &&
-        cd tests && "$program" "${@:2}"
+    program=$(jq -ser --arg name "$1" 'map(select(.target.name == $name and .profile.test))[0].executable' \
+        "$log/programs") && cd tests && "$program" "${@:2}"
 }
 # Reports the tests of an end-to-end program as skipped.
 skip() {
@@ -126,8 +128,9 @@ declare -A threads=([quick]=4 [parallel]=6 [heavy]=2 [jaeger]=1)
 mapfile -t unit < <(targets proto services)
 
 stage fmt cargo fmt --all --check
-stage tools deploy/packages.sh build
-start lint setup
+# The tests' packages install beside the build, unless sudo may have to ask for a password.
+if [ "$(id -u)" -eq 0 ]; then stage setup deploy/packages.sh build; else stage setup packages; fi
+start lint lint
 # RocksDB, where it was never compiled.
 stage rocksdb deploy/cargo-env.sh
 stage build build --bins "${programs[@]/#/--test=}"
@@ -147,5 +150,5 @@ start chart nice -n 19 tests/chart.sh
 [ -n "$quick" ] || stage web tests/web.sh
 finish chart
 finish builds
-stage unit tests/cargo.sh test --lib --bins "${unit[@]/#/--test=}"
+stage unit tests/cargo.sh test --no-fail-fast --lib --bins "${unit[@]/#/--test=}"
 close

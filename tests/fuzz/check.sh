@@ -12,7 +12,8 @@ trap 'rm -rf "$scratch"' EXIT
 
 json=--message-format=json-render-diagnostics
 manifest=(--manifest-path tests/fuzz/Cargo.toml)
-"${POSTINO_CARGO:-tests/cargo.sh}" build --bins "$json" >"$scratch/artifacts"
+# With a test among the targets, our crates have the features of tests/run.sh, and its binary is not replaced.
+"${POSTINO_CARGO:-tests/cargo.sh}" build --bins --test=quick "$json" >"$scratch/artifacts"
 # The variable names a libFuzzer to link, so the build script does not compile one. Nothing is linked here.
 CUSTOM_LIBFUZZER_PATH=/unused/libfuzzer.a cargo check "${manifest[@]}" --package libfuzzer-sys "$json" \
     --target-dir "$scratch/target" >>"$scratch/artifacts"
