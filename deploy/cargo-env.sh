@@ -29,7 +29,7 @@ jobs=$((jobs < 1 ? 1 : jobs < $(nproc) ? jobs : $(nproc)))
 jobs=${CARGO_BUILD_JOBS:-$jobs}
 
 # What the crate's own build says, with the features of Cargo.toml: lz4 and zstd.
-flags=(-std=c++20 -fPIC -w -ffunction-sections -fdata-sections -include cstdint
+flags=(-std=c++20 -O2 -fPIC -w -ffunction-sections -fdata-sections -include cstdint
     -DLZ4=1 -DZSTD=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION
     -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT
     -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT)
@@ -45,24 +45,9 @@ unused='^(tools/|test_util/transaction|table/sst_file_dumper|db/repair|db/db_imp
 unused+='|utilities/(agg_merge|backup|blob_db|cache_dump|checkpoint|copy_engine|env_mirror'
 unused+='|fault_injection|option_change|persistent_cache|secondary_index|simulator_cache'
 unused+='|sorted_run_builder|transactions/(lock|optimistic|pessimistic|transaction|write)))'
-# Reads, writes and the inner loop of compactions get -O2. Work per file or per database gets -O1.
-occasional='^(db/(c\.cc|column_family|compaction/compaction(\.cc|_picker|_state)|db_filesnapshot|error_handler'
-occasional+='|db_impl/db_impl_(compaction_flush|files|open)|external_sst|flush_job|internal_stats|memtable_list'
-occasional+='|version_(builder|edit|util)|wal_edit|blob/blob_file_(addition|garbage|meta)|periodic_task)'
-occasional+='|env/(env|file_system)\.cc|file/(delete_scheduler|filename|sst_file_manager)|table/meta_blocks)'
-# Options, and features that must be linked although Postino does not turn them on, get -O0.
-rare='^(options/|utilities/|trace_replay/|test_util/|logging/|table/(adaptive|cuckoo|plain|external_table)'
-rare+='|table/(sst_file_reader|table_factory|table_properties|block_based/block_based_table_factory)'
-rare+='|cache/(clock_cache|compressed_secondary|secondary_cache|tiered_secondary|cache_entry_roles)'
-rare+='|env/(env_chroot|env_encryption|fs_on_demand|fs_remap|file_system_tracer|mock_env)'
-rare+='|memtable/(hash_|vectorrep|wbwi)|memory/(jemalloc|memkind|memory_allocator)'
-rare+='|monitoring/(histogram_windowing|in_memory_stats|persistent_stats)|util/(auto_tune|simple_mixed|io_dispatcher)'
-rare+='|db/(compaction/compaction_(picker_fifo|service_job)|convenience|db_info_dumper|event_helpers|experimental'
-rare+='|db_impl/(compacted|db_impl_(debug|experimental|readonly|secondary))|forward_iterator|import_column_family'
-rare+='|blob/blob_(file_partition_manager|write_batch_transformer)|transaction_log_impl|wal_manager|manifest_ops))'
 
 version=$(sed -n '/^name = "librocksdb-sys"$/{n;s/^version = "\(.*\)"$/\1/p}' "$top/Cargo.lock")
-key=$(echo "$(uname -m) ${flags[*]} ${crc[*]} $unused $occasional $rare" | sha256sum | cut -c 1-12)
+key=$(echo "$(uname -m) ${flags[*]} ${crc[*]} $unused" | sha256sum | cut -c 1-12)
 place=$cache/$version-$key
 if [ ! -e "$place/librocksdb.a" ]; then
     mkdir -p "$cache"
@@ -78,26 +63,14 @@ if [ ! -e "$place/librocksdb.a" ]; then
     flags+=(-I"$crate/rocksdb/include" -I"$crate/rocksdb" -I"$crate"
         -I"$(package lz4-sys)/liblz4/lib" -I"$(package zstd-sys)/zstd/lib")
     echo "compiling RocksDB $version; this takes a while" >&2
-    sources=$(grep -vE "$unused|^util/(build_version|crc32c)" "$crate/rocksdb_lib_sources.txt")
-    # batches LEVEL SIZE: joins the files named on stdin into files that each include SIZE of them.
-    batches() {
-        sed 's/.*/#include "&"/' | split -l "$2" --additional-suffix=".$1.cc" - "$scratch/part-"
-    }
-    grep -vE "$rare|$occasional" <<<"$sources" | batches O2 40
-    grep -vE "$rare" <<<"$sources" | grep -E "$occasional" | batches O1 12
-    grep -E "$rare" <<<"$sources" | batches O0 50
-    cp "$crate/build_version.cc" "$scratch/version.O0.cc"
-    for level in O2 O1 O0; do
-        for file in "$scratch"/*."$level".cc; do
-            printf '%s\0' "-$level" "$file" -o "$file.o"
-        done
-    done | xargs -0 -n 4 -P "$jobs" g++ "${flags[@]}" -c
+    grep -vE "$unused|^util/(build_version|crc32c)" "$crate/rocksdb_lib_sources.txt" |
+        sed 's/.*/#include "&"/' | split -l 26 --additional-suffix=.cc - "$scratch/part-"
+    cp "$crate/build_version.cc" "$scratch/"
+    printf '%s\0' "$scratch"/*.cc | xargs -0 -P "$jobs" -I{} g++ "${flags[@]}" -c {} -o {}.o
     for file in crc32c crc32c_arm64; do
-        g++ "${flags[@]}" -O2 "${crc[@]}" -c "$crate/rocksdb/util/$file.cc" -o "$scratch/$file.O2.cc.o"
+        g++ "${flags[@]}" "${crc[@]}" -c "$crate/rocksdb/util/$file.cc" -o "$scratch/$file.o"
     done
-    # The linker keeps the first copy of a template or inline function, which must be the best optimised one.
-    ld -r -o "$scratch/rocksdb.o" "$scratch"/*.O2.cc.o "$scratch"/*.O1.cc.o "$scratch"/*.O0.cc.o
-    ar crs "$scratch/librocksdb.a" "$scratch/rocksdb.o"
+    ar crs "$scratch/librocksdb.a" "$scratch"/*.o
     rm "$scratch"/*.cc "$scratch"/*.o
     # In one step: what is there is whole.
     chmod 755 "$scratch"
