@@ -117,7 +117,8 @@ fn member_id(node: &RaftNode, identity: &proto::Identity) -> Result<NodeId, Stat
         let message = "that node belongs to another cluster: it can join this one with an empty data directory";
         return Err(Fault::new(FaultKind::WrongCluster, message).into());
     }
-    if identity.node_id == ours.node.get() {
+    // A node that has joined may lead by the time its join is repeated. The first node never joins.
+    if identity.node_id == ours.node.get() && ours.node == crate::FIRST_NODE {
         return Err(Status::invalid_argument("that is this node"));
     }
     Ok(NodeId::new(identity.node_id))

@@ -150,6 +150,29 @@ async fn three_processes_become_one_cluster_by_an_explicit_act() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_join_succeeds_after_the_new_node_has_become_the_leader() {
+    let (first, second) = (process().await, process().await);
+    let both = [first.endpoint.clone(), second.endpoint.clone()];
+    form(&channels(), &both, 1).await.unwrap();
+    let refused = first.cluster.take_in(&first.endpoint).await.unwrap_err();
+    assert_eq!(refused.code(), tonic::Code::InvalidArgument, "{refused}");
+
+    let joined = first.cluster.take_in(&second.endpoint).await.unwrap();
+    let control = |of: &Cluster| of.node().unwrap().group(ShardId::CONTROL).unwrap();
+    let (old, new) = (control(&first.cluster), control(&second.cluster));
+    let limit = Duration::from_secs(20);
+    old.give_lead(joined.id, limit).await.unwrap();
+    let leads = async {
+        while new.read_barrier().await.is_err() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(limit, leads).await.unwrap();
+    let again = second.cluster.take_in(&second.endpoint).await.unwrap();
+    assert_eq!(again.id, joined.id);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_node_starts_also_if_whoever_asked_for_it_has_gone() {
     let process = process().await;
     // Asked once, and let go.
