@@ -146,7 +146,7 @@ for name in "${programs[@]}"; do
         stage "e2e-$name" e2e "$name" --test-threads="${threads[$name]}"
     fi
 done
-start chart nice -n 19 tests/chart.sh
+start chart tests/chart.sh
 [ -n "$quick" ] || stage web tests/web.sh
 finish chart
 finish builds
