@@ -3,7 +3,6 @@
 #
 # The fuzz package is its own workspace, where dependencies have other features, so "cargo check" would compile them
 # all again. This script gives rustc the libraries that the tests' build has compiled. Only libfuzzer-sys is new.
-# $POSTINO_CARGO replaces tests/cargo.sh.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 deploy/packages.sh fuzz
@@ -13,7 +12,7 @@ trap 'rm -rf "$scratch"' EXIT
 json=--message-format=json-render-diagnostics
 manifest=(--manifest-path tests/fuzz/Cargo.toml)
 # With a test among the targets, our crates have the features of tests/run.sh, and its binary is not replaced.
-"${POSTINO_CARGO:-tests/cargo.sh}" build --bins --test=quick "$json" >"$scratch/artifacts"
+tests/cargo.sh build --bins --test=quick "$json" >"$scratch/artifacts"
 # The variable names a libFuzzer to link, so the build script does not compile one. Nothing is linked here.
 CUSTOM_LIBFUZZER_PATH=/unused/libfuzzer.a cargo check "${manifest[@]}" --package libfuzzer-sys "$json" \
     --target-dir "$scratch/target" >>"$scratch/artifacts"
