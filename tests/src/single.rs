@@ -145,11 +145,14 @@ impl Postino {
 
     async fn wait_ready(&mut self) -> Result<()> {
         let (process, data) = (&mut self.process, &self.data);
-        let ready = until("ports.json", seconds(60), async || {
+        let ready = until("ports.json and the greeting", seconds(60), async || {
             if let Some(status) = process.ended() {
                 return Some(Err(status));
             }
-            read_ports(data).map(Ok)
+            // The greeting is printed after the file is written.
+            let ports = read_ports(data)?;
+            let is_greeted = process.output().contains("Postino is ready.\n");
+            is_greeted.then_some(Ok(ports))
         });
         match ready.await {
             Ok(Ok(ports)) => self.ports = ports,
