@@ -208,6 +208,7 @@ fn dependencies_point_one_way() -> Result<()> {
         | "postino-report" | "postino-sieve" => 2,
         "postino-jmap" | "postino-jmap-email" => 2,
         "postino-credential" | "postino-oauth" => 2,
+        "postino-roster" => 2,
         "postino-admin" => 4,
         "postino" | "postino-tests" => 5,
         _ => 3,

@@ -16,6 +16,7 @@ pub mod sasl;
 mod scheme;
 mod scram;
 mod scram_message;
+mod strength;
 mod throttle;
 
 pub use app_password::make_app_password;
@@ -24,3 +25,4 @@ pub use backend::{Backend, Lookup, User};
 pub use checker::Hashing;
 pub use imported::{GivenPassword, HashError, ImportedHash};
 pub use make::{CredentialError, Params, make};
+pub use strength::{Weakness, check_strength};

@@ -1,0 +1,72 @@
+//! Tells plaintext, hashes, lock markers and missing passwords apart.
+
+use postino_credential::GivenPassword;
+
+use super::{AccountOptions, Layout, Row};
+use crate::table::looks_hashed;
+use crate::{Problem, Remedy};
+
+/// Whether an export has left the password out. SQL writes `NULL` or `\N`, and Google `****`.
+fn is_missing(field: &str) -> bool {
+    let is_mask = field.chars().count() > 2 && field.chars().all(|one| "*•●".contains(one));
+    let markers = [
+        "",
+        "null",
+        "\\n",
+        "-",
+        "n/a",
+        "(null)",
+        "<hidden>",
+        "[redacted]",
+    ];
+    is_mask || markers.iter().any(|it| it.eq_ignore_ascii_case(field))
+}
+
+/// Whether the field is a lock marker, alone or before a hash. As plaintext, anyone could guess it.
+fn is_locked(field: &str) -> bool {
+    let rest = field.trim_start_matches(['!', '*']);
+    let is_word = ["LK*", "NP*", "LOCKED*"]
+        .iter()
+        .any(|word| rest.starts_with(word));
+    rest != field && (rest.is_empty() || is_word || looks_hashed(rest))
+}
+
+/// Whether the text is an MD5 or SHA digest in hexadecimal. MySQL puts `*` before its own.
+fn looks_like_digest(text: &str) -> bool {
+    let digits = text.strip_prefix('*').unwrap_or(text);
+    matches!(digits.len(), 32 | 40 | 64 | 128) && digits.bytes().all(|c| c.is_ascii_hexdigit())
+}
+
+/// The password of a row; `None` if it is to be generated.
+pub(super) fn of(row: &Row, options: &AccountOptions) -> Result<Option<GivenPassword>, Problem> {
+    let problem = |reason: &str| Problem::new(row.line, reason);
+    let field = row.password.expose();
+    if is_missing(field.trim()) {
+        return match options.generate_passwords {
+            true => Ok(None),
+            false => Err(problem("the password is missing").with(Remedy::GeneratePasswords)),
+        };
+    }
+    if is_locked(field.trim()) {
+        return Err(problem("the password is locked"));
+    }
+    let has_prefix = field.trim_start().starts_with('{');
+    let parsed = match row.scheme.as_ref().or(options.scheme.as_ref()) {
+        Some(scheme) if !has_prefix => GivenPassword::parse(&format!("{{{scheme}}}{field}")),
+        _ if looks_like_digest(field.trim()) => {
+            let why = "the password looks like a hash without a scheme ({PLAIN} marks plaintext)";
+            return Err(problem(why).with(Remedy::Scheme));
+        }
+        _ if has_prefix || row.layout != Layout::Hashes => GivenPassword::parse(field),
+        _ if field.starts_with(['!', '*']) => return Err(problem("the password is locked")),
+        _ if !field.trim_start().starts_with('$') => {
+            let why = "the password has no {SCHEME} prefix (DES-CRYPT is not supported)";
+            return Err(problem(why).with(Remedy::Scheme));
+        }
+        _ => GivenPassword::parse_hash(field.trim()),
+    };
+    let password = parsed.map_err(|error| problem(&error.to_string()))?;
+    let checked = password.check();
+    checked.map_err(|error| problem(&error.to_string()))?;
+    Ok(Some(password))
+}

@@ -1,0 +1,72 @@
+//! Detects the format of an alias file.
+
+mod csv;
+mod postfix;
+
+use postino_types::{Domain, EmailAddress};
+
+use crate::text::{decode, separator};
+use crate::{Mapping, Notes, Problem};
+pub use postfix::unsupported_target;
+
+/// A name with its targets, as the file spells them. Either may lack a domain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AliasEntry {
+    /// The number of its first line.
+    pub line: u64,
+    /// An address, a user name, `@DOMAIN`, or a domain that a `virtual` table declares.
+    pub name: String,
+    /// May be empty. [`unsupported_target`] tells commands and files from addresses.
+    pub targets: Vec<String>,
+}
+
+/// The content of an alias file.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct AliasFile {
+    /// In the file's order. The CSV rows for one name are joined; a Postfix table may repeat a name.
+    pub entries: Vec<AliasEntry>,
+    /// The other rows, and warnings.
+    pub notes: Notes,
+}
+
+/// Reads a Postfix `virtual` table, an `aliases` file or CSV. `columns` says what CSV columns hold.
+///
+/// Fails if the file is not text, or if a column's meaning is missing or in doubt.
+pub fn read_aliases(bytes: &[u8], columns: &[Mapping]) -> Result<AliasFile, Problem> {
+    let mut notes = Notes::default();
+    let text = decode(bytes, &mut notes)?;
+    let entries = match (
+        csv::declared_delimiter(&text, columns),
+        separator(&text, b",;\t: "),
+    ) {
+        (Some(delimiter), _) | (None, delimiter @ (b',' | b';')) => {
+            csv::entries(&text, delimiter, columns, &mut notes)?
+        }
+        (None, delimiter) if !columns.is_empty() => {
+            csv::entries(&text, delimiter, columns, &mut notes)?
+        }
+        (None, _) => postfix::entries(&text, &mut notes),
+    };
+    if entries.is_empty() && notes.skipped.is_empty() {
+        notes.warn(1, "the file has no aliases");
+    }
+    Ok(AliasFile { entries, notes })
+}
+
+/// The address of an alias or `@DOMAIN`, as it is stored, with its domain.
+pub fn alias_address(text: &str) -> Result<(String, Domain), String> {
+    if let Some(domain) = text.strip_prefix('@') {
+        let domain = domain
+            .parse::<Domain>()
+            .map_err(|error| error.to_string())?;
+        return Ok((format!("@{domain}"), domain));
+    }
+    let address = text.parse::<EmailAddress>();
+    let address = address.map_err(|error| format!("invalid address: {error}"))?;
+    Ok((address.to_string(), address.domain().clone()))
+}
+
+#[cfg(test)]
+mod tests;

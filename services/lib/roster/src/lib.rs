@@ -1,0 +1,39 @@
+//! Reads account and alias files: bytes to checked rows and named problems, without I/O.
+//!
+//! [`read_accounts`] takes a Dovecot passwd-file, `postfix-accounts.cf` or CSV, and [`read_aliases`] a
+//! Postfix `virtual` table, an `aliases` file or CSV. A problem of the whole file is an error. A problem
+//! of one row goes into [`Notes`], and the other rows are still read. The caller compares the rows with
+//! the directory.
+//!
+//! Any field may be a misplaced password. A problem therefore quotes only headings, and addresses in
+//! hosted domains.
+
+mod accounts;
+mod aliases;
+mod generated;
+mod problem;
+mod quota;
+mod status;
+mod table;
+mod text;
+
+pub use accounts::{Account, AccountFile, AccountOptions, read_accounts};
+pub use aliases::{AliasEntry, AliasFile, alias_address, read_aliases, unsupported_target};
+pub use generated::{generate_password, password_list};
+pub use problem::{Notes, Problem, Remedy};
+pub use quota::Quota;
+pub use table::{Field, Mapping};
+pub use text::decode;
+
+use postino_types::EmailAddress;
+
+/// Parses the address of an account. The error does not quote the text.
+pub fn account_address(text: &str) -> Result<EmailAddress, String> {
+    let address = text
+        .parse::<EmailAddress>()
+        .map_err(|error| format!("invalid address: {error}"))?;
+    match address.without_tag() {
+        Some(_) => Err("the address of an account cannot have a +tag".to_owned()),
+        None => Ok(address),
+    }
+}
