@@ -74,7 +74,8 @@ pub(crate) fn gate(authenticator: Authenticator) -> Gate {
 
 async fn log_in(authenticator: &Authenticator, address: &str) -> Result<(), AuthError> {
     let (password, here) = (Secret::new(PASSWORD), Ipv4Addr::LOCALHOST.into());
-    let login = authenticator.authenticate(address, &password, here);
+    // Unlike `authenticate`, this does not count as the account's last login.
+    let login = authenticator.authenticate_owner(address, &password, here);
     login.await.map(drop)
 }
 

@@ -12,6 +12,7 @@ use postino_proto::account::v1::account_server::AccountServer;
 use postino_proto::account::v1::rehash_server::RehashServer;
 use postino_proto::account::v1::web_login_server::WebLoginServer;
 use postino_proto::console::v1::console_server::ConsoleServer;
+use postino_proto::console::v1::provisioning_server::ProvisioningServer;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{AllocateNodeCommand, NodeState};
@@ -262,6 +263,16 @@ impl Store {
     ) -> InterceptedService<ConsoleServer<AdminConsole>, SameCluster> {
         let console = AdminConsole::new(self.services.admin.clone(), authenticator, auth);
         SameCluster::guard(&self.cluster, ConsoleServer::new(console))
+    }
+
+    /// The console's second gRPC service; the arguments are those of [`Self::own_accounts`].
+    pub fn provisioning(
+        &self,
+        authenticator: Authenticator,
+        auth: &AuthConfig,
+    ) -> InterceptedService<ProvisioningServer<AdminConsole>, SameCluster> {
+        let console = AdminConsole::new(self.services.admin.clone(), authenticator, auth);
+        SameCluster::guard(&self.cluster, ProvisioningServer::new(console))
     }
 
     /// The gRPC service that replaces imported password hashes, at the cost that `auth` sets.

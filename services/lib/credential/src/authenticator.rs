@@ -269,6 +269,9 @@ impl Authenticator {
             if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
                 tracing::info!(client.address = %client, %error, "log-in refused");
             }
+            if let (Ok(user), Taken::All) = (&checked, taken) {
+                self.backend.record_login(user.account, user.shard);
+            }
             checked
         })
     }

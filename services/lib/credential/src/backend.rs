@@ -59,6 +59,9 @@ pub trait Backend: Send + Sync {
     /// there is none yet, and returns `None` if that fails.
     fn decoy_secret(&self, proposed: [u8; 32]) -> Lookup<'_, Option<Bytes>>;
 
+    /// Notes a successful login. It must not wait. By default, nothing is recorded.
+    fn record_login(&self, _account: AccountId, _shard: ShardId) {}
+
     /// Starts to replace an imported password hash. The login does not wait; after a failure, a later
     /// login asks again.
     fn request_rehash(&self, account: AccountId, proof: Proof);

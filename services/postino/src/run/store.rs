@@ -37,6 +37,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     grpc.add(store.own_accounts(process.authenticator()?, &process.config.auth));
     grpc.add(store.web_login(process.authenticator()?, &process.config.auth));
     grpc.add(store.console(process.authenticator()?, &process.config.auth));
+    grpc.add(store.provisioning(process.authenticator()?, &process.config.auth));
     grpc.add(store.rehasher(process.authenticator()?, &process.config.auth));
     let counted = store.clone();
     process

@@ -9,6 +9,7 @@ mod delivery;
 mod evaluate;
 mod library;
 mod plan;
+mod redirects;
 
 use std::sync::Arc;
 

@@ -6,6 +6,7 @@
 pub mod account;
 pub mod administrators;
 pub mod app_passwords;
+mod last_login;
 mod logins;
 pub mod rehash;
 mod throttle;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 
 use postino_client::StoreClient;
 use postino_config::ThrottleConfig;
+use postino_proto::store::v1::last_logins_server::LastLoginsServer;
 use postino_proto::store::v1::login_state_server::LoginStateServer;
 use postino_proto::store::v1::logins_server::LoginsServer;
 use postino_store_cluster::config::StoreConfig;
@@ -43,9 +45,10 @@ impl IdentityService {
         }
     }
 
-    /// Adds `LoginState` and `Logins`. The admin services add `Administrators`, behind the audit log.
+    /// Adds `LoginState`, `LastLogins` and `Logins`. The admin services add `Administrators`, behind the
+    /// audit log.
     pub fn add_routes(&self, router: &mut Router, throttle: &ThrottleConfig) {
-        add_routes!(router, *self => LoginStateServer);
+        add_routes!(router, *self => LoginStateServer, LastLoginsServer);
         add_routes!(router, Throttle::new(self.shards.clone(), throttle) => LoginsServer);
     }
 }

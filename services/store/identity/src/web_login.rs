@@ -67,6 +67,9 @@ impl WebLogin for OwnAccounts {
                 "log-in refused"
             );
         }
+        if issued.is_ok() {
+            self.context.report_login(account, user.shard.get());
+        }
         issued.map(Response::new)
     }
 

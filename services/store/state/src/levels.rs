@@ -71,6 +71,8 @@ const QUEUE_CONTROL: u32 = 8;
 const SCHEDULES: u32 = 8;
 /// The level that brings the documents of accounts.
 const DOCUMENTS: u32 = 8;
+/// The level that stores the time of an account's last login.
+const LAST_LOGINS: u32 = 9;
 /// The level that brings forwarding of accounts, and domain aliases.
 const FORWARDS: u32 = 8;
 /// The level that brings the tracking history.
@@ -166,6 +168,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::CloseForMove(close) if close.for_good => EARLY_REOPENING,
         Kind::ReopenAccount(reopen) if reopen.unless_for_good => EARLY_REOPENING,
         Kind::BackfillCatalog(_) | Kind::UpdateEmails(_) | Kind::EditMailbox(_) => CATALOG,
+        Kind::WriteDocuments(command) if has_last_login(command) => LAST_LOGINS,
         Kind::SetMetadata(_) => METADATA,
         Kind::ChangeScripts(_) => SIEVE,
         Kind::ImportRows(import) if has_catalog_rows(import) => CATALOG,
@@ -248,6 +251,11 @@ fn has_catalog_rows(import: &ImportRowsCommand) -> bool {
     let first = Family::by_name(&import.family).zip(import.rows.first());
     let kind = first.and_then(|(family, row)| RowKind::of(family, &row.key));
     kind.is_some_and(RowKind::is_catalog)
+}
+
+fn has_last_login(command: &postino_proto::store::v1::WriteDocumentsCommand) -> bool {
+    let login = postino_proto::store::v1::DocumentKind::Login;
+    command.writes.iter().any(|write| write.kind() == login)
 }
 
 /// Older builds refuse such a mailbox name when they apply a command.

@@ -25,6 +25,8 @@ pub(crate) struct Account {
     state: AccountState,
     /// It cannot log in, and still receives mail.
     disabled: bool,
+    /// The shard that stores its mail.
+    shard: u32,
     quota: Amount,
     /// Null if its shard did not answer.
     usage: Option<Amount>,
@@ -68,7 +70,7 @@ pub(crate) struct Disabled {
 }
 
 /// Adds the usage to an entry that the store has shown to the administrator.
-async fn described(console: &Console, entry: AccountEntry) -> Account {
+pub(crate) async fn described(console: &Console, entry: AccountEntry) -> Account {
     let request = GetUsageRequest {
         account: Some(store::Account {
             account: entry.account,
@@ -86,6 +88,7 @@ async fn described(console: &Console, entry: AccountEntry) -> Account {
         },
         address: entry.address,
         disabled: entry.disabled,
+        shard: entry.shard,
         quota: Amount {
             bytes: entry.quota_octets,
             messages: entry.quota_messages,

@@ -3,7 +3,8 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use postino_proto::admin::v1::{
-    AdministratorEntry, GrantAdministratorRequest, RevokeAdministratorRequest,
+    AdministratorEntry, CreateAdminTokenRequest, GrantAdministratorRequest,
+    RevokeAdministratorRequest,
 };
 use postino_proto::console::v1::Empty;
 use postino_web_login::Json;
@@ -35,6 +36,21 @@ pub(crate) struct Me {
 pub(crate) struct Grant {
     global: bool,
     domains: Vec<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct NewToken {
+    name: String,
+    /// In milliseconds; by default the token does not expire.
+    #[serde(default)]
+    lifetime: u64,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(crate) struct IssuedToken {
+    /// It cannot be shown again.
+    token: String,
 }
 
 impl From<AdministratorEntry> for Administrator {
@@ -95,4 +111,22 @@ pub(crate) async fn revoke_administrator(Admin(admin): Admin, Named(address): Na
         .revoke_administrator(RevokeAdministratorRequest { address })
         .await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Generate an API token for an administrator. Global administrators only.
+#[utoipa::path(post, path = "/api/admin/administrators/{address}/tokens",
+    params(("address" = String, Path)), request_body = NewToken,
+    responses((status = 200, description = "The token", body = IssuedToken)))]
+pub(crate) async fn add_token(
+    Admin(admin): Admin,
+    Named(address): Named,
+    Json(body): Json<NewToken>,
+) -> Reply<IssuedToken> {
+    let request = CreateAdminTokenRequest {
+        address,
+        name: body.name,
+        lifetime_ms: body.lifetime,
+    };
+    let token = admin.create_admin_token(request).await?.token;
+    Ok(Json(IssuedToken { token }))
 }

@@ -18,6 +18,9 @@ pub(crate) struct Alias {
     targets: Vec<String>,
     /// Targets in hosted domains that the caller does not administer.
     hidden_targets: u32,
+    /// Those of `targets` that are hosted and reach no mailbox. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    dead_targets: Vec<String>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -32,6 +35,7 @@ impl From<wire::Alias> for Alias {
             address: alias.address,
             targets: alias.targets,
             hidden_targets: alias.hidden_targets,
+            dead_targets: alias.dead_targets,
         }
     }
 }

@@ -3,8 +3,8 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use postino_proto::admin::v1::{
-    AddDomainRequest, GenerateDkimKeyRequest, PublicDkimKey, RemoveDomainRequest,
-    RetireDkimKeyRequest,
+    AddDomainRequest, GenerateDkimKeyRequest, ImportDkimKeyRequest, PublicDkimKey,
+    RemoveDomainRequest, RetireDkimKeyRequest,
 };
 use postino_proto::console::v1::{DomainEntry, Name};
 use postino_proto::routing::v1::{DescribeZoneRequest, ZoneRecord, ZoneRecordState};
@@ -67,6 +67,19 @@ pub(crate) struct NewKey {
     /// The key is pending, and replaces the active one once its record is published.
     #[serde(default)]
     rotate: bool,
+    /// The name of the key in DNS; by default a random one.
+    #[serde(default)]
+    selector: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct ExistingKey {
+    /// PKCS#8 or PKCS#1 PEM, or rspamd's Ed25519 format.
+    private_key: String,
+    /// The key is pending until its record is published. Otherwise it signs at once.
+    #[serde(default)]
+    when_published: bool,
 }
 
 #[derive(Default, Deserialize, IntoParams)]
@@ -256,12 +269,32 @@ pub(crate) async fn add_key(
     let request = GenerateDkimKeyRequest {
         domain,
         algorithm: body.algorithm,
-        selector: String::new(),
+        selector: body.selector,
     };
     let mut list = match body.rotate {
         true => admin.rotate_key(request).await?,
         false => admin.generate_key(request).await?,
     };
+    let missing = || Problem::unavailable("the store returned no DKIM key");
+    Ok(Json(list.keys.pop().ok_or_else(missing)?.into()))
+}
+
+/// Import a DKIM key.
+#[utoipa::path(put, path = "/api/admin/domains/{domain}/keys/{selector}",
+    params(("domain" = String, Path), ("selector" = String, Path)), request_body = ExistingKey,
+    responses((status = 200, description = "The key", body = DkimKey)))]
+pub(crate) async fn import_key(
+    Admin(admin): Admin,
+    Named((domain, selector)): Named<(String, String)>,
+    Json(body): Json<ExistingKey>,
+) -> Reply<DkimKey> {
+    let request = ImportDkimKeyRequest {
+        domain,
+        selector,
+        key_file: body.private_key.into(),
+        when_published: body.when_published,
+    };
+    let mut list = admin.import_key(request).await?;
     let missing = || Problem::unavailable("the store returned no DKIM key");
     Ok(Json(list.keys.pop().ok_or_else(missing)?.into()))
 }

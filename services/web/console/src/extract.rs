@@ -1,12 +1,16 @@
 //! What the routes take from a request. Every rejection is a [`Problem`].
 
-use axum::extract::{FromRequestParts, Path};
+use axum::extract::{FromRequest, FromRequestParts, Path, Request};
+use axum::http::StatusCode;
 use axum::http::request::Parts;
 use postino_client::{AdminToken, ConsoleClient};
-use postino_web_login::{AdminCaller, Problem};
+use postino_web_login::{AdminCaller, Problem, is_json, read_body};
 use serde::de::DeserializeOwned;
 
 use crate::Console;
+
+/// The largest body that contains a file, in bytes.
+const FILE_LIMIT: usize = 2 << 20;
 
 /// The store's console service, called with the token of the request.
 pub(crate) struct Admin(pub(crate) ConsoleClient);
@@ -53,5 +57,23 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for Named<T
             Ok(Path(value)) => Ok(Self(value)),
             Err(_) => Err(Problem::bad_request("The path is not valid UTF-8.")),
         }
+    }
+}
+
+/// A JSON body that contains a file. It may have [`FILE_LIMIT`] bytes.
+pub(crate) struct LargeJson<T>(pub(crate) T);
+
+impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for LargeJson<T> {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
+        if !is_json(request.headers()) {
+            let detail = "The Content-Type must be application/json.";
+            return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
+        }
+        let body = read_body(request.into_body(), FILE_LIMIT).await?;
+        serde_json::from_slice(&body)
+            .map(Self)
+            .map_err(|error| Problem::bad_request(format!("The body is not valid: {error}.")))
     }
 }

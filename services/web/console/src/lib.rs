@@ -1,22 +1,28 @@
 //! The admin console's JSON API, under `/api/admin`.
 //!
 //! This process has no admin rights. Each route passes the caller's token to the store's `Console`
-//! service, which authorises, filters and audits; the modules here only convert to and from JSON.
+//! or `Provisioning` service, which authorises, filters and audits. The modules here only convert to
+//! and from JSON.
 
+mod account_details;
 mod accounts;
 mod administrators;
 mod aliases;
 mod audit;
 mod cluster;
+mod domain_aliases;
 mod domains;
 mod extract;
 mod flow;
+mod logins;
 mod messages;
+mod moves;
 mod openapi;
 mod page;
 mod queue;
 mod reports;
 mod routes;
+mod scripts;
 
 use axum::Router;
 use axum::extract::FromRef;

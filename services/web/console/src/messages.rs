@@ -23,6 +23,8 @@ pub(crate) struct SearchQuery {
     to: String,
     /// The envelope sender's address or domain; `<>` is the null sender.
     from: String,
+    /// `to` and `from` are any part of an address. A page then covers at most about 100,000 events.
+    partial: bool,
     message_id: String,
     /// The SMTP client's IP address.
     client: String,
@@ -207,6 +209,7 @@ async fn find(
             limit: query.limit,
         }),
         after: query.after,
+        partial: query.partial,
     };
     let page = admin.search_messages(request).await?;
     let timelines = page.timelines.into_iter();

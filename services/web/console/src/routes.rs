@@ -4,8 +4,8 @@ use axum::Router;
 use axum::routing::{delete, get, post, put};
 
 use crate::{
-    Console, accounts, administrators, aliases, audit, cluster, domains, flow, messages, openapi,
-    queue, reports,
+    Console, account_details, accounts, administrators, aliases, audit, cluster, domain_aliases,
+    domains, flow, logins, messages, moves, openapi, queue, reports, scripts,
 };
 
 macro_rules! routes {
@@ -30,6 +30,7 @@ routes! {
     get "/api/admin/administrators" => administrators::list_administrators;
     put "/api/admin/administrators/{address}" => administrators::grant_administrator;
     delete "/api/admin/administrators/{address}" => administrators::revoke_administrator;
+    post "/api/admin/administrators/{address}/tokens" => administrators::add_token;
     get "/api/admin/messages" => messages::search_messages;
     get "/api/admin/messages/{queueId}" => messages::get_message;
     get "/api/admin/flow" => flow::get_flow;
@@ -46,6 +47,11 @@ routes! {
     get "/api/admin/domains/{domain}/dns" => domains::get_zone;
     post "/api/admin/domains/{domain}/keys" => domains::add_key;
     delete "/api/admin/domains/{domain}/keys/{selector}" => domains::retire_key;
+    put "/api/admin/domains/{domain}/keys/{selector}" => domains::import_key;
+    put "/api/admin/domains/{domain}/alias" => domain_aliases::set_domain_alias;
+    delete "/api/admin/domains/{domain}/alias" => domain_aliases::remove_domain_alias;
+    get "/api/admin/domains/{domain}/scripts" => scripts::get_domain_scripts;
+    put "/api/admin/domains/{domain}/scripts/{stage}" => scripts::set_domain_script;
     get "/api/admin/accounts" => accounts::list_accounts;
     post "/api/admin/accounts" => accounts::add_account;
     get "/api/admin/accounts/{address}" => accounts::get_account;
@@ -53,6 +59,19 @@ routes! {
     put "/api/admin/accounts/{address}/password" => accounts::set_password;
     put "/api/admin/accounts/{address}/quota" => accounts::set_quota;
     put "/api/admin/accounts/{address}/disabled" => accounts::set_disabled;
+    get "/api/admin/accounts/{address}/details" => account_details::describe_account;
+    put "/api/admin/accounts/{address}/forwarding" => account_details::set_forwarding;
+    delete "/api/admin/accounts/{address}/totp" => logins::reset_totp;
+    post "/api/admin/accounts/{address}/app-passwords" => logins::add_app_password;
+    delete "/api/admin/accounts/{address}/app-passwords/{name}" => logins::revoke_app_password;
+    get "/api/admin/accounts/{address}/scripts" => scripts::list_scripts;
+    get "/api/admin/accounts/{address}/scripts/{name}" => scripts::get_script;
+    put "/api/admin/accounts/{address}/scripts/{name}" => scripts::put_script;
+    delete "/api/admin/accounts/{address}/scripts/{name}" => scripts::remove_script;
+    put "/api/admin/accounts/{address}/active-script" => scripts::set_active_script;
+    get "/api/admin/moves" => moves::list_moves;
+    put "/api/admin/moves/{address}" => moves::move_account;
+    delete "/api/admin/moves/{address}" => moves::cancel_move;
     get "/api/admin/aliases" => aliases::list_aliases;
     put "/api/admin/aliases/{address}" => aliases::set_alias;
     delete "/api/admin/aliases/{address}" => aliases::remove_alias;

@@ -1,5 +1,7 @@
 //! The admin console's API.
 
+mod account;
+mod commands;
 mod global;
 mod scope;
 

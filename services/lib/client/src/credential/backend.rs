@@ -13,6 +13,7 @@ use postino_proto::store::v1::{
 };
 use postino_types::{AccountId, EmailAddress, ShardId};
 
+use super::last_login::LoginReports;
 use crate::directory::Answers;
 use crate::{CallError, DIRECTORY_MEMORY, DirectoryCache, StoreClient};
 
@@ -24,6 +25,7 @@ const DECOY_RECORD: &str = "decoy-key";
 struct StoreBackend {
     directory: DirectoryCache,
     credentials: Answers<AccountId, Option<Credential>>,
+    logins: LoginReports,
 }
 
 /// Accounts and credentials come from the store behind the directory, which also counts wrong passwords.
@@ -32,6 +34,7 @@ impl From<DirectoryCache> for Arc<dyn Backend> {
         Arc::new(StoreBackend {
             directory,
             credentials: Answers::new(CREDENTIALS, DIRECTORY_MEMORY),
+            logins: LoginReports::new(),
         })
     }
 }
@@ -135,6 +138,10 @@ impl Backend for StoreBackend {
                 }
             }
         })
+    }
+
+    fn record_login(&self, account: AccountId, shard: ShardId) {
+        self.logins.report(self.store(), account, shard);
     }
 
     fn request_rehash(&self, account: AccountId, proof: Proof) {

@@ -3,6 +3,7 @@
 //! [`Authenticator::new`] takes a [`DirectoryCache`](crate::DirectoryCache).
 
 mod backend;
+mod last_login;
 
 pub use postino_credential::{
     AuthError, Authenticated, Authenticator, CredentialError, DEMO_PASSWORD, GivenPassword,

@@ -6,6 +6,7 @@ use postino_proto::admin::v1 as admin;
 use postino_proto::cluster::v1 as cluster;
 use postino_proto::console::v1 as console;
 use postino_proto::console::v1::console_client::ConsoleClient as Stub;
+use postino_proto::console::v1::provisioning_client::ProvisioningClient;
 use postino_proto::store::v1 as store;
 use postino_types::{Secret, ShardId};
 use tonic::metadata::{AsciiMetadataValue, BinaryMetadataValue};
@@ -52,7 +53,7 @@ impl AdminToken {
     }
 }
 
-/// The store's `Console` service, called as one administrator.
+/// The store's `Console` and `Provisioning` services, called as one administrator.
 #[derive(Clone)]
 pub struct ConsoleClient {
     store: StoreClient,
@@ -61,9 +62,9 @@ pub struct ConsoleClient {
 
 /// Reads get the time limit of changes, because a search can take longer than one attempt.
 macro_rules! calls {
-    ($($name:ident($request:ty) -> $response:ty;)*) => {
+    ($stub:ident: $($name:ident($request:ty) -> $response:ty;)*) => {
         $(
-            /// The call of this name in `console.proto`.
+            /// The call of this name in `postino.console.v1`.
             #[postino_boxed::boxed]
             pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
                 let (max, limits) = (self.store.max_message(), self.store.patient());
@@ -71,7 +72,7 @@ macro_rules! calls {
                     .call(ShardId::CONTROL, Repeat::Unsubmitted, limits, |channel, limit| {
                         let request = self.token.attach(timed(request.clone(), limit));
                         async move {
-                            let mut stub = Stub::new(channel).max_decoding_message_size(max);
+                            let mut stub = $stub::new(channel).max_decoding_message_size(max);
                             stub.$name(request).await.map(Response::into_inner)
                         }
                     })
@@ -92,7 +93,27 @@ impl ConsoleClient {
         &self.token
     }
 
-    calls! {
+    calls! { ProvisioningClient:
+        describe_account(console::Name) -> console::AccountDetails;
+        reset_totp(admin::ResetTotpRequest) -> console::Empty;
+        add_app_password(admin::AddAppPasswordRequest) -> admin::AddAppPasswordResponse;
+        revoke_app_password(admin::RevokeAppPasswordRequest) -> console::Empty;
+        set_forward(admin::SetForwardRequest) -> console::Empty;
+        list_account_scripts(admin::ListAccountScriptsRequest) -> store::ScriptSet;
+        get_account_script(admin::GetAccountScriptRequest) -> store::GetScriptResponse;
+        change_account_scripts(admin::ChangeAccountScriptsRequest) -> console::Empty;
+        get_domain_scripts(admin::GetDomainScriptsRequest) -> admin::DomainScripts;
+        set_domain_script(admin::SetDomainScriptRequest) -> console::Empty;
+        import_key(admin::ImportDkimKeyRequest) -> admin::DkimKeyList;
+        add_domain_alias(admin::AddDomainAliasRequest) -> console::Empty;
+        remove_domain_alias(admin::RemoveDomainAliasRequest) -> console::Empty;
+        move_account(admin::MoveAccountRequest) -> console::Empty;
+        cancel_account_move(admin::CallOffAccountMoveRequest) -> console::Empty;
+        list_account_moves(console::Empty) -> admin::ListAccountMovesResponse;
+        create_admin_token(admin::CreateAdminTokenRequest) -> admin::CreateAdminTokenResponse;
+    }
+
+    calls! { Stub:
         get_administrator(console::Empty) -> admin::AdministratorEntry;
         search_messages(console::SearchMessagesRequest) -> console::TimelinePage;
         get_flow(console::GetFlowRequest) -> console::Flow;

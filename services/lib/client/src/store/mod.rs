@@ -12,6 +12,7 @@ mod documents;
 mod greylist;
 mod homes;
 mod import;
+mod last_logins;
 mod logins;
 mod mailbox;
 mod outbox;

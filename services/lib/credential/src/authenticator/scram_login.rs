@@ -113,6 +113,7 @@ impl Authenticator {
         match user {
             Some(user) if proved && !refused => {
                 self.throttle.right(claim).await?;
+                self.backend.record_login(user.account, user.shard);
                 Ok((
                     user,
                     scram::signature(&credential.scram_server_key, message),

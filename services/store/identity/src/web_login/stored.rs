@@ -102,6 +102,7 @@ impl IdentityService {
         let row = row.ok_or_else(invalid_token)?;
         if token::is_use_due(&row, now_ms()) {
             tokio::spawn(self.clone().record_use_of(account, row.id));
+            self.report_login(account, stored.entry.shard);
         }
         Ok((stored, row))
     }

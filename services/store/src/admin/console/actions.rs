@@ -18,7 +18,7 @@ use super::{Session, bad_cursor, cut, page_size, until_past};
 const OUTCOME_MS: u64 = 600_000;
 
 /// Actions whose argument `address` or `domain` is all that they concern.
-const OF_ONE_DOMAIN: [&str; 14] = [
+const OF_ONE_DOMAIN: &[&str] = &[
     "Admin/AddDomain",
     "Admin/AddAccount",
     "Admin/RemoveAccount",
@@ -29,6 +29,12 @@ const OF_ONE_DOMAIN: [&str; 14] = [
     "Admin/AddAlias",
     "Admin/RemoveAlias",
     "Accounts/SetDisabled",
+    "Administrators/ResetTotp",
+    "Forwards/SetForward",
+    "Forwards/AddDomainAlias",
+    "Forwards/RemoveDomainAlias",
+    "Sieve/ChangeAccountScripts",
+    "Sieve/SetDomainScript",
     "Dkim/GenerateKey",
     "Dkim/ImportKey",
     "Dkim/RotateKey",
@@ -86,6 +92,7 @@ fn visible(view: &View, reader: &str, mut action: Action) -> Option<Action> {
         if !(is_done && concerns_own && OF_ONE_DOMAIN.contains(&act.method.as_str())) {
             return None;
         }
+        arguments.retain(|it| it.name != "target" || is_own(&it.value));
         for targets in arguments.iter_mut().filter(|it| it.name == "targets") {
             // The domain of a target that was cut off is not known.
             let is_shown = |to: &&str| view.side(to) != Side::Other && !to.ends_with('…');

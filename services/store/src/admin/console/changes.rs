@@ -7,8 +7,9 @@ use postino_proto::admin::v1::administrators_server::Administrators;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::*;
 use postino_proto::console::v1::{Empty, NewPassword};
+use postino_store_identity::administrators::Scope;
 use postino_store_request::lookup;
-use postino_store_request::names::{address, alias_address};
+use postino_store_request::names::{address, alias_address, domain};
 use postino_types::Secret;
 use tonic::{Response, Status};
 
@@ -17,7 +18,7 @@ use super::{Session, local};
 use crate::admin::audit::{Arguments, How};
 
 impl Session {
-    async fn audited<T>(
+    pub(super) async fn audited<T>(
         &self,
         method: &str,
         request: &(impl Arguments + Sync),
@@ -32,7 +33,7 @@ impl Session {
     }
 
     /// Refuses an account outside the scope, and one whose own grant reaches beyond it.
-    async fn check_account(&self, text: &str) -> Result<(), Status> {
+    pub(super) async fn check_account(&self, text: &str) -> Result<(), Status> {
         self.own_domain(&address(text)?.domain)?;
         let entry = lookup::find_account(&self.context.shards, &self.group, text).await?;
         match self.context.identity.scope_of(entry.account).await? {
@@ -41,6 +42,18 @@ impl Session {
             )),
             _ => Ok(()),
         }
+    }
+
+    /// Refuses a target in a hosted domain outside the scope.
+    pub(super) async fn check_targets(&self, targets: &[String]) -> Result<(), Status> {
+        let view = self.view("").await?;
+        for target in targets {
+            if view.side_of_domain(&address(target)?.domain) == Side::Other {
+                let why = format!("only a global administrator can add the target {target}");
+                return Err(Status::permission_denied(why));
+            }
+        }
+        Ok(())
     }
 
     pub(super) async fn add_account(&self, request: NewPassword) -> Result<Empty, Status> {
@@ -88,6 +101,10 @@ impl Session {
     pub(super) async fn set_disabled(&self, request: SetDisabledRequest) -> Result<Empty, Status> {
         let work = async {
             self.check_account(&request.address).await?;
+            let _guard = match request.disabled {
+                true => self.check_successor(&request.address, None).await?,
+                false => None,
+            };
             Accounts::set_disabled(&self.context.directory, local(request.clone())).await
         };
         self.audited("Accounts/SetDisabled", &request, work).await?;
@@ -100,6 +117,7 @@ impl Session {
     ) -> Result<Empty, Status> {
         let work = async {
             self.check_account(&request.address).await?;
+            let _guard = self.check_successor(&request.address, None).await?;
             Admin::remove_account(&self.context.directory, local(request.clone())).await
         };
         self.audited("Admin/RemoveAccount", &request, work).await?;
@@ -109,13 +127,7 @@ impl Session {
     pub(super) async fn set_alias(&self, request: AddAliasRequest) -> Result<Empty, Status> {
         let work = async {
             self.own_domain(&alias_address(&request.address)?.domain)?;
-            let view = self.view("").await?;
-            for target in &request.targets {
-                if view.side_of_domain(&address(target)?.domain) == Side::Other {
-                    let why = format!("only a global administrator can add the target {target}");
-                    return Err(Status::permission_denied(why));
-                }
-            }
+            self.check_targets(&request.targets).await?;
             Admin::add_alias(&self.context.directory, local(request.clone())).await
         };
         self.audited("Admin/AddAlias", &request, work).await?;
@@ -181,8 +193,18 @@ impl Session {
         &self,
         request: GrantAdministratorRequest,
     ) -> Result<Empty, Status> {
-        let work =
-            Administrators::grant_administrator(&self.context.identity, local(request.clone()));
+        let work = async {
+            let kept = match request.global {
+                true => Scope::Global,
+                false => {
+                    let domains = request.domains.iter().map(|name| domain(name));
+                    Scope::Domains(domains.collect::<Result<_, _>>()?)
+                }
+            };
+            let _guard = self.check_successor(&request.address, Some(kept)).await?;
+            Administrators::grant_administrator(&self.context.identity, local(request.clone()))
+                .await
+        };
         self.audited("Administrators/GrantAdministrator", &request, work)
             .await?;
         Ok(Empty {})
@@ -192,8 +214,11 @@ impl Session {
         &self,
         request: RevokeAdministratorRequest,
     ) -> Result<Empty, Status> {
-        let work =
-            Administrators::revoke_administrator(&self.context.identity, local(request.clone()));
+        let work = async {
+            let _guard = self.check_successor(&request.address, None).await?;
+            Administrators::revoke_administrator(&self.context.identity, local(request.clone()))
+                .await
+        };
         self.audited("Administrators/RevokeAdministrator", &request, work)
             .await?;
         Ok(Empty {})

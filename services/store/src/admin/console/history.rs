@@ -18,7 +18,11 @@ impl Session {
         let search: SearchHistoryRequest = request.search.unwrap_or_default();
         let before = Position::parse(&request.after).ok_or_else(bad_cursor)?;
         let view = self.view("").await?;
-        let browse = Browse::new(view, &search, before, page_size(search.limit));
+        let limit = page_size(search.limit);
+        let browse = match request.partial {
+            true => Browse::partial(view, &search, before, limit),
+            false => Browse::new(view, &search, before, limit),
+        };
         let shards = &self.context.shards;
         let found = shards.read(&self.group, move |snapshot, space| {
             browse.run(snapshot, space).map_err(broken)

@@ -11,7 +11,7 @@ use postino_proto::admin::v1::{
 };
 use postino_proto::cluster::v1::{GetOverviewRequest, Overview};
 use postino_proto::console::v1::{
-    AccountPage, Alias, AliasPage, DomainDetails, DomainEntry, DomainPage, Empty, Listing, Name,
+    AccountPage, AliasPage, DomainDetails, DomainEntry, DomainPage, Empty, Listing, Name,
 };
 use postino_proto::store::v1::AccountEntry;
 use postino_store_cluster::shards::broken;
@@ -23,7 +23,8 @@ use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::Status;
 
-use super::view::{Side, View};
+use super::targets::{self, Targets};
+use super::view::Side;
 use super::{Session, bad_cursor, cut, local, page_size, until_past};
 
 /// A checked [`Listing`] of accounts or aliases.
@@ -75,16 +76,6 @@ impl Addresses {
             }
         }
         Ok(found)
-    }
-}
-
-fn alias(view: &View, row: AddressRow) -> Alias {
-    let (mut targets, all) = (row.targets.clone(), row.targets.len());
-    targets.retain(|target| view.side(target) != Side::Other);
-    Alias {
-        address: row.address,
-        hidden_targets: u32::try_from(all - targets.len()).unwrap_or(u32::MAX),
-        targets,
     }
 }
 
@@ -140,7 +131,8 @@ impl Session {
         let shards = &self.context.shards;
         let page = shards.read(&self.group, move |snapshot, space| {
             let found = list.scan((snapshot, space), |row| {
-                let alias = (row.account == 0).then(|| alias(&view, row));
+                let alias =
+                    (row.account == 0).then(|| targets::visible(&view, row.address, row.targets));
                 Ok(alias.filter(|alias| {
                     list.has_text(&alias.address)
                         || alias.targets.iter().any(|to| list.has_text(to))
@@ -148,6 +140,10 @@ impl Session {
             });
             let mut aliases = found.map_err(broken)?;
             let next = cut(&mut aliases, list.limit, |it| it.address.clone());
+            let mut targets = Targets::new((snapshot, space), &view);
+            for alias in &mut aliases {
+                targets.mark(alias).map_err(broken)?;
+            }
             Ok(AliasPage { aliases, next })
         });
         page.await

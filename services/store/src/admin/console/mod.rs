@@ -1,17 +1,22 @@
-//! `Console`: admin calls that the web process makes with an administrator's token.
+//! `Console` and `Provisioning`: admin calls that the web process makes with an administrator's token.
 //!
 //! Every call first becomes a [`Session`], which needs a valid token. The table below says who may make
 //! each call; the session's methods limit it to the administrator's domains, and leave the work to the
 //! services behind the `postino` commands. Only the leader of the control group serves these calls, and it
 //! never forwards them, so no other node acts without the token.
 
+mod account;
 mod actions;
 mod backups;
 mod changes;
 mod history;
 mod lists;
+mod lockout;
+mod provisioning;
 mod queue;
 mod reports;
+mod scripts;
+mod targets;
 mod view;
 
 use std::collections::HashSet;
@@ -24,8 +29,9 @@ use postino_config::AuthConfig;
 use postino_proto::admin::v1 as admin;
 use postino_proto::cluster::v1::Overview;
 use postino_proto::console::v1::console_server::Console;
+use postino_proto::console::v1::provisioning_server::Provisioning;
 use postino_proto::console::v1::*;
-use postino_proto::store::v1::AccountEntry;
+use postino_proto::store::v1::{AccountEntry, GetScriptResponse, ScriptSet};
 use postino_store_cluster::shards::{FORWARDED, broken};
 use postino_store_db::Family;
 use postino_store_identity::account::OwnAccounts;
@@ -34,6 +40,7 @@ use postino_store_raft::Group;
 use postino_store_request::names;
 use postino_store_state::model::{Flow as Step, Rows, directory};
 use postino_types::ShardId;
+use tokio::sync::Mutex;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 
@@ -52,6 +59,8 @@ pub struct AdminConsole {
     /// Checks and hashes new passwords.
     passwords: OwnAccounts,
     flows: Arc<Flows>,
+    /// Held while an administrator loses access.
+    demotions: Arc<Mutex<()>>,
 }
 
 /// The administrator who makes a call.
@@ -69,6 +78,7 @@ struct Session {
     context: AdminServices,
     passwords: OwnAccounts,
     flows: Arc<Flows>,
+    demotions: Arc<Mutex<()>>,
     group: Group,
     person: Person,
 }
@@ -83,6 +93,7 @@ impl AdminConsole {
             passwords: OwnAccounts::new(context.identity.clone(), authenticator, auth),
             context,
             flows: Arc::default(),
+            demotions: Arc::default(),
         }
     }
 
@@ -97,6 +108,7 @@ impl AdminConsole {
             context: self.context.clone(),
             passwords: self.passwords.clone(),
             flows: Arc::clone(&self.flows),
+            demotions: Arc::clone(&self.demotions),
             group,
             person: Person {
                 address: administrator.address,
@@ -112,11 +124,12 @@ impl AdminConsole {
 /// in one of the two lists.
 macro_rules! calls {
     (
+        $service:ident:
         scoped { $($scoped:ident($scoped_request:ty) -> $scoped_response:ty;)* }
         global { $($global:ident($global_request:ty) -> $global_response:ty;)* }
     ) => {
         #[tonic::async_trait]
-        impl Console for AdminConsole {
+        impl $service for AdminConsole {
             $(
                 async fn $scoped(
                     &self,
@@ -142,7 +155,7 @@ macro_rules! calls {
     };
 }
 
-calls! {
+calls! { Console:
     scoped {
         get_administrator(Empty) -> admin::AdministratorEntry;
         search_messages(SearchMessagesRequest) -> TimelinePage;
@@ -176,6 +189,30 @@ calls! {
         revoke_administrator(admin::RevokeAdministratorRequest) -> Empty;
         get_overview(Empty) -> Overview;
         list_backups(Empty) -> BackupList;
+    }
+}
+
+calls! { Provisioning:
+    scoped {
+        describe_account(Name) -> AccountDetails;
+        reset_totp(admin::ResetTotpRequest) -> Empty;
+        add_app_password(admin::AddAppPasswordRequest) -> admin::AddAppPasswordResponse;
+        revoke_app_password(admin::RevokeAppPasswordRequest) -> Empty;
+        set_forward(admin::SetForwardRequest) -> Empty;
+        list_account_scripts(admin::ListAccountScriptsRequest) -> ScriptSet;
+        get_account_script(admin::GetAccountScriptRequest) -> GetScriptResponse;
+        change_account_scripts(admin::ChangeAccountScriptsRequest) -> Empty;
+        get_domain_scripts(admin::GetDomainScriptsRequest) -> admin::DomainScripts;
+        set_domain_script(admin::SetDomainScriptRequest) -> Empty;
+        import_key(admin::ImportDkimKeyRequest) -> admin::DkimKeyList;
+        add_domain_alias(admin::AddDomainAliasRequest) -> Empty;
+        remove_domain_alias(admin::RemoveDomainAliasRequest) -> Empty;
+    }
+    global {
+        move_account(admin::MoveAccountRequest) -> Empty;
+        cancel_account_move(admin::CallOffAccountMoveRequest) -> Empty;
+        list_account_moves(Empty) -> admin::ListAccountMovesResponse;
+        create_admin_token(admin::CreateAdminTokenRequest) -> admin::CreateAdminTokenResponse;
     }
 }
 

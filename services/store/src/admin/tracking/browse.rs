@@ -15,6 +15,9 @@ use prost::Message as _;
 
 use crate::admin::console::View;
 
+/// Events that one page of a search for parts of addresses reads.
+const SCANNED: u64 = 100_000;
+
 /// The order of results: an event's time, then its queue id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::admin) struct Position(u64, String);
@@ -43,12 +46,46 @@ impl Position {
 pub(in crate::admin) struct Browse {
     view: View,
     terms: Vec<u64>,
+    parts: Option<Parts>,
+    /// With `parts`, the events that one page reads.
+    pub(super) budget: u64,
     /// A batch has visible mail only if it has one of these. `None`: everything is visible.
     domain_terms: Option<Vec<u64>>,
     since_ms: u64,
     until_ms: u64,
     before: Position,
     limit: usize,
+}
+
+/// Text that the sender and a recipient must contain, in lower case.
+struct Parts {
+    from: String,
+    to: String,
+}
+
+impl Parts {
+    fn matches(&self, event: &TrackingEvent) -> bool {
+        let has = |address: &String, part: &str| address.to_lowercase().contains(part);
+        let mut recipients = event.recipients.iter().chain([&event.original_recipient]);
+        let has_sender = match self.from.as_str() {
+            "" => true,
+            "<>" => event.sender.as_deref() == Some(""),
+            part => event.sender.iter().any(|sender| has(sender, part)),
+        };
+        has_sender && recipients.any(|to| has(to, &self.to))
+    }
+}
+
+/// The time back to which the newest batches have `budget` events; 0 if all have no more. A batch is
+/// given as the time of its latest event and its number of events.
+fn horizon(mut batches: Vec<(u64, u32)>, budget: u64) -> u64 {
+    batches.sort_unstable();
+    let mut events = 0;
+    let last = batches.into_iter().rev().find(|(_, count)| {
+        events += u64::from(*count);
+        events > budget
+    });
+    last.map_or(0, |(latest_ms, _)| latest_ms)
 }
 
 /// The latest matching events, one for each message.
@@ -72,6 +109,8 @@ impl Browse {
             domain_terms: view.domains().map(of_domains),
             view,
             terms: terms::of_search(search),
+            parts: None,
+            budget: SCANNED,
             since_ms: search.since_ms,
             until_ms: match search.until_ms {
                 0 => u64::MAX,
@@ -82,6 +121,41 @@ impl Browse {
         }
     }
 
+    /// A search whose `from` and `to` are parts of addresses.
+    pub(in crate::admin) fn partial(
+        view: View,
+        search: &SearchHistoryRequest,
+        before: Position,
+        limit: usize,
+    ) -> Self {
+        let mut indexed = search.clone();
+        let [from, to] = [&mut indexed.from, &mut indexed.to].map(std::mem::take);
+        let [from, to] = [from, to].map(|part| part.trim().to_lowercase());
+        Self {
+            parts: Some(Parts { from, to }),
+            ..Self::new(view, &indexed, before, limit)
+        }
+    }
+
+    /// The time before which this page reads nothing; 0 if it has no such limit.
+    fn horizon(&self, rows: &impl Rows, space: Space) -> Result<u64, DbError> {
+        if self.parts.is_none() {
+            return Ok(0);
+        }
+        let (head, mut batches) = (tracking::head(rows, space)?, Vec::new());
+        for class in Class::ALL {
+            let segments = tracking::segments(space, class, head.extent(class));
+            visit(rows, &segments, |entry| {
+                if self.may_match(entry, class) {
+                    batches.push((entry.latest_ms, entry.count));
+                }
+                Ok(Flow::Continue(()))
+            })?;
+        }
+        // The next page must start earlier than this one.
+        Ok(horizon(batches, self.budget).min(self.before.0.saturating_sub(1)))
+    }
+
     pub(in crate::admin) fn run(
         &self,
         rows: &impl Rows,
@@ -89,13 +163,19 @@ impl Browse {
     ) -> Result<TimelinePage, DbError> {
         let head = tracking::head(rows, space)?;
         let segments = |class| tracking::segments(space, class, head.extent(class));
-        let mut hits = Hits::default();
+        let (mut hits, horizon_ms) = (Hits::default(), self.horizon(rows, space)?);
         for class in Class::ALL {
             visit(rows, &segments(class).reverse(), |entry| {
-                if self.may_match(entry, class) && !hits.is_past(entry.latest_ms, self.limit) {
+                if entry.latest_ms >= horizon_ms
+                    && self.may_match(entry, class)
+                    && !hits.is_past(entry.latest_ms, self.limit)
+                {
                     let events = events_of(rows, space, class, entry)?.into_iter();
                     for event in events.filter_map(|event| self.view.event(event)) {
-                        if self.matches(&event) && Position::of(&event) < self.before {
+                        if event.at_ms >= horizon_ms
+                            && self.matches(&event)
+                            && Position::of(&event) < self.before
+                        {
                             hits.add(event, self.limit);
                         }
                     }
@@ -125,7 +205,10 @@ impl Browse {
             }
         }
         if !has_more {
-            page.next.clear();
+            page.next = match horizon_ms {
+                0 => String::new(),
+                _ => format!("{horizon_ms}-"),
+            };
         }
         Ok(page)
     }
@@ -158,6 +241,7 @@ impl Browse {
         }
         (self.since_ms..=self.until_ms).contains(&event.at_ms)
             && self.terms.iter().all(|term| own.contains(term))
+            && self.parts.as_ref().is_none_or(|parts| parts.matches(event))
     }
 }
 

@@ -118,3 +118,38 @@ async fn pages_give_each_event_once_from_any_cursor() {
     assert_eq!(past.code(), Code::OutOfRange);
     store.shutdown(Duration::from_millis(100)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_for_parts_reads_a_limited_period_per_page_and_misses_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = filled(directory.path()).await;
+    let shards = &store.services().admin.shards;
+    let group = shards.led(postino_types::ShardId::CONTROL).unwrap();
+    for (from, to, expected) in [
+        ("", "00@TO", "1100 1000 900 800 700 600 500 400 300 200 100"),
+        ("S1", " 00@ ", "1100 1000 900 800 700 600 100"),
+        ("<>", "00@", ""),
+        ("to.test", "", ""),
+    ] {
+        let search = SearchHistoryRequest {
+            from: from.into(),
+            to: to.into(),
+            ..SearchHistoryRequest::default()
+        };
+        let (mut found, mut after, mut pages) = (Vec::new(), String::new(), 0);
+        while pages == 0 || !after.is_empty() {
+            let before = browse::Position::parse(&after).unwrap();
+            let mut browse = browse::Browse::partial(Default::default(), &search, before, 2);
+            browse.budget = 250;
+            let page = shards.read(&group, move |rows, space| Ok(browse.run(rows, space)));
+            let page = page.await.unwrap().unwrap();
+            let events = page.timelines.iter().flat_map(|it| &it.events);
+            let numbers = events.map(|event| event.at_ms - 1_000);
+            found.extend(numbers.filter(|n| n % 100 == 0).map(|n| n.to_string()));
+            (after, pages) = (page.next, pages + 1);
+        }
+        assert_eq!(found.join(" "), expected, "{search:?}");
+        assert!((4..12).contains(&pages), "{pages} pages of {search:?}");
+    }
+    store.shutdown(Duration::from_millis(100)).await;
+}

@@ -28,6 +28,7 @@ enum Overflow {
 fn limit(kind: DocumentKind) -> (usize, Overflow) {
     match kind {
         DocumentKind::Unspecified => (0, Overflow::Refuse),
+        DocumentKind::Login => (1, Overflow::Refuse),
         DocumentKind::Identity => (200, Overflow::Refuse),
         DocumentKind::Submission => (1000, Overflow::Evict),
         DocumentKind::Receipt => (2000, Overflow::Evict),
@@ -49,6 +50,8 @@ pub(super) fn write(commit: &mut Commit<'_>, command: WriteDocumentsCommand) -> 
         let mut kinds: Vec<_> = command.writes.iter().map(DocumentWrite::kind).collect();
         kinds.sort_unstable();
         kinds.dedup();
+        // A login must not change the state that mail clients see.
+        let is_watched = kinds != [DocumentKind::Login];
         for write in command.writes {
             put(commit, account, write)?;
         }
@@ -56,9 +59,11 @@ pub(super) fn write(commit: &mut Commit<'_>, command: WriteDocumentsCommand) -> 
             enforce_limit(commit, account, kind)?;
         }
         // Watchers learn of the change through the account's mod-sequence.
-        row.highest_mod_seq += 1;
-        commit.put_account(account, &row);
-        commit.touch(account, INBOX);
+        if is_watched {
+            row.highest_mod_seq += 1;
+            commit.put_account(account, &row);
+            commit.touch(account, INBOX);
+        }
     }
     let written = matches || is_repetition;
     Ok(Answer::Documents(WriteDocumentsResponse { written }))

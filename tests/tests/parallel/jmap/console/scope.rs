@@ -12,10 +12,10 @@ use super::{Api, Bench};
 use crate::jmap::client::{basic, http, text};
 
 /// The administrator of other.test.
-const OLGA: &str = "olga@other.test";
+pub(super) const OLGA: &str = "olga@other.test";
 
 /// Adds other.test, and logs its administrator in.
-async fn olga(bench: &Bench) -> Result<Api> {
+pub(super) async fn olga(bench: &Bench) -> Result<Api> {
     let api = &bench.alice;
     api.call("POST /domains", json!({"name": "other.test"}))
         .await?;
@@ -73,7 +73,39 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "DELETE /administrators/{address}",
         "GET /cluster",
         "GET /backups",
+        "GET /accounts/{address}/details",
+        "DELETE /accounts/{address}/totp",
+        "DELETE /accounts/{address}/app-passwords/{name}",
+        "GET /accounts/{address}/scripts",
+        "GET /accounts/{address}/scripts/{name}",
+        "DELETE /accounts/{address}/scripts/{name}",
+        "DELETE /domains/{domain}/alias",
+        "GET /domains/{domain}/scripts",
+        "GET /moves",
+        "DELETE /moves/{address}",
     ];
+    let (named, source) = (json!({"name": "n"}), json!({"source": "keep;"}));
+    let refused_changes = [
+        (
+            "PUT /accounts/{address}/forwarding",
+            json!({"targets": [OLGA]}),
+        ),
+        ("POST /accounts/{address}/app-passwords", named.clone()),
+        ("PUT /accounts/{address}/scripts/{name}", source.clone()),
+        ("PUT /accounts/{address}/active-script", named.clone()),
+        (
+            "PUT /domains/{domain}/alias",
+            json!({"target": "other.test"}),
+        ),
+        ("PUT /domains/{domain}/scripts/{stage}", source),
+        (
+            "PUT /domains/{domain}/keys/{selector}",
+            json!({"privateKey": "k"}),
+        ),
+        ("PUT /moves/{address}", json!({"to": 1})),
+        ("POST /administrators/{address}/tokens", named),
+    ];
+    all.extend(refused_changes.map(|(route, body)| (route, body, 403)));
     let filtered = [
         "GET /me",
         "GET /administrators",
@@ -158,6 +190,8 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
             .replace("{queueId}", &id)
             .replace("{domain}", "example.org")
             .replace("{selector}", "s1")
+            .replace("{name}", "n")
+            .replace("{stage}", "before")
             .replace("{address}", BOB);
         for (name, caller, status) in &callers {
             let reply = caller.send(&request, body).await?;
@@ -221,6 +255,19 @@ async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result
             json!({"disabled": true}),
         ),
         ("DELETE /accounts/root@other.test", Value::Null),
+        ("DELETE /accounts/root@other.test/totp", Value::Null),
+        (
+            "POST /accounts/root@other.test/app-passwords",
+            json!({"name": "n"}),
+        ),
+        (
+            "PUT /accounts/root@other.test/forwarding",
+            json!({"targets": [OLGA]}),
+        ),
+        (
+            "PUT /accounts/root@other.test/scripts/n",
+            json!({"source": "keep;"}),
+        ),
         (
             "PUT /aliases/in@other.test",
             json!({"targets": [OLGA, "Bob@EXAMPLE.org"]}),
@@ -266,6 +313,10 @@ async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result
         ("example.org", 0),
         ("secret@remote.test", 0),
         (ROOT, 1),
+        ("OOT@oth", 0),
+        ("OOT@oth&partial=true", 1),
+        ("bob&partial=true", 0),
+        ("secret&partial=true", 0),
     ] {
         let path = format!("/messages?to={to}");
         assert_eq!(olga.column(&path, "queueId").await?.len(), found, "{to}");

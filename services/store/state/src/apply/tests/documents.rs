@@ -36,6 +36,19 @@ fn list(bench: &Bench, kind: DocumentKind) -> Vec<Document> {
 }
 
 #[test]
+fn the_last_login_needs_level_9_and_keeps_the_mod_sequence() {
+    let mut bench = bench();
+    let login = || vec![write(DocumentKind::Login, "last", "x")];
+    let early = bench.refused(command(login()));
+    assert_eq!(early, RefusalKind::FailedPrecondition);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 9 }));
+    let before = bench.account(1).unwrap().highest_mod_seq;
+    assert!(written(&mut bench, login()));
+    assert_eq!(list(&bench, DocumentKind::Login).len(), 1);
+    assert_eq!(bench.account(1).unwrap().highest_mod_seq, before);
+}
+
+#[test]
 fn writes_are_conditional_atomic_and_repeatable() {
     let mut bench = bench();
     let at = |version, id, value| DocumentWrite {
