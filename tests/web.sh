@@ -3,6 +3,7 @@
 # binary. The binary is $POSTINO_BIN, or the one that tests/run.sh builds.
 # usage: web.sh [ARGUMENT…]      arguments of `playwright test`, such as a file; they skip the unit tests
 #        web.sh --pictures       takes the screenshots in deploy/docs/pictures
+#        web.sh --types         generates the console's types from the OpenAPI document
 # jmapc, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -38,7 +39,9 @@ export POSTINO_BIN POSTINO_JMAPC_PYTHON=$venv/bin/python3
 
 cd services/web/ui
 [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts
+[ api-types/node_modules/.package-lock.json -nt api-types/package-lock.json ] || (cd api-types && npm ci --ignore-scripts)
 PATH=$PWD/node_modules/.bin:$PATH
+[ "${1:-}" != --types ] || POSTINO_WRITE_TYPES=1 exec playwright test api-types
 [ "${1:-}" != --pictures ] || POSTINO_PICTURES=$top/deploy/docs/pictures exec playwright test
 [ $# -eq 0 ] || exec playwright test "$@"
 

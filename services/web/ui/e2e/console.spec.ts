@@ -1,48 +1,7 @@
-import type { Locator, Page } from "@playwright/test";
-import {
-  type Account,
-  compose,
-  deliver,
-  expect,
-  expectAccessible,
-  logIn,
-  type Postino,
-  screenshots,
-  test,
-} from "./harness";
+import { compose, deliver, expect, logIn, test } from "./harness";
+import { act, fill, go, inspect, openConsole, row } from "./operator";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
-
-async function openConsole(page: Page, server: Postino, account: Account, fragment = ""): Promise<void> {
-  await server.command(["admin", "grant", account.address, "--global"]);
-  await logIn(page, account, `/admin${fragment}`);
-}
-
-async function go(page: Page, name: string): Promise<void> {
-  await page.getByRole("navigation").getByRole("link", { name, exact: true }).click();
-  await expect(page.getByRole("heading", { level: 1 })).toHaveText(name);
-}
-
-function row(page: Page, text: string): Locator {
-  return page.getByRole("row").filter({ hasText: text });
-}
-
-async function act(page: Page, name: string, action: string): Promise<void> {
-  await page.getByRole("button", { name: `Actions for ${name}`, exact: true }).click();
-  await page.getByRole("menuitem", { name: action }).click();
-}
-
-async function fill(page: Page, values: Record<string, string>, submit: string): Promise<void> {
-  const dialog = page.getByRole("dialog");
-  for (const [label, value] of Object.entries(values)) await dialog.getByLabel(label, { exact: true }).fill(value);
-  await dialog.getByRole("button", { name: submit, exact: true }).click();
-  await expect(dialog).toBeHidden();
-}
-
-async function inspect(page: Page, name: string): Promise<void> {
-  await expectAccessible(page);
-  await screenshots(page, `console-${name}`);
-}
 
 test("the operator watches a message arrive and opens its timeline", async ({ page, server, alice, bob }) => {
   await openConsole(page, server, alice, `#/messages?to=${bob.address}`);
@@ -50,6 +9,10 @@ test("the operator watches a message arrive and opens its timeline", async ({ pa
   await server.submit(alice, [bob.address], compose({ from: alice.address, to: bob.address, subject: "Lunch" }));
   await expect(row(page, bob.address)).toContainText("Delivered");
   await inspect(page, "messages");
+  await page.getByLabel("To (address or part)").fill(bob.address.slice(1, -5).toUpperCase());
+  await page.keyboard.press("Enter");
+  await expect(page.getByText("These addresses contain your text.")).toBeVisible();
+  await inspect(page, "messages-partial");
   await row(page, bob.address).getByRole("link").click();
   await expect(page.getByRole("list", { name: "Timeline" })).toContainText(/Accepted.*Delivered/);
   await expect(page.getByRole("link", { name: "Jaeger" })).toHaveAttribute(

@@ -1,8 +1,8 @@
-import { createHmac } from "node:crypto";
 import type { Page } from "@playwright/test";
 import { emailsIn, field } from "./composer";
 import { deliver, expect, expectAccessible, logIn, screenshots, test, until } from "./harness";
 import { button } from "./mailbox";
+import { totp } from "./totp";
 
 const dialog = (page: Page) => page.locator("dialog");
 const label = (page: Page, name: string) => page.getByLabel(name, { exact: true });
@@ -16,17 +16,6 @@ async function inspect(page: Page, name: string): Promise<void> {
 async function submit(page: Page, name: string): Promise<void> {
   await button(dialog(page), name).click();
   await expect(dialog(page)).toBeHidden();
-}
-
-/** RFC 6238. */
-function totp(secret: string): string {
-  const digits = [...secret].map((digit) => "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567".indexOf(digit));
-  const bits = digits.map((value) => value.toString(2).padStart(5, "0")).join("");
-  const key = Buffer.from((bits.match(/.{8}/g) ?? []).map((byte) => Number.parseInt(byte, 2)));
-  const step = Buffer.alloc(8);
-  step.writeBigUInt64BE(BigInt(Math.floor(Date.now() / 30_000)));
-  const hash = createHmac("sha1", key).update(step).digest();
-  return String((hash.readUInt32BE(hash.readUInt8(19) & 15) & 0x7fffffff) % 1e6).padStart(6, "0");
 }
 
 test("a filter moves a message, and a hand-written script keeps running", async ({ page, server, alice }) => {

@@ -86,7 +86,7 @@ export class Postino {
       this.ports = await until("ports.json", async () => JSON.parse(await readFile(file, "utf8")));
       await until("the newest feature level", async () => {
         const { shards } = JSON.parse(await this.command(["cluster", "status", "--json"]));
-        return shards.length > 0 && shards.every((shard: { level: number }) => shard.level >= 8);
+        return shards.length > 0 && shards.every((shard: { level: number }) => shard.level >= 9);
       });
     } catch (cause) {
       throw new Error(this.log, { cause });

@@ -35,6 +35,7 @@ import { logOut, me } from "../shared/session";
 import { isDark, themeChoice } from "../shared/theme";
 import { isGlobal } from "./api";
 import { text } from "./messages";
+import { Account } from "./pages/Account";
 import { Accounts } from "./pages/Accounts";
 import { Administrators } from "./pages/Administrators";
 import { Aliases } from "./pages/Aliases";
@@ -132,7 +133,12 @@ export function Console(): JSX.Element {
   const [wanted, id] = route.value.path;
   const [current, , Shown] = pages.find(([name]) => name === wanted) ?? PAGES[0];
   const detail =
-    id && { messages: <Message key={id} id={id} />, domains: <Domain key={id} name={id} /> }[current as string];
+    id &&
+    {
+      messages: <Message key={id} id={id} />,
+      domains: <Domain key={id} name={id} />,
+      accounts: <Account key={id} address={id} />,
+    }[current as string];
   return (
     <div class="console">
       <header class="row">

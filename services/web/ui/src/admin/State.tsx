@@ -9,6 +9,7 @@ const STATES = {
   bounced: ["danger", "Bounced", "Respinto"],
   complete: ["success", "Complete", "Completo"],
   creating: ["info", "Being created", "In creazione"],
+  dead: ["danger", "No mailbox", "Nessuna casella"],
   deferred: ["warning", "Deferred", "Rinviato"],
   degraded: ["warning", "Degraded", "Degradato"],
   delivered: ["success", "Delivered", "Consegnato"],

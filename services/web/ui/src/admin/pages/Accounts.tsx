@@ -7,6 +7,7 @@ import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { common } from "../../shared/messages";
 import { ask, toast, toastError } from "../../shared/overlays";
+import { href } from "../../shared/router";
 import { url, usePaged } from "../api";
 import { Filters, filters } from "../Filters";
 import { Checkbox, Input } from "../Input";
@@ -20,7 +21,6 @@ import type { Account } from "../types";
 const own = messages(
   {
     add: "Add account",
-    storage: "Storage",
     of: (used: string, limit: string) => `${used} of ${limit}`,
     setPassword: "Set password",
     revoke: "Also revoke the app passwords",
@@ -33,7 +33,6 @@ const own = messages(
   },
   {
     add: "Aggiungi account",
-    storage: "Spazio",
     of: (used, limit) => `${used} di ${limit}`,
     setPassword: "Imposta la password",
     revoke: "Revoca anche le password per le app",
@@ -48,7 +47,13 @@ const own = messages(
 
 const GIB = 2 ** 30;
 
-function Actions({ account, onDone }: { account: Account; onDone: () => void }): JSX.Element {
+interface Props {
+  account: Account;
+  onDone: () => void;
+  onRemoved?: () => void;
+}
+
+export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Element {
   const { address, quota, disabled } = account;
   async function put(part: string, body: object): Promise<void> {
     await request("PUT", url(["accounts", address, part]), body);
@@ -95,13 +100,13 @@ function Actions({ account, onDone }: { account: Account; onDone: () => void }):
           label: disabled ? own.enable : own.disable,
           run: () => put("disabled", { disabled: !disabled }).catch(toastError),
         },
-        removal(address, own.removal, url(["accounts", address]), onDone),
+        removal(address, own.removal, url(["accounts", address]), onRemoved),
       ]}
     />
   );
 }
 
-function usage(account: Account, unit: "bytes" | "messages", format: (value: number) => string): string {
+export function usage(account: Account, unit: "bytes" | "messages", format: (value: number) => string): string {
   const used = account.usage ? format(account.usage[unit]) : "–";
   return account.quota[unit] ? own.of(used, format(account.quota[unit])) : used;
 }
@@ -136,10 +141,10 @@ export function Accounts(): JSX.Element {
         list={list}
         id={(row) => row.address}
         columns={[
-          { title: text.address, cell: (row) => row.address },
+          { title: text.address, cell: ({ address }) => <a href={href(["accounts", address])}>{address}</a> },
           { title: text.state, kind: "short", cell: (row) => <State name={row.disabled ? "disabled" : row.state} /> },
           { title: text.messages, kind: "number", cell: (row) => usage(row, "messages", count) },
-          { title: own.storage, kind: "number", cell: (row) => usage(row, "bytes", size) },
+          { title: text.storage, kind: "number", cell: (row) => usage(row, "bytes", size) },
           { title: text.actions, kind: "actions", cell: (row) => <Actions account={row} onDone={list.reload} /> },
         ]}
       />

@@ -6,7 +6,6 @@ import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { common } from "../../shared/messages";
 import { ask } from "../../shared/overlays";
-import { Notice } from "../../shared/Status";
 import { items, url, usePaged } from "../api";
 import { Filters, filters } from "../Filters";
 import { Input } from "../Input";
@@ -14,27 +13,20 @@ import { text } from "../messages";
 import { Page } from "../Page";
 import { removal } from "../remove";
 import { PagedTable } from "../Table";
+import { Targets, TargetsInput } from "../Targets";
 import type { Alias, Page as Rows } from "../types";
 
 const own = messages(
   {
     add: "Add alias",
     addressHint: "@example.org takes all mail for unknown addresses of that domain.",
-    targets: "Targets",
-    targetsHint: "One or more addresses, separated by commas.",
     exists: "This alias exists already. Edit it instead.",
-    hidden: (count: number) => `Targets in other domains: ${count}.`,
-    dropped: "Saving removes them.",
     removal: "Mail for this address no longer reaches its targets.",
   },
   {
     add: "Aggiungi alias",
     addressHint: "@example.org riceve tutta la posta per gli indirizzi sconosciuti di quel dominio.",
-    targets: "Destinazioni",
-    targetsHint: "Uno o più indirizzi, separati da virgole.",
     exists: "Questo alias esiste già. Puoi modificarlo.",
-    hidden: (count) => `Destinazioni in altri domini: ${count}.`,
-    dropped: "Il salvataggio le rimuove.",
     removal: "La posta per questo indirizzo non raggiungerà più le sue destinazioni.",
   },
 );
@@ -61,12 +53,7 @@ function edit(alias: Alias | undefined, onDone: () => void): void {
     body: (
       <>
         {!alias && <Input label={text.address} name="address" hint={own.addressHint} />}
-        <Input label={own.targets} name="targets" hint={own.targetsHint} value={alias?.targets.join(", ")} />
-        {alias && alias.hiddenTargets > 0 && (
-          <Notice tone="warning">
-            {own.hidden(alias.hiddenTargets)} {own.dropped}
-          </Notice>
-        )}
+        <TargetsInput current={alias} />
       </>
     ),
     submit: alias ? common.save : text.add,
@@ -95,15 +82,7 @@ export function Aliases(): JSX.Element {
         id={(row) => row.address}
         columns={[
           { title: text.address, cell: (row) => row.address },
-          {
-            title: own.targets,
-            cell: (row) => (
-              <>
-                {row.targets.join(", ")}
-                {row.hiddenTargets > 0 && <p class="muted">{own.hidden(row.hiddenTargets)}</p>}
-              </>
-            ),
-          },
+          { title: text.targets, cell: (row) => <Targets {...row} /> },
           {
             title: text.actions,
             kind: "actions",

@@ -35,7 +35,7 @@ export function Backups(): JSX.Element {
           { title: own.started, kind: "short", cell: (row) => dateTime(row.startedAt) },
           { title: own.finished, kind: "short", cell: (row) => (row.finishedAt ? dateTime(row.finishedAt) : "–") },
           { title: own.by, cell: (row) => row.by },
-          { title: text.size, kind: "number", cell: (row) => (row.bytes === null ? "–" : size(row.bytes)) },
+          { title: text.size, kind: "number", cell: (row) => (row.bytes == null ? "–" : size(row.bytes)) },
           {
             title: text.result,
             cell: (row) => (

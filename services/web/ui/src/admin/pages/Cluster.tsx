@@ -111,7 +111,7 @@ export function Cluster(): JSX.Element {
               rows={shards}
               columns={[
                 { title: "Shard", cell: (shard) => shard.id || own.directory },
-                { title: own.leader, cell: ({ leader }) => (leader === null ? "–" : `${own.node} ${leader}`) },
+                { title: own.leader, cell: ({ leader }) => (leader == null ? "–" : `${own.node} ${leader}`) },
                 { title: own.replicas, cell: (shard) => <Replicas shard={shard} /> },
                 { title: own.level, kind: "number", cell: (shard) => shard.featureLevel },
                 { title: text.state, kind: "short", cell: (shard) => <State name={shard.health} /> },

@@ -11,13 +11,14 @@ import { href } from "../../shared/router";
 import { Await, Notice } from "../../shared/Status";
 import { url, useGet, useRefresh } from "../api";
 import { CopyButton, copy } from "../CopyButton";
+import { domainAlias } from "../domainAlias";
 import { Figures } from "../Figures";
 import { text } from "../messages";
 import { Page } from "../Page";
 import { removal } from "../remove";
 import { State } from "../State";
 import { Table } from "../Table";
-import type { Domain as Details, DnsRecord } from "../types";
+import type { DomainDetails as Details, Zone } from "../types";
 
 const own = messages(
   {
@@ -56,15 +57,10 @@ const own = messages(
   },
 );
 
-interface Dns {
-  warnings: string[];
-  records: DnsRecord[];
-}
-
 /** Shows the records at once, and their state when DNS has answered. */
 function Records({ name }: { name: string }): JSX.Element {
-  const wanted = useGet<Dns>(["domains", name, "dns"]);
-  const checked = useRefresh(useGet<Dns>(["domains", name, "dns"], { check: "true" }), 30);
+  const wanted = useGet<Zone>(["domains", name, "dns"]);
+  const checked = useRefresh(useGet<Zone>(["domains", name, "dns"], { check: "true" }), 30);
   const shown = checked.data ? checked : wanted;
   return (
     <>
@@ -160,11 +156,17 @@ export function Domain({ name }: { name: string }): JSX.Element {
   const link = (page: string, value: number): JSX.Element => (
     <a href={href([page], { q: `@${name}` })}>{count(value)}</a>
   );
+  const alias = domain.data && domainAlias(domain.data, domain.reload);
   return (
-    <Page title={name} source={domain}>
+    <Page title={name} actions={alias && <Button onClick={alias.run}>{alias.label}</Button>} source={domain}>
       <Await value={domain}>
         {(details) => (
           <>
+            {details.aliasOf && (
+              <Notice>
+                {text.aliasOf} <a href={href(["domains", details.aliasOf])}>{details.aliasOf}</a>
+              </Notice>
+            )}
             <Figures
               figures={[
                 [text.accounts, link("accounts", details.accounts)],

@@ -7,6 +7,7 @@ import { Menu } from "../../shared/Menu";
 import { ask } from "../../shared/overlays";
 import { href, navigate } from "../../shared/router";
 import { isGlobal, url, usePaged } from "../api";
+import { domainAlias } from "../domainAlias";
 import { Filters, filters } from "../Filters";
 import { Input } from "../Input";
 import { text } from "../messages";
@@ -18,12 +19,10 @@ import type { Domain } from "../types";
 const own = messages(
   {
     add: "Add domain",
-    aliasOf: "Alias of",
     removal: "Mail for this domain will be refused, and its DKIM keys are deleted.",
   },
   {
     add: "Aggiungi dominio",
-    aliasOf: "Alias di",
     removal: "La posta per questo dominio sarà rifiutata e le sue chiavi DKIM saranno eliminate.",
   },
 );
@@ -42,7 +41,7 @@ function add(): void {
 }
 
 export function Domains(): JSX.Element {
-  const list = usePaged<Pick<Domain, "name" | "aliasOf">>(["domains"], { q: filters().q });
+  const list = usePaged<Domain>(["domains"], { q: filters().q });
   const button = isGlobal() && (
     <Button variant="primary" icon={Plus} onClick={add}>
       {own.add}
@@ -57,17 +56,19 @@ export function Domains(): JSX.Element {
         id={(row) => row.name}
         columns={[
           { title: text.domain, cell: ({ name }) => <a href={href(["domains", name])}>{name}</a> },
-          { title: own.aliasOf, cell: ({ aliasOf }) => aliasOf },
+          { title: text.aliasOf, cell: ({ aliasOf }) => aliasOf },
           {
             title: text.actions,
             kind: "actions",
-            cell: ({ name }) =>
-              isGlobal() && (
-                <Menu
-                  label={text.actionsFor(name)}
-                  items={[removal(name, own.removal, url(["domains", name]), list.reload)]}
-                />
-              ),
+            cell: (domain) => (
+              <Menu
+                label={text.actionsFor(domain.name)}
+                items={[
+                  domainAlias(domain, list.reload),
+                  isGlobal() && removal(domain.name, own.removal, url(["domains", domain.name]), list.reload),
+                ]}
+              />
+            ),
           },
         ]}
       />

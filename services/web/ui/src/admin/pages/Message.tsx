@@ -61,7 +61,7 @@ function Step({ event }: { event: TrackingEvent }): JSX.Element {
           [own.reason, event.reason],
         ]}
       />
-      {event.nextAttemptAt !== null && <p class="muted">{text.nextAttempt(dateTime(event.nextAttemptAt))}</p>}
+      {event.nextAttemptAt != null && <p class="muted">{text.nextAttempt(dateTime(event.nextAttemptAt))}</p>}
     </li>
   );
 }

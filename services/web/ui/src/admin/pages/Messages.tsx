@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { formatTime } from "../../shared/format";
 import { messages } from "../../shared/i18n";
 import { href } from "../../shared/router";
-import { usePaged, useRefresh } from "../api";
+import { type Query, usePaged, useRefresh } from "../api";
 import { Filters, filters, Period, period, since } from "../Filters";
 import { text } from "../messages";
 import { Page } from "../Page";
@@ -12,17 +12,21 @@ import type { Timeline } from "../types";
 
 const own = messages(
   {
-    from: "From (address or domain)",
-    to: "To (address or domain)",
+    from: "From (address or part)",
+    to: "To (address or part)",
     client: "Client IP address",
     queueId: "Queue id",
+    partial: "No exact match. These addresses contain your text.",
+    unfinished: "Nothing found in the latest messages. “Show more” searches older ones.",
     others: (count: number) => ` and ${count} more`,
   },
   {
-    from: "Da (indirizzo o dominio)",
-    to: "A (indirizzo o dominio)",
+    from: "Da (indirizzo o parte)",
+    to: "A (indirizzo o parte)",
     client: "Indirizzo IP del client",
     queueId: "ID di coda",
+    partial: "Nessuna corrispondenza esatta. Questi indirizzi contengono il testo cercato.",
+    unfinished: "Nessun risultato nei messaggi più recenti. “Mostra altri” cerca in quelli precedenti.",
     others: (count) => ` e altri ${count}`,
   },
 );
@@ -56,6 +60,18 @@ export function timelineColumns(): Column<Timeline>[] {
   ];
 }
 
+/** The search for parts of addresses. It has no index, so it does not refresh itself. */
+function PartialMatches({ query }: { query: Query }): JSX.Element {
+  const list = usePaged<Timeline>(["messages"], { ...query, partial: "true" });
+  const empty = list.data?.next ? own.unfinished : undefined;
+  return (
+    <>
+      {Boolean(list.data?.items.length) && <p class="muted">{own.partial}</p>}
+      <PagedTable label={text.messages} list={list} columns={timelineColumns()} empty={empty} />
+    </>
+  );
+}
+
 export function Messages(): JSX.Element {
   const { from, to, messageId, client, queueId } = filters();
   const query = { from, to, messageId, client, queueId, since: since(period(DAYS)) };
@@ -65,7 +81,11 @@ export function Messages(): JSX.Element {
       <Filters
         fields={{ from: own.from, to: own.to, messageId: "Message-ID", client: own.client, queueId: own.queueId }}
       />
-      <PagedTable label={text.messages} list={list} columns={timelineColumns()} />
+      {(from || to) && list.data?.items.length === 0 ? (
+        <PartialMatches query={query} />
+      ) : (
+        <PagedTable label={text.messages} list={list} columns={timelineColumns()} />
+      )}
     </Page>
   );
 }

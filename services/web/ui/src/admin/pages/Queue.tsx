@@ -127,7 +127,7 @@ function Recipients({ message }: { message: QueuedMessage }): JSX.Element {
           {address} <State name={state} />
           <p>{lastReply}</p>
           <p class="muted">
-            {own.attempts(attempts)} {nextAttemptAt !== null && text.nextAttempt(dateTime(nextAttemptAt))}
+            {own.attempts(attempts)} {nextAttemptAt != null && text.nextAttempt(dateTime(nextAttemptAt))}
           </p>
         </div>
       ))}

@@ -1,0 +1,71 @@
+import { expect, logIn, test } from "./harness";
+import { act, fill, go, inspect, openConsole, row } from "./operator";
+import { totp } from "./totp";
+
+const MARKUP = "<img src=x onerror=alert(1)>";
+
+test("an account's page shows and changes its logins and forwarding", async ({ page, server, alice, bob }) => {
+  await logIn(page, bob, "/admin");
+  const post = async (path: string, data: object) =>
+    (await page.request.post(`/api/account/${path}`, { data, headers: { "X-Requested-With": "postino" } })).json();
+  const { secret } = await post("totp", { password: bob.password });
+  expect((await post("totp/confirm", { code: totp(secret) })).recoveryCodes).toHaveLength(10);
+  const gone = await server.addAccount("gone");
+  await Promise.all([
+    server.command(["alias", "add", `boss.${bob.address}`, bob.address]),
+    server.command(["alias", "add", `team.${bob.address}`, bob.address, gone.address]),
+    server.command(["sieve", "put", bob.address, "-", "--name", "n", "--activate"], 'redirect "leak@remote.test";'),
+    server.command(["account", "quota", bob.address, "10GiB"]),
+  ]);
+
+  await openConsole(page, server, alice, `#/accounts?q=${bob.address}`);
+  await page.getByRole("link", { name: bob.address }).click();
+  const region = (name: string) => page.getByRole("region", { name });
+  await expect(page.getByRole("main")).toContainText("0 B of 10 GiB");
+  await expect(region("Logins")).toContainText(/Last login.*\d\d:\d\d.*On \(TOTP\)/);
+  await expect(region("Other addresses")).toHaveText(`Aliasesboss.${bob.address}Member ofteam.${bob.address}`);
+  await expect(region("Forwarding")).toContainText(/Forwards toNone.*leak@remote.test/);
+
+  await page.getByRole("button", { name: "Edit forwarding" }).click();
+  await page.getByLabel("Keep a copy in the mailbox").uncheck();
+  await inspect(page, "forwarding");
+  await fill(page, { Targets: `home@remote.test, ${gone.address}` }, "Save");
+  await expect(region("Forwarding")).toContainText(/home@remote.test.*Not kept/);
+  await server.command(["account", "remove", gone.address]);
+  await page.getByRole("button", { name: "New app password" }).click();
+  await fill(page, { Name: MARKUP }, "Add");
+  await expect(region("Forwarding")).toContainText(`${gone.address} No mailbox`);
+  const password = await page.getByRole("status").locator("code").innerText();
+  await server.jmap({ ...bob, password }, "Mailbox/get");
+  await inspect(page, "account");
+  await act(page, MARKUP, "Remove");
+  await fill(page, {}, "Remove");
+  await expect(page.getByText("This account has no app passwords.")).toBeVisible();
+
+  await page.getByRole("button", { name: "Reset TOTP" }).click();
+  await fill(page, {}, "Reset TOTP");
+  await expect(region("Logins")).toContainText("Off");
+  await server.jmap(bob, "Mailbox/get");
+
+  await go(page, "Aliases");
+  await page.getByRole("searchbox").fill(bob.address);
+  await page.keyboard.press("Enter");
+  await expect(row(page, `team.${bob.address}`)).toContainText(`${gone.address} No mailbox`);
+  await expect(row(page, `boss.${bob.address}`)).not.toContainText("No mailbox");
+  await inspect(page, "aliases");
+});
+
+test("a domain becomes an alias, and stops being one", async ({ page, server, alice }) => {
+  await server.command(["domain", "add", "mirror.test"]);
+  await openConsole(page, server, alice, "#/domains");
+  await act(page, "mirror.test", "Make it an alias");
+  await inspect(page, "domain-alias");
+  await fill(page, { "Alias of": "example.org" }, "Save");
+  await expect(row(page, "mirror.test")).toContainText("example.org");
+  await page.getByRole("link", { name: "mirror.test" }).click();
+  await expect(page.getByText("Alias of example.org")).toBeVisible();
+  await inspect(page, "alias-domain");
+  await page.getByRole("button", { name: "End the alias" }).click();
+  await fill(page, {}, "End the alias");
+  await expect(page.getByRole("button", { name: "Make it an alias" })).toBeVisible();
+});

@@ -1,0 +1,173 @@
+import type { JSX } from "preact";
+import { Button } from "../../shared/Button";
+import { count, size } from "../../shared/format";
+import { request } from "../../shared/http";
+import { messages } from "../../shared/i18n";
+import { common } from "../../shared/messages";
+import { ask } from "../../shared/overlays";
+import { href, navigate } from "../../shared/router";
+import { Await, Notice } from "../../shared/Status";
+import { items, url, useGet } from "../api";
+import { Facts } from "../Figures";
+import { Checkbox } from "../Input";
+import { text } from "../messages";
+import { Page } from "../Page";
+import { State } from "../State";
+import { Targets, TargetsInput } from "../Targets";
+import type { AccountDetails } from "../types";
+import { AccountLogins } from "./AccountLogins";
+import { Actions, usage } from "./Accounts";
+
+const own = messages(
+  {
+    forwarding: "Forwarding",
+    edit: "Edit forwarding",
+    ifEmpty: "Leave it empty to end forwarding.",
+    keep: "Keep a copy in the mailbox",
+    forwardsTo: "Forwards to",
+    copy: "Own copy",
+    kept: "Kept",
+    notKept: "Not kept",
+    redirects: "Filters redirect to",
+    computed: "A filter computes its address from the message.",
+    addresses: "Other addresses",
+    lists: "Member of",
+    truncated: "Only the first 200 are shown.",
+    none: "None",
+    noAnswer: "The account’s shard did not answer, so some details are missing.",
+    history: "History",
+    received: "Received mail",
+    sent: "Sent mail",
+  },
+  {
+    forwarding: "Inoltro",
+    edit: "Modifica l’inoltro",
+    ifEmpty: "Lascia vuoto per terminare l’inoltro.",
+    keep: "Conserva una copia nella casella",
+    forwardsTo: "Inoltra a",
+    copy: "Copia propria",
+    kept: "Conservata",
+    notKept: "Non conservata",
+    redirects: "I filtri reindirizzano a",
+    computed: "Un filtro ricava l’indirizzo dal messaggio.",
+    addresses: "Altri indirizzi",
+    lists: "Membro di",
+    truncated: "Sono mostrati solo i primi 200.",
+    none: "Nessuno",
+    noAnswer: "Lo shard dell’account non ha risposto, quindi mancano alcuni dettagli.",
+    history: "Cronologia",
+    received: "Posta ricevuta",
+    sent: "Posta inviata",
+  },
+);
+
+const none = (): JSX.Element => <span class="muted">{own.none}</span>;
+
+function editForwarding({ address, forwarding }: AccountDetails, onDone: () => void): void {
+  ask({
+    title: `${own.forwarding}: ${address}`,
+    body: (
+      <>
+        <TargetsInput current={forwarding} ifEmpty={own.ifEmpty} />
+        <Checkbox label={own.keep} name="copy" isChecked={forwarding.keepsCopy} />
+      </>
+    ),
+    submit: common.save,
+    onSubmit: (value) => {
+      const body = { targets: items(value("targets")), keepsCopy: Boolean(value("copy")) };
+      return request("PUT", url(["accounts", address, "forwarding"]), body).then(onDone);
+    },
+  });
+}
+
+function Forwarding({ account, onDone }: { account: AccountDetails; onDone: () => void }): JSX.Element {
+  const { forwarding, redirects } = account;
+  const forwards = forwarding.targets.length + forwarding.hiddenTargets > 0;
+  const redirected =
+    redirects && (redirects.targets.length + redirects.hiddenTargets > 0 || redirects.computed) ? (
+      <>
+        <Targets {...redirects} />
+        {redirects.computed && <p>{own.computed}</p>}
+      </>
+    ) : (
+      redirects && none()
+    );
+  return (
+    <>
+      <div class="page-head">
+        <h2>{own.forwarding}</h2>
+        <Button onClick={() => editForwarding(account, onDone)}>{own.edit}</Button>
+      </div>
+      <section class="card account-facts" aria-label={own.forwarding}>
+        <Facts
+          facts={[
+            [own.forwardsTo, forwards ? <Targets {...forwarding} /> : none()],
+            [own.copy, forwards && (forwarding.keepsCopy ? own.kept : own.notKept)],
+            [own.redirects, redirected],
+          ]}
+        />
+      </section>
+    </>
+  );
+}
+
+function Addresses({ addresses }: { addresses: string[] }): JSX.Element {
+  if (addresses.length === 0) return none();
+  return (
+    <ul class="addresses">
+      {addresses.map((address) => (
+        <li key={address}>{address}</li>
+      ))}
+    </ul>
+  );
+}
+
+export function Account({ address }: { address: string }): JSX.Element {
+  const details = useGet<AccountDetails>(["accounts", address, "details"]);
+  const actions = details.data && (
+    <Actions account={details.data} onDone={details.reload} onRemoved={() => navigate(href(["accounts"]))} />
+  );
+  const history = (
+    <ul class="addresses">
+      <li>
+        <a href={href(["messages"], { to: address })}>{own.received}</a>
+      </li>
+      <li>
+        <a href={href(["messages"], { from: address })}>{own.sent}</a>
+      </li>
+    </ul>
+  );
+  return (
+    <Page title={address} actions={actions} source={details}>
+      <Await value={details}>
+        {(account) => (
+          <>
+            {!(account.logins && account.redirects) && <Notice tone="warning">{own.noAnswer}</Notice>}
+            <div class="card account-facts">
+              <Facts
+                facts={[
+                  [text.state, <State key="state" name={account.disabled ? "disabled" : account.state} />],
+                  [text.storage, usage(account, "bytes", size)],
+                  [text.messages, usage(account, "messages", count)],
+                  [own.history, history],
+                ]}
+              />
+            </div>
+            <Forwarding account={account} onDone={details.reload} />
+            <h2>{own.addresses}</h2>
+            <section class="card account-facts" aria-label={own.addresses}>
+              <Facts
+                facts={[
+                  [text.aliases, <Addresses key="aliases" addresses={account.aliases} />],
+                  [own.lists, <Addresses key="lists" addresses={account.lists} />],
+                ]}
+              />
+              {account.truncated && <p class="muted">{own.truncated}</p>}
+            </section>
+            {account.logins && <AccountLogins address={address} logins={account.logins} onDone={details.reload} />}
+          </>
+        )}
+      </Await>
+    </Page>
+  );
+}
