@@ -14,6 +14,7 @@ mod sender_check;
 #[cfg(test)]
 mod tests;
 mod text;
+pub mod tnef;
 
 pub use compose::{Defaults, Draft};
 pub use octets::Octets;

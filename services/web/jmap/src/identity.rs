@@ -143,6 +143,13 @@ async fn read(call: &Call) -> Result<Documents, MethodError> {
     Ok(stored)
 }
 
+/// The addresses of the stored identities.
+pub(crate) async fn addresses(call: &Call) -> Result<Vec<String>, MethodError> {
+    let stored = Documents::read(call, KIND).await?;
+    let identities = stored.live().filter_map(documents::value::<Identity>);
+    Ok(identities.map(|identity| identity.email).collect())
+}
+
 pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     let get = Get::take(&mut arguments, &call.created)?;
     arguments.finish()?;

@@ -22,6 +22,7 @@ mod query_changes;
 mod quota;
 mod server;
 mod session;
+mod shared_addresses;
 mod sieve;
 mod submission;
 mod thread;

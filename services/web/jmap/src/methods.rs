@@ -60,6 +60,7 @@ methods! {
     "EmailSubmission/set", SUBMISSION, crate::submission::set::set;
 
     "Address/query", WEBMAIL, crate::addresses::query;
+    "Address/shared", WEBMAIL, crate::shared_addresses::shared;
     "Preferences/get", WEBMAIL, crate::preferences::get;
     "Preferences/set", WEBMAIL, crate::preferences::set;
 

@@ -91,7 +91,7 @@ impl<'a> NewPart<'a> {
         let object = part.as_object().ok_or("A body part must be an object.")?;
         let mut described = Described::deserialize(part).map_err(|error| error.to_string())?;
         let content = content(part, values, place, depth)?;
-        let media_type = media_type(described.media_type.take(), &content, place)?;
+        let media_type = media_type(described.media_type.clone(), &content, place)?;
         let is_related = described.cid.is_some()
             && described
                 .disposition
@@ -125,6 +125,11 @@ impl Described {
             if let Some(charset) = self.charset {
                 field = field.attribute("charset", token(charset)?);
             }
+            // RFC 6047 section 2.4: without it, an invitation is only a file.
+            let given = self.media_type.filter(|_| media_type == "text/calendar");
+            if let Some(method) = given.as_deref().and_then(calendar_method) {
+                field = field.attribute("method", method);
+            }
             if let Some(name) = &name {
                 field = field.attribute("name", name.as_str());
             }
@@ -149,6 +154,12 @@ impl Described {
         }
         Ok(())
     }
+}
+
+fn calendar_method(content_type: &str) -> Option<String> {
+    let mut parameters = content_type.split(';').filter_map(|it| it.split_once('='));
+    let (_, value) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("method"))?;
+    token(value.trim().trim_matches('"').to_owned()).ok()
 }
 
 /// The `header:` properties. Refuses unknown properties.

@@ -14,6 +14,17 @@ fn write(email: &Value) -> Result<Vec<u8>, SetError> {
 }
 
 #[test]
+fn an_invitation_keeps_its_method() {
+    let written = |media_type: &str| {
+        let email = json!({"attachments": [{"blobId": "U", "type": media_type}]});
+        String::from_utf8(write(&email).unwrap()).unwrap()
+    };
+    assert!(written("text/calendar; x=y; Method=\"REQUEST\"").contains("method=\"REQUEST\""));
+    assert!(!written("text/calendar; method=a\r\nB: c").contains("method"));
+    assert!(!written("text/plain; method=REQUEST").contains("method"));
+}
+
+#[test]
 fn header_values_come_back_as_given() {
     let person = json!({"name": "Zoë \"Z\", <boss>; a@b", "email": "zoe@x.test"});
     for (property, value) in [

@@ -75,8 +75,11 @@ impl Policy {
 
     fn attribute<'a>(&self, name: &str, value: &'a str) -> Option<Cow<'a, str>> {
         match name {
-            "class" | "id" | "background" if self.purpose == Purpose::Editor => None,
+            "class" | "id" | "name" | "background" if self.purpose == Purpose::Editor => None,
             "src" | "background" => self.image(value).map(Cow::Owned),
+            "href" if value.starts_with('#') && self.purpose != Purpose::Editor => {
+                Some(Cow::Borrowed(value))
+            }
             "href" => {
                 let url = Url::parse(value).ok()?;
                 matches!(url.scheme(), "http" | "https" | "mailto" | "tel")
@@ -93,7 +96,7 @@ impl Policy {
     pub(super) fn clean(self: &Arc<Self>, html: &str) -> String {
         let policy = Arc::clone(self);
         let own = [
-            ("a", HashSet::from(["href"])),
+            ("a", HashSet::from(["href", "name"])),
             ("img", HashSet::from(["src"])),
         ];
         Builder::new()

@@ -112,6 +112,27 @@ fn plain_text_stays_text_and_gets_links() {
 }
 
 #[test]
+fn a_link_ends_before_cjk_text() {
+    for (text, url) in [
+        ("详见https://x.test/a，谢谢", "https://x.test/a"),
+        ("https://x.test/a1をご覧ください", "https://x.test/a1"),
+        ("（https://x.test/wiki/北京）。", "https://x.test/wiki/北京"),
+    ] {
+        let html = fragment(&message("plain", text));
+        assert!(html.contains(&format!(">{url}</a>")), "{html}");
+    }
+}
+
+#[test]
+fn anchors_stay_in_a_frame_but_not_in_the_editor() {
+    let html = "<a href=#two>a</a><a name=two>b</a><img name=body>";
+    let (_, body) = frame(html, RemoteImages::Block);
+    assert!(body.contains("href=\"#two\"") && body.contains("name=\"two\""));
+    assert!(!body.contains("body"));
+    assert!(!fragment(&message("html", html)).contains("two"));
+}
+
+#[test]
 fn depth_and_size_are_bounded() {
     let (_, deep) = frame(&("<div>".repeat(2000) + "text"), RemoteImages::Block);
     assert_eq!(deep, "<div>".repeat(256) + "text" + &"</div>".repeat(256));

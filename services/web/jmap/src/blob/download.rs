@@ -13,6 +13,9 @@ use crate::server::Server;
 
 /// The bytes to escape in an extended parameter (RFC 8187 section 3.2.1).
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
+const POLICY: &str = "sandbox; default-src 'none'; frame-ancestors 'none'";
+/// Browsers show no PDF in a sandbox. Their viewers have an origin of their own.
+const PDF_POLICY: &str = "default-src 'none'; frame-ancestors 'self'";
 
 pub(crate) async fn serve(
     State(server): State<Server>,
@@ -23,7 +26,8 @@ pub(crate) async fn serve(
     if id::ACCOUNT.parse(&account) != Some(caller.account().account) {
         return Err(Problem::not_found("There is no such account."));
     }
-    let media_type = media_type(query.as_deref().unwrap_or_default());
+    let query = query.unwrap_or_default();
+    let media_type = media_type(&query);
     let media_type =
         media_type.ok_or_else(|| Problem::bad_request("The type is not a media type."))?;
     let call = Call::new(server, caller);
@@ -31,14 +35,15 @@ pub(crate) async fn serve(
         .await
         .map_err(Problem::unavailable)?;
     let content = content.ok_or_else(|| Problem::not_found("There is no such blob."))?;
+    let (disposition, policy) = match is_pdf_view(&media_type, &query) {
+        true => (named("inline", &name), PDF_POLICY),
+        false => (disposition(&media_type, &name), POLICY),
+    };
     let mut response = Response::builder()
-        .header(header::CONTENT_DISPOSITION, disposition(&media_type, &name))
+        .header(header::CONTENT_DISPOSITION, disposition)
         .header(header::CONTENT_TYPE, media_type)
         .header(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
-        .header(
-            header::CONTENT_SECURITY_POLICY,
-            "sandbox; default-src 'none'; frame-ancestors 'none'",
-        )
+        .header(header::CONTENT_SECURITY_POLICY, policy)
         .header("cross-origin-resource-policy", "same-origin");
     if let Some(size) = content.size {
         response = response.header(header::CONTENT_LENGTH, size);
@@ -71,11 +76,20 @@ fn media_type(query: &str) -> Option<String> {
     }
 }
 
+/// Whether the request is for the browser's PDF viewer. With nosniff, this type is never read as a page.
+fn is_pdf_view(media_type: &str, query: &str) -> bool {
+    media_type == "application/pdf" && query.split('&').any(|pair| pair == "inline=1")
+}
+
 fn disposition(media_type: &str, name: &str) -> String {
     let kind = match postino_jmap_email::is_raster_image(media_type) {
         true => "inline",
         false => "attachment",
     };
+    named(kind, name)
+}
+
+fn named(kind: &str, name: &str) -> String {
     // Direction overrides can disguise a file's extension.
     let is_unsafe = |c: char| {
         c.is_control()
@@ -98,6 +112,14 @@ mod tests {
             "attachment; filename=\"_____.svg\"; filename*=UTF-8''%C3%BC%22___.svg"
         );
         assert!(disposition("image/png", "a").starts_with("inline;"));
+    }
+
+    #[test]
+    fn only_a_pdf_leaves_the_sandbox() {
+        assert!(is_pdf_view("application/pdf", "type=x&inline=1"));
+        assert!(!is_pdf_view("application/pdf", "type=x"));
+        assert!(!is_pdf_view("text/html", "inline=1"));
+        assert!(!is_pdf_view("image/svg+xml;application/pdf", "inline=1"));
     }
 
     #[test]

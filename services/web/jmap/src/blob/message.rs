@@ -1,12 +1,13 @@
 //! Blobs that are a stored email, or a decoded part of any message.
 //!
 //! `B…` is an email, and `{blob}-{partId}` is a part of the message in that blob. Parts are streamed.
+//! `{blob}-T` is the `winmail.dat` in that blob, converted to a message.
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use postino_client::CallError;
 use postino_jmap::{MethodError, id};
-use postino_jmap_email::{find_part, with_fallback_text};
+use postino_jmap_email::{find_part, tnef, with_fallback_text};
 use postino_message::decode::{Encoding, TransferDecoder};
 use postino_message::{ByteRange, Email, Limits, Part, Scanner, keep};
 
@@ -14,15 +15,18 @@ use super::{Chunks, Content, upload};
 use crate::call::Call;
 use crate::email::query::stored::{self, Depth, Stored, unless_gone};
 use crate::failure::failed;
+use crate::index::compute;
 
 /// Blob ids of emails.
 pub(crate) const ID: id::Kind = id::Kind('B');
 /// The most messages within each other that an id can name.
 const MAX_DEPTH: usize = 8;
+const TNEF: &str = "T";
 
 enum Source {
     Upload(u64),
     Email(Box<Stored>),
+    Converted(Bytes),
 }
 
 /// An upload, an email, or a part of either.
@@ -38,8 +42,27 @@ pub(super) async fn open(call: &Call, blob: &str) -> Result<Option<Content>, Met
         },
         _ => return Ok(None),
     };
-    let content = unless_gone(source.follow(call, &ids).await).map_err(failed)?;
-    Ok(content.flatten())
+    let mut paths = ids.split(|id| *id == TNEF);
+    let mut content = source.part(call, paths.next().unwrap_or_default()).await?;
+    for path in paths {
+        let Some(source) = converted(content).await? else {
+            return Ok(None);
+        };
+        content = source.part(call, path).await?;
+    }
+    Ok(content)
+}
+
+async fn converted(content: Option<Content>) -> Result<Option<Source>, MethodError> {
+    let Some(mut content) = content else {
+        return Ok(None);
+    };
+    let mut stream = Vec::new();
+    while let Some(chunk) = content.chunks.try_next().await.map_err(failed)? {
+        stream.extend_from_slice(&chunk);
+    }
+    let message = compute(stream.len(), move || tnef::to_message(&stream)).await?;
+    Ok(message.map(|message| Source::Converted(message.into())))
 }
 
 /// An email of the caller's account.
@@ -57,6 +80,11 @@ pub(crate) async fn find(
 }
 
 impl Source {
+    async fn part(&self, call: &Call, ids: &[&str]) -> Result<Option<Content>, MethodError> {
+        let content = unless_gone(self.follow(call, ids).await).map_err(failed)?;
+        Ok(content.flatten())
+    }
+
     async fn follow(&self, call: &Call, ids: &[&str]) -> Result<Option<Content>, CallError> {
         let mut path: Vec<Part> = Vec::new();
         for id in ids {
@@ -84,6 +112,7 @@ impl Source {
                     path,
                 )
             }
+            (Self::Converted(message), _) => (message.clone().into(), path),
             (Self::Email(stored), []) => (
                 range(call, stored, ByteRange::at(0, stored.record.size)).await?,
                 path,

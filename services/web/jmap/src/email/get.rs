@@ -258,15 +258,20 @@ pub(crate) async fn parse(call: &Call, mut arguments: Arguments) -> Outcome {
     Ok(response)
 }
 
-fn parse_blob(blob: String, bytes: Bytes, selection: &Selection) -> Result<Object, MethodError> {
+/// The message in a blob.
+pub(super) fn scanned(blob: String, bytes: Bytes) -> Message {
     let mut scanner = Scanner::new(Limits::default());
     scanner.feed(&bytes);
-    let message = Message {
+    Message {
         blob,
         record: with_fallback_text(keep(scanner.finish()).email),
         is_delivered: false,
         octets: bytes.into(),
-    };
+    }
+}
+
+fn parse_blob(blob: String, bytes: Bytes, selection: &Selection) -> Result<Object, MethodError> {
+    let message = scanned(blob, bytes);
     selection.check_size(&message.record)?;
     let mut object = selection.render(&message);
     for name in METADATA_PROPERTIES

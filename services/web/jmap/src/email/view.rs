@@ -1,4 +1,5 @@
 //! `/jmap/view/{emailId}`: an email's body as a sanitised document, for a sandboxed frame of web mail.
+//! The blob id of an attached message works too.
 //!
 //! With `?images=1` it loads remote images. Its CSP forbids the same as the sanitiser, as a second barrier.
 
@@ -6,14 +7,15 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use postino_jmap::id;
-use postino_jmap_email::Selection;
 use postino_jmap_email::display::{self, RemoteImages};
+use postino_jmap_email::{Message, Selection};
 use postino_web_login::{Caller, Problem};
 
-use super::get::read;
+use super::get::{read, scanned};
 use super::query::stored::Depth;
-use crate::blob::message::find;
+use crate::blob::{self, message::find};
 use crate::call::Call;
+use crate::index::compute;
 use crate::server::Server;
 
 /// The most documents that one account has in preparation, per process. A thread opens many at once.
@@ -22,11 +24,10 @@ pub(crate) const CONCURRENT: usize = 64;
 pub(crate) async fn serve(
     State(server): State<Server>,
     caller: Caller,
-    Path(email): Path<String>,
+    Path(id): Path<String>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let missing = || Problem::not_found("There is no such email.");
-    let email = id::EMAIL.parse(&email).ok_or_else(missing)?;
     let account = caller.account().account;
     let busy = || {
         Problem::new(
@@ -44,16 +45,7 @@ pub(crate) async fn serve(
         false => (RemoteImages::Block, ""),
     };
     let call = Call::new(server, caller);
-    let stored = find(&call, email, Depth::Body)
-        .await
-        .map_err(Problem::unavailable)?;
-    let message = read(
-        &call,
-        &stored.ok_or_else(missing)?,
-        &Selection::for_display(),
-    )
-    .await;
-    let message = message.map_err(Problem::unavailable)?.ok_or_else(missing)?;
+    let message = load(&call, id).await?.ok_or_else(missing)?;
     let document = tokio::task::spawn_blocking(move || {
         let _permit = permit;
         let downloads = format!("/jmap/download/{}", id::ACCOUNT.format(account));
@@ -74,4 +66,26 @@ pub(crate) async fn serve(
     ];
     let document = document.await.map_err(Problem::unavailable)?;
     Ok((headers, document).into_response())
+}
+
+async fn load(call: &Call, id: String) -> Result<Option<Message>, Problem> {
+    let Some(email) = id::EMAIL.parse(&id) else {
+        return attached(call, id).await;
+    };
+    let stored = find(call, email, Depth::Body).await;
+    let Some(stored) = stored.map_err(Problem::unavailable)? else {
+        return Ok(None);
+    };
+    let message = read(call, &stored, &Selection::for_display()).await;
+    message.map_err(Problem::unavailable)
+}
+
+async fn attached(call: &Call, id: String) -> Result<Option<Message>, Problem> {
+    let bytes = match blob::read(call, &id, blob::largest(call)).await {
+        Ok(bytes) => bytes,
+        Err(error) if error.kind == "blobNotFound" || error.kind == "tooLarge" => return Ok(None),
+        Err(error) => return Err(Problem::unavailable(error.description.unwrap_or_default())),
+    };
+    let message = compute(bytes.len(), move || scanned(id, bytes)).await;
+    message.map(Some).map_err(Problem::unavailable)
 }
