@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Installs missing Debian packages without starting their daemons. Returns at once if none is missing.
-# usage: packages.sh build|test|bench|browser|webmail|pods|jaeger|lint|fuzz|api|release|install
+# usage: packages.sh build|test|bench|browser|firefox|webmail|pods|jaeger|lint|fuzz|api|release|install
 #   build        tools to build and try Postino
 #   test         those, and the mail clients and servers for the end-to-end tests
 #   bench        those of test, and Dovecot's full-text index
 #   browser      those of build, and tools for tests/web.sh
+#   firefox      only Firefox, for tests/web.sh --firefox
 #   webmail      those of build, and Roundcube, for tests/roundcube.sh and tests/bench.sh web
 #   pods         those of build, and container runtimes
 #   jaeger       those of build, and tools for tests/jaeger.sh
@@ -65,9 +66,11 @@ case ${1:-} in
     test) wanted=("${build[@]}" "${test[@]}") ;;
     bench) wanted=("${build[@]}" "${test[@]}" dovecot-fts-xapian) ;;
     browser)
-        wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback unbound python3 python3-venv)
+        wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback unbound python3 python3-venv
+            poppler-utils)
         unpacked=()
         ;;
+    firefox) wanted=(firefox-esr) unpacked=() ;;
     webmail)
         wanted=("${build[@]}" roundcube-core roundcube-sqlite3 roundcube-plugins php-net-sieve php-cli
             chromium chromium-driver python3-selenium)
@@ -80,7 +83,7 @@ case ${1:-} in
     lint) wanted=(shellcheck python3 python3-venv ca-certificates "${node[@]}") unpacked=() ;;
     fuzz) wanted=(g++ jq python3) unpacked=() ;;
     api) wanted=("${build[@]}" git python3) unpacked=() ;;
-    *) echo "usage: packages.sh build|test|bench|browser|webmail|pods|jaeger|lint|fuzz|api|release|install" >&2; exit 2 ;;
+    *) echo "usage: packages.sh build|test|bench|browser|firefox|webmail|pods|jaeger|lint|fuzz|api|release|install" >&2; exit 2 ;;
 esac
 
 unpack() {

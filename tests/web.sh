@@ -4,6 +4,7 @@
 # usage: web.sh [ARGUMENT…]      arguments of `playwright test`, such as a file; they skip the unit tests
 #        web.sh --pictures       takes the screenshots in deploy/docs/pictures
 #        web.sh --types         generates the console's types from the OpenAPI document
+#        web.sh --firefox        runs the tests of reading, replying and printing in Debian's Firefox
 # jmapc, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -43,6 +44,10 @@ cd services/web/ui
 PATH=$PWD/node_modules/.bin:$PATH
 [ "${1:-}" != --types ] || POSTINO_WRITE_TYPES=1 exec playwright test api-types
 [ "${1:-}" != --pictures ] || POSTINO_PICTURES=$top/deploy/docs/pictures exec playwright test
+if [ "${1:-}" = --firefox ]; then
+    "$top/deploy/packages.sh" firefox
+    POSTINO_FIREFOX=$(command -v firefox-esr) exec playwright test
+fi
 [ $# -eq 0 ] || exec playwright test "$@"
 
 scratch=$(mktemp -d)

@@ -3,7 +3,11 @@ import { launchOptions } from "./e2e/harness/chromium";
 
 export default defineConfig({
   testDir: "e2e",
-  testMatch: process.env.POSTINO_PICTURES ? "pictures.ts" : "**/*.spec.ts",
+  testMatch: process.env.POSTINO_PICTURES
+    ? "pictures.ts"
+    : process.env.POSTINO_FIREFOX
+      ? "e2e/firefox.ts"
+      : "**/*.spec.ts",
   workers: 1,
   forbidOnly: true,
   reporter: [["list"], ["./e2e/harness/reporter.ts"]],

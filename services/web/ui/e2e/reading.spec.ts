@@ -21,7 +21,7 @@ test("conversations are listed, read and searched", async ({ page, server, alice
     await button(page, "Show quoted text").click();
     await expect(messages.last().locator("blockquote")).toContainText("The lift is reserved");
     const download = page.waitForEvent("download");
-    await page.getByRole("link", { name: "floor plan.pdf" }).click();
+    await button(page, "Download floor plan.pdf").click();
     expect((await download).suggestedFilename()).toBe("floor plan.pdf");
     await expectAccessible(page);
     await screenshots(page, "conversation");

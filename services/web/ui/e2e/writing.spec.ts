@@ -240,7 +240,8 @@ test("pasted and dropped content is checked, and logout leaves no draft in the b
   }, MARKUP);
   await expect(field(page, "Message").locator("b")).toHaveText("bold");
   await expect(field(page, "Message").locator(`${ACTIVE}, .dock`)).toHaveCount(0);
-  await expect(composer(page).getByRole("link")).toHaveText(["pasted.png", "dropped.txt"]);
+  await expect(composer(page).getByRole("link")).toHaveText(["dropped.txt"]);
+  await expect(field(page, "Message").getByAltText("pasted.png")).toHaveCount(1);
   await expect(page.getByRole("alert")).toContainText("Not attached: film.mp4");
 
   await page.route("/jmap/api", (route) => route.abort());

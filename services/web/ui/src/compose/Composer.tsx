@@ -7,6 +7,7 @@ import { ComposerForm } from "./ComposerForm";
 import type { Draft } from "./Draft";
 import { close, expanded, focusRequests } from "./drafts";
 import { t } from "./messages";
+import { hasOnlyFiles, isEmbeddable } from "./paste";
 import { typeHeldKeys } from "./typeAhead";
 
 const hasFiles = (event: DragEvent): boolean => event.dataTransfer?.types.includes("Files") ?? false;
@@ -15,7 +16,7 @@ const hasFiles = (event: DragEvent): boolean => event.dataTransfer?.types.includ
 export function Composer({ draft }: { draft: Draft }): JSX.Element {
   const root = useRef<HTMLElement>(null);
   const [isLarge, setLarge] = useState(false);
-  const [isDropping, setDropping] = useState(false);
+  const [dropping, setDropping] = useState<"attach" | "embed" | false>(false);
   const isExpanded = expanded.value === draft;
   const title = draft.content.value.subject.trim() || t.newMessage;
   const needsAttention =
@@ -43,6 +44,8 @@ export function Composer({ draft }: { draft: Draft }): JSX.Element {
 
   function takeFiles(event: Event, files: FileList | undefined): void {
     if (!files?.length) return;
+    // The editor puts images into the text.
+    if ((event.target as Element).closest(".rich-editor .compose-body") && [...files].every(isEmbeddable)) return;
     event.preventDefault();
     event.stopPropagation();
     draft.attach([...files]);
@@ -52,14 +55,16 @@ export function Composer({ draft }: { draft: Draft }): JSX.Element {
   return (
     <section
       ref={root}
-      class={`composer ${shape} ${isDropping ? "dropping" : ""}`}
+      class={`composer ${shape} ${dropping ? "dropping" : ""}`}
       role="dialog"
       aria-label={title}
-      data-drop-hint={t.dropHere}
+      data-drop-hint={dropping === "embed" ? t.dropInText : t.dropHere}
       onKeyDown={onKeyDown}
       onDragOver={(event) => {
         if (hasFiles(event)) event.preventDefault();
-        setDropping(hasFiles(event));
+        const isInText = (event.target as Element).closest(".rich-editor .compose-body");
+        const areImages = [...(event.dataTransfer?.items ?? [])].every(isEmbeddable);
+        setDropping(hasFiles(event) && (isInText && areImages ? "embed" : "attach"));
       }}
       onDragLeave={(event) => event.currentTarget.contains(event.relatedTarget as Node | null) || setDropping(false)}
       onDropCapture={(event) => {
@@ -67,9 +72,7 @@ export function Composer({ draft }: { draft: Draft }): JSX.Element {
         takeFiles(event, event.dataTransfer?.files);
       }}
       onPasteCapture={(event) => {
-        // Office programs put a picture of the copied text beside it.
-        const { types = [], files } = event.clipboardData ?? {};
-        if (!(types.includes("text/html") && types.includes("text/plain"))) takeFiles(event, files);
+        if (event.clipboardData && hasOnlyFiles(event.clipboardData)) takeFiles(event, event.clipboardData.files);
       }}
     >
       <div class="composer-head row">

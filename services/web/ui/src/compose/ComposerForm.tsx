@@ -11,8 +11,10 @@ import { convert } from "./body";
 import type { Draft } from "./Draft";
 import { discard, sendDraft } from "./drafts";
 import { HeaderFields } from "./HeaderFields";
+import { htmlToText } from "./html";
 import { t } from "./messages";
 import { RichEditor } from "./RichEditor";
+import { attachmentWord } from "./reminder";
 import { obstacle } from "./send";
 import { askSendTime } from "./sendLater";
 import type { Timing } from "./submit";
@@ -35,6 +37,15 @@ function confirmDiscard(draft: Draft): void {
   else ask({ title: t.discardQuestion, submit: t.discard, isDestructive: true, onSubmit: () => discard(draft) });
 }
 
+/** The word with which the user's own text announces a file, if there is none. */
+function forgottenAttachment({ content, uploads, previews }: Draft): string | undefined {
+  const { format, body, subject, attachments, references } = content.value;
+  const hasFile = attachments.some(({ cid }) => !cid || (previews.has(cid) && body.includes(cid)));
+  if (hasFile || uploads.list.value.length) return undefined;
+  // The subject of a reply or a forward is not the user's.
+  return attachmentWord(`${references ? "" : subject}\n${format === "html" ? htmlToText(body) : body}`);
+}
+
 /** A draft's fields and buttons. */
 export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
   const picker = useRef<HTMLInputElement>(null);
@@ -55,15 +66,26 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
   function start(timing: Timing): void {
     if (isLocked || !isReady()) return;
     const run = async () => void sendDraft(draft, timing);
-    if (draft.content.value.subject.trim()) void run();
-    else ask({ title: t.noSubjectQuestion, submit: t.send, onSubmit: run });
+    const checkSubject = async (): Promise<void> => {
+      if (draft.content.value.subject.trim()) void run();
+      else ask({ title: t.noSubjectQuestion, submit: t.send, onSubmit: run });
+    };
+    const word = forgottenAttachment(draft);
+    if (!word) void checkSubject();
+    else
+      ask({
+        title: t.noAttachmentQuestion,
+        body: <p>{t.mentionsAttachment(word)}</p>,
+        submit: t.sendAnyway,
+        onSubmit: checkSubject,
+      });
   }
 
   const sendNow = (): void => start({ undoSeconds: preferences.value.undoSeconds });
 
   function imageUrl(cid: string): string | undefined {
     const file = draft.content.value.attachments.find((file) => file.cid === cid);
-    return file && downloadUrl(file.blobId, file.name, file.type);
+    return draft.previews.get(cid) ?? (file && downloadUrl(file.blobId, file.name, file.type));
   }
 
   return (
@@ -79,7 +101,13 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
       <div class="composer-fields" inert={isLocked}>
         <HeaderFields draft={draft} />
         {format === "html" ? (
-          <RichEditor label={t.body} html={body} imageUrl={imageUrl} onInput={(body) => draft.edit({ body })} />
+          <RichEditor
+            label={t.body}
+            html={body}
+            imageUrl={imageUrl}
+            embed={(files) => draft.embed(files)}
+            onInput={(body) => draft.edit({ body })}
+          />
         ) : (
           <textarea
             class="compose-body"

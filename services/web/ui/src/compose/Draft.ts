@@ -34,6 +34,8 @@ export class Draft {
   /** "unsure": a request to send has no answer yet, so the message may have been sent. */
   readonly sending = signal<"no" | "sending" | "unsure">("no");
   readonly problem = signal<Problem | null>(null);
+  /** The local address of each pasted image, by Content-ID. */
+  readonly previews = new Map<string, string>();
   emailId: string | null;
   request: SendRequest | null;
 
@@ -88,15 +90,37 @@ export class Draft {
   }
 
   attach(files: File[]): void {
-    if (this.sending.value !== "no") return;
-    const limit = Math.min(session().maxSizeAttachments, session().maxSizeUpload);
-    const refused: string[] = [];
-    for (const file of files) {
-      if (this.attachedBytes + this.uploads.bytes + file.size > limit) refused.push(file.name);
-      else this.uploads.add(file);
-    }
-    this.problem.value = refused.length ? { text: t.filesTooLarge(refused.join(", "), size(limit)) } : null;
+    for (const file of this.admit(files)) this.uploads.add(file);
     this.remember();
+  }
+
+  /** Uploads images for the body. Returns the Content-ID of each, unless it is refused. */
+  embed(files: File[]): (string | undefined)[] {
+    const admitted = this.admit(files);
+    const cids = files.map((file) => {
+      if (!admitted.includes(file)) return undefined;
+      const cid = newMessageId(this.messageId);
+      this.previews.set(cid, URL.createObjectURL(file));
+      this.uploads.add(file, cid);
+      return cid;
+    });
+    this.remember();
+    return cids;
+  }
+
+  /** The files that fit. The others become the draft's problem. */
+  private admit(files: File[]): File[] {
+    if (this.sending.value !== "no") return [];
+    const limit = Math.min(session().maxSizeAttachments, session().maxSizeUpload);
+    let room = limit - this.attachedBytes - this.uploads.bytes;
+    const refused: File[] = [];
+    for (const file of files) {
+      if (file.size > room) refused.push(file);
+      else room -= file.size;
+    }
+    const names = refused.map(({ name }) => name).join(", ");
+    this.problem.value = refused.length ? { text: t.filesTooLarge(names, size(limit)) } : null;
+    return files.filter((file) => !refused.includes(file));
   }
 
   /** Brings the browser's copy up to date. There is one only while the server lacks something. */
@@ -142,6 +166,7 @@ export class Draft {
     this.isEnded = true;
     clearTimeout(this.timer);
     for (const { key } of this.uploads.list.value) this.uploads.remove(key);
+    for (const url of this.previews.values()) URL.revokeObjectURL(url);
     forget(this.messageId);
   }
 

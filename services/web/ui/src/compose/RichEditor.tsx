@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import Squire from "squire-rte";
 import { FormatBar } from "./FormatBar";
 import { sanitise } from "./html";
+import { dataFile, hasOnlyFiles, withTableStyles } from "./paste";
 import { keepIndent } from "./text";
 import "./editor.css";
 
@@ -12,6 +13,8 @@ interface Props {
   html: string;
   /** The address of the image with this Content-ID. */
   imageUrl?: (cid: string) => string | undefined;
+  /** Takes pasted and dropped images, and returns the Content-ID of each that it accepts. */
+  embed?: (files: File[]) => (string | undefined)[];
   onInput: (html: string) => void;
 }
 
@@ -41,6 +44,16 @@ export function RichEditor(props: Props): JSX.Element {
       shown.current = { given: html, own: html };
       latest.current.onInput(html);
     });
+    created.addEventListener("willPaste", (event: Event) => {
+      const { embed, imageUrl } = latest.current;
+      const { fragment } = (event as CustomEvent<{ fragment: DocumentFragment }>).detail;
+      for (const image of embed ? fragment.querySelectorAll("img") : []) {
+        const file = dataFile(image.src);
+        const [cid] = file ? (embed?.([file]) ?? []) : [];
+        if (cid) [image.dataset.cid, image.src] = [cid, imageUrl?.(cid) ?? ""];
+        else if (file) image.remove();
+      }
+    });
     squire.current = created;
     setEditor(created);
     return () => created.destroy();
@@ -51,17 +64,42 @@ export function RichEditor(props: Props): JSX.Element {
     shown.current = { given: props.html, own: squire.current.setHTML(props.html).getHTML() };
   }, [props.html]);
 
-  function pasteIndented(event: ClipboardEvent): void {
-    const text = event.clipboardData?.getData("text/plain") ?? "";
-    const isPlain = !event.clipboardData?.types.includes("text/html");
-    if (!isPlain || keepIndent(text) === text || !root.current?.contains(event.target as Node)) return;
+  function insertImages(files: File[]): void {
+    for (const [at, cid] of (props.embed?.(files) ?? []).entries()) {
+      const attributes = { "data-cid": cid ?? "", alt: files[at]?.name ?? "", style: "max-width: 100%" };
+      if (cid) editor?.saveUndoState().insertImage(props.imageUrl?.(cid) ?? "", attributes);
+    }
+  }
+
+  function onPaste(event: ClipboardEvent): void {
+    const data = event.clipboardData;
+    if (!data || !root.current?.contains(event.target as Node)) return;
+    const [text, html] = [data.getData("text/plain"), data.getData("text/html")];
+    if (props.embed && hasOnlyFiles(data)) insertImages([...data.files]);
+    else if (/<table\b/i.test(html)) editor?.insertHTML(withTableStyles(html), true);
+    else if (!html && keepIndent(text) !== text)
+      editor?.insertPlainText(keepIndent(text).replace(/\r\n?/g, "\n"), true);
+    else return;
     event.preventDefault();
     event.stopPropagation();
-    editor?.insertPlainText(keepIndent(text).replace(/\r\n?/g, "\n"), true);
+  }
+
+  function onDrop(event: DragEvent): void {
+    const files = [...(event.dataTransfer?.files ?? [])];
+    if (!props.embed || !files.length) return;
+    event.preventDefault();
+    event.stopPropagation();
+    const caret = document.caretPositionFromPoint?.(event.clientX, event.clientY);
+    if (caret && root.current?.contains(caret.offsetNode)) {
+      const range = new Range();
+      range.setStart(caret.offsetNode, caret.offset);
+      editor?.setSelection(range);
+    }
+    insertImages(files);
   }
 
   return (
-    <div class="rich-editor" onPasteCapture={pasteIndented}>
+    <div class="rich-editor" onPasteCapture={onPaste} onDropCapture={onDrop}>
       {/* biome-ignore lint/a11y/useSemanticElements: no element edits rich text */}
       <div ref={root} class="compose-body" role="textbox" aria-multiline aria-label={props.label} tabIndex={0} />
       {editor && <FormatBar editor={editor} />}

@@ -10,6 +10,8 @@ export interface Upload {
   name: string;
   /** Absent if the browser no longer has the content. */
   file?: File;
+  /** Set for an image that the body shows. */
+  cid?: string | null;
   progress: number;
   error?: string;
   abort?: AbortController;
@@ -26,10 +28,10 @@ export class Uploads {
     return this.list.value.reduce((sum, { file }) => sum + (file?.size ?? 0), 0);
   }
 
-  add(file: File): void {
+  add(file: File, cid: string | null = null): void {
     const [key, abort] = [randomId(), new AbortController()];
-    this.list.value = [...this.list.value, { key, name: file.name, file, progress: 0, abort }];
-    this.queue = this.queue.then(() => this.run(key, file, abort.signal));
+    this.list.value = [...this.list.value, { key, name: file.name, file, cid, progress: 0, abort }];
+    this.queue = this.queue.then(() => this.run(key, file, cid, abort.signal));
   }
 
   /** Lists a file that the user has to attach again. */
@@ -42,9 +44,9 @@ export class Uploads {
     this.list.value = this.list.value.filter((entry) => entry.key !== key);
   }
 
-  retry({ key, file }: Upload): void {
+  retry({ key, file, cid }: Upload): void {
     this.remove(key);
-    if (file) this.add(file);
+    if (file) this.add(file, cid);
   }
 
   /** Resolves when the uploads that were added so far have ended. */
@@ -56,12 +58,12 @@ export class Uploads {
     this.list.value = this.list.value.map((entry) => (entry.key === key ? { ...entry, ...patch } : entry));
   }
 
-  private async run(key: string, file: File, signal: AbortSignal): Promise<void> {
+  private async run(key: string, file: File, cid: string | null, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     try {
       const { blobId, size } = await upload(file, { signal, onProgress: (progress) => this.change(key, { progress }) });
       this.remove(key);
-      this.onDone({ key, blobId, size, name: file.name, type: file.type || "application/octet-stream", cid: null });
+      this.onDone({ key, blobId, size, name: file.name, type: file.type || "application/octet-stream", cid });
     } catch (error) {
       this.change(key, { error: errorText(error) });
     }

@@ -3,11 +3,17 @@ import type { Address, Email, Identity } from "../jmap/types";
 import { dateTime } from "../shared/format";
 import type { Content, Format } from "./content";
 import { htmlToText, parse } from "./html";
+import type { LIST_POST } from "./list";
 import { t } from "./messages";
 import { escapeHtml, quoteText, signatureText, swapSignatureText, textToHtml } from "./text";
 import type { WRITER } from "./versions";
 
-export type Original = Email & { safeHtml: string; hasRemoteImages: boolean; [WRITER]: string | null };
+export type Original = Email & {
+  safeHtml: string;
+  hasRemoteImages: boolean;
+  [WRITER]: string | null;
+  [LIST_POST]: string[] | null;
+};
 
 const BLANK = '<div dir="auto"><br></div>';
 const part = (name: "signature" | "quote", html: string): string => `<div data-part="${name}">${BLANK}${html}</div>`;

@@ -10,6 +10,10 @@ export interface Attachment {
   blobId: string;
   name: string;
   type: string;
+  /** Of a forwarded text part. */
+  charset?: string | undefined;
+  /** Of a forwarded invitation. */
+  method?: string | undefined;
   size: number;
   /** Set for an image that the body shows. */
   cid: string | null;

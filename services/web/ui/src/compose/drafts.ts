@@ -75,7 +75,8 @@ function show(draft: Draft): void {
 }
 
 export async function open(request: ComposeRequest): Promise<void> {
-  const earlier = request.kind === "reply" || request.kind === "replyAll" ? await unsentReply(request.emailId) : null;
+  const earlier =
+    request.kind !== "new" && request.kind.startsWith("reply") ? await unsentReply(request.emailId) : null;
   if (earlier) {
     toast({ text: t.replyReopened });
     return earlier instanceof Draft ? show(earlier) : open({ kind: "draft", emailId: earlier });

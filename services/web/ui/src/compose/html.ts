@@ -79,9 +79,12 @@ export function parse(html: string): HTMLElement {
   return root;
 }
 
-/** The body as it is sent, and the Content-IDs of its images. */
-export function exportHtml(html: string): { html: string; cids: Set<string> } {
+/** The body as it is sent, and the Content-IDs of its images. Images that are not `attached` are left out. */
+export function exportHtml(html: string, attached?: Set<string | null>): { html: string; cids: Set<string> } {
   const root = parse(html);
+  for (const image of root.querySelectorAll<HTMLElement>("img[data-cid]")) {
+    if (attached && !attached.has(image.dataset.cid ?? "")) image.remove();
+  }
   const cids = new Set(Array.from(root.querySelectorAll("img"), (image) => image.dataset.cid ?? ""));
   for (const element of root.querySelectorAll("[data-cid], [data-part]")) {
     element.removeAttribute("data-cid");
@@ -107,7 +110,7 @@ function decorate(element: Element, text: string): string {
       return element.getAttribute("alt") ? `[${element.getAttribute("alt")}]` : "";
     case "TD":
     case "TH":
-      return element.nextElementSibling ? `${text.trimEnd()} ` : text;
+      return element.nextElementSibling ? `${text.trimEnd()}\t` : text;
     case "LI": {
       const list = element.parentElement;
       const items = Array.from(list?.children ?? []).filter(({ tagName }) => tagName === "LI");

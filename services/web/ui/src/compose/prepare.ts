@@ -1,27 +1,51 @@
 // Makes the first state of a composer.
-import { batch, call, ref } from "../jmap/client";
-import type { Email, GetResponse } from "../jmap/types";
-import { withRole } from "../mail/mailboxes";
+import { batch, call, JmapError, ref } from "../jmap/client";
+import type { BodyPart, Email, GetResponse, Identity } from "../jmap/types";
+import { fileName } from "../mail/files";
+import { findRole, withRole } from "../mail/mailboxes";
 import { preferences } from "../settings/preferences";
+import { me } from "../shared/session";
 import { distinct } from "./addresses";
 import { firstBody, forwarded, hasHtml, type Original, plainText, quoted } from "./body";
 import { type Attachment, type Content, newMessageId, randomId, type Snapshot } from "./content";
 import { exportHtml } from "./html";
 import { identityOf, knownIdentities } from "./identities";
 import type { ComposeRequest } from "./index";
+import { LIST_POST, listAddress } from "./list";
 import { t } from "./messages";
 import { withoutPrivateFields } from "./privateFields";
-import { identityFor, prefixed, referencesOf, replyRecipients } from "./reply";
+import { identityFor, namedIdentities, prefixed, referencesOf, replyRecipients } from "./reply";
 import { WRITER } from "./versions";
 
 const PROPERTIES = `threadId keywords messageId inReplyTo references from to cc bcc replyTo subject sentAt receivedAt
-  textBody htmlBody attachments bodyValues safeHtml hasRemoteImages blobId size mailboxIds ${WRITER}`.split(/\s+/);
+  textBody htmlBody attachments bodyValues safeHtml hasRemoteImages blobId size mailboxIds ${WRITER} ${LIST_POST}`.split(
+  /\s+/,
+);
+
+const PART_PROPERTIES = ["partId", "blobId", "size", "name", "type", "cid", "header:Content-Type"];
 
 async function fetchOriginal(id: string): Promise<Original> {
-  const given = { ids: [id], properties: PROPERTIES, fetchTextBodyValues: true };
+  const given = { ids: [id], properties: PROPERTIES, bodyProperties: PART_PROPERTIES, fetchTextBodyValues: true };
   const [email] = (await call<GetResponse<Original>>("Email/get", given)).list;
   if (!email) throw new Error(t.gone);
   return email;
+}
+
+/** The identities that reach nobody else. During an upgrade the server may not tell, and all count. */
+async function personal(all: Identity[], email: Original): Promise<Identity[]> {
+  const aliases = namedIdentities(email, all).filter((identity) => identity.email !== me.value?.address);
+  if (!aliases.length) return all;
+  const addresses = aliases.slice(0, 100).map((identity) => identity.email);
+  const { shared } = await call<{ shared: string[] }>("Address/shared", { addresses }).catch((error) => {
+    if (!(error instanceof JmapError && error.failure.type === "unknownMethod")) throw error;
+    return { shared: [] as string[] };
+  });
+  return all.filter((identity) => !shared.includes(identity.email));
+}
+
+function parameter(part: BodyPart, name: "charset" | "method"): string | undefined {
+  const found = new RegExp(`;\\s*${name}\\s*=\\s*"?([\\w.-]{1,40})`, "i").exec(part["header:Content-Type"] ?? "");
+  return part.type.startsWith("text/") ? found?.[1] : undefined;
 }
 
 /** The message's files. Those that the new body shows keep their Content-ID. */
@@ -30,13 +54,15 @@ function attachmentsOf(email: Original, format: Content["format"]): Attachment[]
   // RFC 8621 section 4.1.4 lists the images between text parts as body parts.
   const media = email.htmlBody.filter(({ type }) => !type.startsWith("text/"));
   const parts = new Map([...email.attachments, ...media].map((part) => [part.blobId, part]));
-  return Array.from(parts.values(), ({ blobId, name, type, size, cid }) => ({
+  return Array.from(parts.values(), (part) => ({
     key: randomId(),
-    blobId: blobId ?? "",
-    name: name ?? (type === "message/rfc822" ? "message.eml" : t.unnamed),
-    type,
-    size,
-    cid: cid && shown.has(cid) ? cid : null,
+    blobId: part.blobId ?? "",
+    name: fileName(part, t.unnamed),
+    type: part.type,
+    charset: parameter(part, "charset"),
+    method: parameter(part, "method"),
+    size: part.size,
+    cid: part.cid && shown.has(part.cid) ? part.cid : null,
   }));
 }
 
@@ -99,7 +125,11 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
     knownIdentities(),
     request.kind === "new" ? undefined : fetchOriginal(request.emailId),
   ]);
-  const identity = (email && identityFor(email, all)) ?? identityOf("");
+  const own = email && request.kind !== "draft" ? await personal(all, email) : all;
+  // A follow-up to a message that went out under a shared alias keeps that sender.
+  const isSent = email?.mailboxIds[findRole("sent")?.id ?? ""];
+  const known = isSent ? [...own, ...all.filter(({ email: address }) => address === email?.from?.[0]?.email)] : own;
+  const identity = (email && identityFor(email, known)) ?? identityOf("");
   const { format } = preferences.value;
   const content: Content = {
     identityId: identity.id,
@@ -139,8 +169,9 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
       original: email.hasRemoteImages ? await asAttachment(email) : undefined,
     });
   }
+  const list = request.kind === "replyList" && listAddress(email);
   return start({
-    ...replyRecipients(email, all, request.kind),
+    ...(list ? { to: [list] } : replyRecipients(email, known, request.kind === "reply" ? "reply" : "replyAll")),
     bcc: content.bcc,
     subject: prefixed("Re", email.subject),
     body: firstBody(identity, format, quoted(email, format)),

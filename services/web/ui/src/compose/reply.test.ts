@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { LIST_POST, listAddress } from "./list";
 import { identityFor, prefixed, referencesOf, replyRecipients } from "./reply";
 
 const list = (names = "") => (names ? names.split(" ").map((name) => ({ name: null, email: `${name}@x.test` })) : null);
@@ -17,6 +18,8 @@ test("a reply has the right recipients", () => {
     [{ from: "alias", to: "a b me", cc: "c", bcc: "secret" }, "a b", "c"],
     [{ from: "me", to: "me" }, "me", ""],
     [{ from: "me", replyTo: "visitor", to: "me" }, "visitor", ""],
+    [{ from: "bob", replyTo: "me dan", to: "me" }, "dan", ""],
+    [{ from: "bob", replyTo: "alias", to: "me" }, "bob", ""],
     [{ to: "me" }, "", ""],
   ];
   for (const [fields, to, cc] of known) {
@@ -45,4 +48,11 @@ test("References keep the root and the latest messages", () => {
   const references = Array.from({ length: 50 }, (_, index) => String(index));
   const expected = ["0", ...references.slice(32), "last"];
   assert.deepEqual(referencesOf({ messageId: ["last"], inReplyTo: null, references }), expected);
+});
+
+test("a list is answered at its first mailto URL", () => {
+  const address = (...urls: string[]) => listAddress({ [LIST_POST]: urls })?.email;
+  assert.equal(address("https://x.test/post", "MAILTO:c%2B+@x.test?subject=a"), "c++@x.test");
+  assert.equal(address("https://x.test/post", "mailto:nobody"), undefined);
+  assert.equal(listAddress({ [LIST_POST]: null }), undefined);
 });

@@ -12,20 +12,28 @@ function owner<T extends Own>(identities: T[], address: Own): T | undefined {
   return find(keyOf(address)) ?? find(keyOf(address).replace(/\+[^@]*@/, "@"));
 }
 
-/** The identity that sent the message, or else the first one that it was sent to. */
-export function identityFor<T extends Own>(email: Addressed, identities: T[]): T | undefined {
-  const named = [email.from, email.to, email.cc, email.bcc].flatMap((list) => list ?? []);
-  return named.map((address) => owner(identities, address)).find(Boolean);
+/** The identities that the message names. */
+export function namedIdentities<T extends Own>(email: Addressed, identities: T[]): T[] {
+  const named = [email.from, email.to, email.cc, email.bcc, email.replyTo].flatMap((list) => list ?? []);
+  return [...new Set(named.flatMap((address) => owner(identities, address) ?? []))];
 }
 
-/** A reply to the user's own message goes to its recipients. Blind recipients are never copied. */
+/** The identity that sent the message, or else the first one that it was sent to. */
+export function identityFor<T extends Own>(email: Addressed, identities: T[]): T | undefined {
+  return namedIdentities({ ...email, replyTo: null }, identities)[0];
+}
+
+/**
+ * A reply to the user's own message goes to its recipients. Blind recipients are never copied.
+ * `identities` are those that reach only the user: an alias that colleagues share is a recipient like any other.
+ */
 export function replyRecipients(email: Addressed, identities: Own[], kind: "reply" | "replyAll"): Recipients {
   const isOther = (address: Own): boolean => !owner(identities, address);
-  const authors = email.replyTo?.length ? email.replyTo : (email.from ?? []);
-  const isOwn = email.from?.some((address) => !isOther(address));
-  const addressees = (email.to ?? []).filter(isOther);
+  const [from, replyTo, addressees] = [email.from ?? [], email.replyTo ?? [], (email.to ?? []).filter(isOther)];
+  const isOwn = !from.every(isOther);
   // A web form sends from and to the user's address, with the visitor in Reply-To.
-  const to = distinct(isOwn && addressees.length ? addressees : authors);
+  const choices = [isOwn ? addressees : [], replyTo.filter(isOther), from];
+  const to = distinct(choices.find((list) => list.length) ?? []);
   const others = kind === "replyAll" ? [...addressees, ...(email.cc ?? []).filter(isOther)] : [];
   return { to, cc: distinct(others, to), bcc: [] };
 }

@@ -30,15 +30,22 @@ function addresses(list: Address[] | null): Address[] | null {
 }
 
 function bodyOf({ format, body, attachments }: Content): { parts: object; attached: Attachment[] } {
-  const rich = format === "html" ? exportHtml(body) : undefined;
+  const rich = format === "html" ? exportHtml(body, new Set(attachments.map(({ cid }) => cid))) : undefined;
   const attached = attachments.filter(({ cid }) => !cid || rich?.cids.has(cid));
   const parts = {
     bodyValues: { text: { value: rich ? htmlToText(body) : body }, ...(rich && { html: { value: rich.html } }) },
     textBody: [{ partId: "text", type: "text/plain" }],
     ...(rich && { htmlBody: [{ partId: "html", type: "text/html" }] }),
-    attachments: attached.map(({ blobId, name, type, cid }) => {
+    attachments: attached.map(({ blobId, name, type, charset, method, cid }) => {
       const disposition = cid ? "inline" : "attachment";
-      return { blobId, name: oneLine(name), type: fileType(type), ...(cid && { cid }), disposition };
+      return {
+        blobId,
+        name: oneLine(name),
+        type: fileType(type) + (method ? `; method=${method}` : ""),
+        charset,
+        ...(cid && { cid }),
+        disposition,
+      };
     }),
   };
   return { parts, attached };

@@ -1,42 +1,67 @@
-import { FileText } from "lucide-preact";
+import { Download, FileText, Mail } from "lucide-preact";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import { downloadUrl } from "../jmap/blobs";
 import type { BodyPart } from "../jmap/types";
 import { size } from "../shared/format";
-import { IMAGE } from "./files";
+import { Viewer } from "../viewer/Viewer";
+import { type MailFile, mailFile } from "./files";
 import { t } from "./messages";
-import { withoutOverrides } from "./text";
 
-const NAMES = new Map([
-  ["message/rfc822", "message.eml"],
-  ["text/calendar", "invite.ics"],
-]);
 const MAX_THUMBNAIL_BYTES = 4 * 1024 * 1024;
 
+/** Without a viewer, as on most phones, the browser downloads a PDF. */
+const opensInPlace = ({ kind }: MailFile): boolean => (kind === "pdf" ? navigator.pdfViewerEnabled : Boolean(kind));
+
 export function Attachments({ parts }: { parts: BodyPart[] }): JSX.Element | null {
+  const [open, setOpen] = useState<MailFile>();
   if (parts.length === 0) return null;
+  const all = parts.map((part) => mailFile(part, t.unnamed));
+
+  function onOpen(event: MouseEvent, first: MailFile): void {
+    if (!opensInPlace(first) || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    setOpen(first);
+  }
+
   return (
-    <ul class="message-files" aria-label={t.attachments}>
-      {parts.map((part) => {
-        const name = withoutOverrides(part.name || NAMES.get(part.type) || t.unnamed);
-        const url = downloadUrl(part.blobId ?? "", name, part.type);
-        const isImage = IMAGE.test(part.type);
-        return (
-          <li key={part.partId}>
-            <a class="row" href={url} title={name} {...(isImage ? { target: "_blank" } : { download: name })}>
-              {isImage && part.size <= MAX_THUMBNAIL_BYTES ? (
-                <img src={url} alt="" loading="lazy" />
-              ) : (
-                <FileText size={24} strokeWidth={1.5} aria-hidden />
+    <>
+      <ul class="message-files" aria-label={t.attachments}>
+        {all.map((file) => {
+          const { blobId, name, type, kind } = file;
+          const url = downloadUrl(blobId, name, type);
+          const Icon = kind === "message" || kind === "tnef" ? Mail : FileText;
+          // The server converts the whole winmail.dat for each of its files.
+          const hasThumbnail = kind === "image" && file.size <= MAX_THUMBNAIL_BYTES && !blobId.includes("-T-");
+          return (
+            <li key={blobId}>
+              <a class="row" href={url} title={name} download={name} onClick={(event) => onOpen(event, file)}>
+                {hasThumbnail ? (
+                  <img src={url} alt="" loading="lazy" />
+                ) : (
+                  <Icon size={24} strokeWidth={1.5} aria-hidden />
+                )}
+                <span class="message-lines">
+                  <bdi class="truncate">{name}</bdi>
+                  <small class="muted">{size(file.size)}</small>
+                </span>
+              </a>
+              {opensInPlace(file) && (
+                <button
+                  type="button"
+                  class="icon-button"
+                  title={t.downloadFile(name)}
+                  aria-label={t.downloadFile(name)}
+                  onClick={() => Object.assign(document.createElement("a"), { href: url, download: name }).click()}
+                >
+                  <Download size={18} aria-hidden />
+                </button>
               )}
-              <span class="message-lines">
-                <bdi class="truncate">{name}</bdi>
-                <small class="muted">{size(part.size)}</small>
-              </span>
-            </a>
-          </li>
-        );
-      })}
-    </ul>
+            </li>
+          );
+        })}
+      </ul>
+      {open && <Viewer files={all.filter(opensInPlace)} first={open} onClose={() => setOpen(undefined)} />}
+    </>
   );
 }

@@ -1,7 +1,18 @@
-import { ArrowLeft, ChevronsDownUp, ChevronsUpDown, Forward, MailX, Printer, Reply, ReplyAll } from "lucide-preact";
+import {
+  ArrowLeft,
+  ChevronsDownUp,
+  ChevronsUpDown,
+  Forward,
+  Mails,
+  MailX,
+  Printer,
+  Reply,
+  ReplyAll,
+} from "lucide-preact";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { compose } from "../compose";
+import { printConversation } from "../print";
 import { Button, IconButton } from "../shared/Button";
 import { common } from "../shared/messages";
 import { toastError } from "../shared/overlays";
@@ -19,6 +30,7 @@ const MIN_HIDDEN = 3;
 
 export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
   const [showsAll, setShowsAll] = useState(false);
+  const [listed, setListed] = useState<string[]>([]);
   const scroller = useRef<HTMLDivElement>(null);
   const [emails, expanded, latest] = [thread.emails.value, thread.expanded.value, thread.latest.value];
   const target = openTarget();
@@ -52,7 +64,10 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
       <div class="toolbar row">
         <IconButton icon={ArrowLeft} label={t.back} onClick={closeConversation} />
         {target && (
-          <ActionButtons target={target} more={[{ label: t.print, icon: Printer, run: () => setTimeout(print) }]} />
+          <ActionButtons
+            target={target}
+            more={[{ label: t.print, icon: Printer, run: () => printConversation().catch(toastError) }]}
+          />
         )}
         {all.length > 1 && (
           <IconButton class="expand-all" icon={toggleAll.icon} label={toggleAll.label} onClick={toggleAll.run} />
@@ -89,6 +104,7 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
               key={email.id}
               email={email}
               isExpanded={expanded.has(email.id)}
+              onList={() => setListed((ids) => [...ids, email.id])}
               onToggle={() => {
                 setShowsAll(shown === all);
                 thread.expand([email], !expanded.has(email.id));
@@ -103,6 +119,11 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
               <Button icon={ReplyAll} onClick={() => compose({ kind: "replyAll", emailId: latest.id })}>
                 {t.replyAll}
               </Button>
+              {listed.includes(latest.id) && (
+                <Button icon={Mails} onClick={() => compose({ kind: "replyList", emailId: latest.id })}>
+                  {t.replyList}
+                </Button>
+              )}
               <Button icon={Forward} onClick={() => compose({ kind: "forward", emailId: latest.id })}>
                 {t.forward}
               </Button>

@@ -1,61 +1,79 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { fit, trailingQuote } from "./frame";
+import { isDark } from "../shared/theme";
+import { darken } from "./dark";
+import { fit, onAnchorClick } from "./frame";
+import { history } from "./history";
 import { onLinkClick } from "./mailto";
 import { t } from "./messages";
 import { QuoteToggle } from "./QuoteToggle";
+import { Restyling } from "./Restyling";
 import { onShortcut } from "./shortcuts";
+import type { Purpose } from "./subject";
+
+/** The address of the sanitised document for an email's id, or an attached message's blob id. */
+export const viewUrl = (id: string): string => `/jmap/view/${encodeURIComponent(id)}`;
 
 /** Shows the server's sanitised document. The sandbox must never get allow-scripts: it has our origin. */
-export function HtmlBody({ src }: { src: string }): JSX.Element {
+export function HtmlBody({ src, purpose }: { src: string; purpose: Purpose }): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const frame = useRef<HTMLIFrameElement>(null);
-  const [quote, setQuote] = useState<HTMLElement | undefined>(undefined);
+  // A null page: the browser shows its own error page.
+  const [loaded, setLoaded] = useState<{ page: Document | null; quote: HTMLElement[] }>();
   const [isQuoteOpen, setQuoteOpen] = useState(false);
+  const { page, quote = [] } = loaded ?? {};
+
+  function refit(): void {
+    if (box.current && frame.current && page) fit(box.current, frame.current, page.documentElement);
+  }
 
   useEffect(() => {
     let request = 0;
-    let refit = (): void => undefined;
-    const observer = new ResizeObserver(() => {
-      cancelAnimationFrame(request);
-      request = requestAnimationFrame(refit);
-    });
     // The load event would wait for every remote image.
     function attach(): void {
-      const [outer, inner] = [box.current, frame.current];
-      const page = inner?.contentDocument;
-      // Null: the browser shows its own error page.
-      if (!outer || !inner || !page) return;
-      if (page.URL === "about:blank" || page.readyState === "loading" || !page.body) {
+      const page = frame.current?.contentDocument ?? null;
+      if (page && (page.URL === "about:blank" || page.readyState === "loading" || !page.body)) {
         request = requestAnimationFrame(attach);
-        return;
-      }
-      const found = trailingQuote(page.body);
-      found?.style.setProperty("display", "none", "important");
-      setQuote(found);
-      refit = () => fit(outer, inner, page.documentElement);
-      refit();
-      for (const element of [outer, page.body]) observer.observe(element);
-      page.addEventListener("load", refit, true);
-      page.addEventListener("keydown", onShortcut);
-      page.addEventListener("click", onLinkClick);
+      } else setLoaded({ page, quote: page ? history(page.body, purpose) : [] });
     }
     attach();
+    return () => cancelAnimationFrame(request);
+  }, []);
+
+  useLayoutEffect(() => {
+    const styles = page && isDark.value ? darken(page) : undefined;
+    return () => styles?.undo();
+  }, [page, isDark.value]);
+
+  useLayoutEffect(() => {
+    const styles = new Restyling();
+    for (const element of isQuoteOpen ? [] : quote) styles.set(element, { display: "none" });
+    refit();
+    return () => styles.undo();
+  }, [page, isQuoteOpen]);
+
+  useLayoutEffect(() => {
+    if (!page || !box.current) return;
+    let request = 0;
+    const refitSoon = (): void => {
+      cancelAnimationFrame(request);
+      request = requestAnimationFrame(refit);
+    };
+    const observer = new ResizeObserver(refitSoon);
+    for (const element of [box.current, page.body]) observer.observe(element);
+    page.addEventListener("load", refitSoon, true);
+    page.addEventListener("keydown", onShortcut);
+    page.addEventListener("click", onLinkClick);
+    page.addEventListener("click", onAnchorClick);
     return () => {
       cancelAnimationFrame(request);
       observer.disconnect();
     };
-  }, []);
-
-  useLayoutEffect(() => {
-    const root = quote?.ownerDocument.documentElement;
-    quote?.style.setProperty("display", isQuoteOpen ? "block" : "none", "important");
-    if (box.current && frame.current && root) fit(box.current, frame.current, root);
-  }, [isQuoteOpen]);
+  }, [page]);
 
   return (
     <div>
-      <div ref={box} class="html-body">
+      <div ref={box} class={loaded ? "html-body" : "html-body is-loading"}>
         <iframe
           ref={frame}
           src={src}
@@ -64,7 +82,7 @@ export function HtmlBody({ src }: { src: string }): JSX.Element {
           referrerpolicy="no-referrer"
         />
       </div>
-      {quote && <QuoteToggle isOpen={isQuoteOpen} onToggle={() => setQuoteOpen(!isQuoteOpen)} />}
+      {quote.length > 0 && <QuoteToggle isOpen={isQuoteOpen} onToggle={() => setQuoteOpen(!isQuoteOpen)} />}
     </div>
   );
 }

@@ -1,7 +1,8 @@
-import { Code, Download, Forward, Paperclip, Pencil, Reply, ReplyAll, Trash2 } from "lucide-preact";
+import { Code, Download, Forward, Mails, Paperclip, Pencil, Reply, ReplyAll, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { compose } from "../compose";
+import { listAddress } from "../compose/list";
 import { downloadUrl } from "../jmap/blobs";
 import { Delivery } from "../sent/Delivery";
 import { Button, IconButton } from "../shared/Button";
@@ -28,6 +29,8 @@ interface Props {
   email: Summary;
   isExpanded: boolean;
   onToggle: () => void;
+  /** Called when the message turns out to be from a list that takes posts. */
+  onList: () => void;
 }
 
 function download({ blobId }: Content): void {
@@ -35,16 +38,20 @@ function download({ blobId }: Content): void {
   Object.assign(document.createElement("a"), { href, download: "" }).click();
 }
 
-export function Message({ email, isExpanded, onToggle }: Props): JSX.Element {
+export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Element {
   const [isSourceOpen, setSourceOpen] = useState(false);
   const loaded = useLoad(async () => (isExpanded ? loadContent(email.id) : undefined), String(isExpanded));
   const content = loaded.data;
+  const isFromList = Boolean(content && listAddress(content));
+  useEffect(() => {
+    if (isFromList) onList();
+  }, [isFromList]);
   const [sender] = email.from ?? [];
   const name = sender ? displayName(sender) : t.noSender;
   const folders = mailboxesOf(email);
   const [elsewhere] = folders.some(({ id }) => id === currentMailbox.value?.id) ? [] : folders;
   const isOwn = folders.some(({ role }) => role === "sent") || sender?.email === me.value?.address;
-  const answer = (kind: "reply" | "replyAll" | "forward" | "forwardAttached" | "draft") => () =>
+  const answer = (kind: "reply" | "replyAll" | "replyList" | "forward" | "forwardAttached" | "draft") => () =>
     compose({ kind, emailId: email.id });
 
   return (
@@ -84,6 +91,7 @@ export function Message({ email, isExpanded, onToggle }: Props): JSX.Element {
                   : [
                       { label: t.reply, icon: Reply, run: answer("reply") },
                       { label: t.replyAll, icon: ReplyAll, run: answer("replyAll") },
+                      isFromList && { label: t.replyList, icon: Mails, run: answer("replyList") },
                       { label: t.forward, icon: Forward, run: answer("forward") },
                       { label: t.forwardAttached, icon: Paperclip, run: answer("forwardAttached") },
                     ]),

@@ -8,12 +8,19 @@ import { Attachments } from "./Attachments";
 import { type Content, plainText, senderProblem } from "./content";
 import type { Summary } from "./emails";
 import { files } from "./files";
-import { HtmlBody } from "./HtmlBody";
+import { HtmlBody, viewUrl } from "./HtmlBody";
 import { t } from "./messages";
 import { isFrom } from "./sender";
+import { purposeOf } from "./subject";
 import { TextBody } from "./TextBody";
 
-export function MessageBody({ email, content }: { email: Summary; content: Content }): JSX.Element {
+interface Props {
+  /** An attached message has its blob id as `id`. */
+  email: Pick<Summary, "id" | "from" | "subject">;
+  content: Content;
+}
+
+export function MessageBody({ email, content }: Props): JSX.Element {
   const [wantsImages, setWantsImages] = useState(false);
   const [text, problem] = [plainText(content), senderProblem(content)];
   // A forged From must not inherit the trust in that address.
@@ -51,11 +58,12 @@ export function MessageBody({ email, content }: { email: Summary; content: Conte
       {text === undefined ? (
         <HtmlBody
           key={loadsImages}
-          src={`/jmap/view/${encodeURIComponent(email.id)}${loadsImages ? "?images=1" : ""}`}
+          purpose={purposeOf(email.subject)}
+          src={`${viewUrl(email.id)}${loadsImages ? "?images=1" : ""}`}
         />
       ) : (
         <div class="text-body">
-          <TextBody text={text} depth={0} />
+          <TextBody text={text} depth={0} purpose={purposeOf(email.subject)} />
         </div>
       )}
       <Attachments parts={files(content)} />

@@ -2,7 +2,8 @@ import { Fragment, type JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { onLinkClick } from "./mailto";
 import { QuoteToggle } from "./QuoteToggle";
-import { blocks, withLinks } from "./text";
+import type { Purpose } from "./subject";
+import { type Block, blocks, isForwardedText, splitHistory, withLinks } from "./text";
 
 /** Deeper quotes keep their ">". */
 const MAX_DEPTH = 6;
@@ -19,10 +20,16 @@ function linked(text: string): (JSX.Element | string)[] {
   );
 }
 
-/** Plain text with links. A quote that follows the whole answer is collapsed. */
-export function TextBody({ text, depth }: { text: string; depth: number }): JSX.Element {
+function blocksOf(text: string, depth: number, purpose: Purpose): Block[] {
+  if (depth >= MAX_DEPTH) return [{ text, isQuoted: false }];
+  const [own, history] = purpose === "reply" ? splitHistory(text) : [text, ""];
+  return history ? [...blocks(own), { text: history, isQuoted: true }] : blocks(text);
+}
+
+/** Plain text with links. A quote that follows the whole answer is collapsed, unless it is a forward. */
+export function TextBody({ text, depth, purpose }: { text: string; depth: number; purpose: Purpose }): JSX.Element {
   const [isQuoteOpen, setQuoteOpen] = useState(false);
-  const all = useMemo(() => (depth < MAX_DEPTH ? blocks(text) : [{ text, isQuoted: false }]), [text]);
+  const all = useMemo(() => blocksOf(text, depth, purpose), [text]);
   const last = all.findLastIndex(({ isQuoted }) => isQuoted);
   // Only a signature may follow it.
   const isTrailing = depth === 0 && last > 0 && /^\s*(?:$|-- ?\n)/.test(all[last + 1]?.text ?? "");
@@ -35,13 +42,13 @@ export function TextBody({ text, depth }: { text: string; depth: number }): JSX.
               {linked(`${text}\n`)}
             </div>
           );
-        const isFolding = isTrailing && at === last;
+        const isFolding = isTrailing && at === last && purpose !== "forward" && !isForwardedText(text);
         return (
           <Fragment key={at}>
             {isFolding && <QuoteToggle isOpen={isQuoteOpen} onToggle={() => setQuoteOpen(!isQuoteOpen)} />}
             {(!isFolding || isQuoteOpen) && (
               <blockquote>
-                <TextBody text={text} depth={depth + 1} />
+                <TextBody text={text} depth={depth + 1} purpose="new" />
               </blockquote>
             )}
           </Fragment>

@@ -1,6 +1,7 @@
 // What the user can do with conversations.
 import type { Mailbox } from "../jmap/types";
 import { ask, toastError } from "../shared/overlays";
+import { navigate } from "../shared/router";
 import { change, destroy, findAgain, findAll, working } from "./changes";
 import { type Filed, isStarred, mailboxesOf, withPending } from "./emails";
 import { type Listing, listing, type Row } from "./listing";
@@ -8,7 +9,7 @@ import { findRole, nameOf, type Role, withRole } from "./mailboxes";
 import { t } from "./messages";
 import type { Filter } from "./search";
 import { openThread } from "./thread";
-import { closeConversation, currentMailbox, isDiscarded, openThreadId } from "./view";
+import { closeConversation, currentMailbox, isDiscarded, listHref, openThreadId } from "./view";
 
 /** What an action applies to. */
 export interface Target {
@@ -67,12 +68,21 @@ function moving(emails: Filed[], source: Mailbox | undefined, to: Mailbox): File
   return received.length > 0 ? received : emails;
 }
 
+/** Opens the next older conversation, or the next newer one at the end of the list. A selection opens none. */
+export function leave({ selectedIn }: Target): void {
+  const list = listing.value;
+  const at = selectedIn ? undefined : list?.indexOf(openThreadId.value);
+  const next = at === undefined ? undefined : (list?.rowAt(at + 1) ?? list?.rowAt(at - 1));
+  if (next) navigate(listHref(next.threadId), { replace: true });
+  else closeConversation();
+}
+
 export function move(target: Target, destination: Mailbox | Role): void {
   const { source } = target;
   const run = async (): Promise<void> => {
     const to = typeof destination === "string" ? (findRole(destination) ?? (await withRole(destination))) : destination;
     if (to.id === source?.id) return;
-    if (target.isOpen) closeConversation();
+    if (target.isOpen) leave(target);
     const found = await resolve(target);
     const emails = found.flatMap((thread) => moving(thread, source, to));
     const changeOf = (email: Filed) => {

@@ -1,3 +1,4 @@
+import { LIST_POST } from "../compose/list";
 import { call } from "../jmap/client";
 import type { Email, GetResponse } from "../jmap/types";
 import { t } from "./messages";
@@ -22,16 +23,18 @@ const MAX_TEXT_BYTES = 256 * 1024;
 /** What an expanded message shows beyond its summary. */
 export interface Content extends Pick<Email, (typeof PROPERTIES)[number]>, Checked {
   hasRemoteImages: boolean;
+  [LIST_POST]: string[] | null;
 }
 
+export const CONTENT_ARGUMENTS = {
+  properties: [...PROPERTIES, "hasRemoteImages", "senderCheck", "header:Authentication-Results:all", LIST_POST],
+  bodyProperties: PART_PROPERTIES,
+  fetchHTMLBodyValues: true,
+  maxBodyValueBytes: MAX_TEXT_BYTES,
+};
+
 export async function loadContent(id: string): Promise<Content> {
-  const { list } = await call<GetResponse<Content>>("Email/get", {
-    ids: [id],
-    properties: [...PROPERTIES, "hasRemoteImages", "senderCheck", "header:Authentication-Results:all"],
-    bodyProperties: PART_PROPERTIES,
-    fetchHTMLBodyValues: true,
-    maxBodyValueBytes: MAX_TEXT_BYTES,
-  });
+  const { list } = await call<GetResponse<Content>>("Email/get", { ...CONTENT_ARGUMENTS, ids: [id] });
   if (!list[0]) throw new Error(t.gone);
   return list[0];
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BodyPart } from "../jmap/types";
-import { files } from "./files";
+import { files, mailFile } from "./files";
 
 function part(id: string, type: string): BodyPart {
   return { partId: id, blobId: id, size: 1, name: null, type, disposition: "inline", cid: id };
@@ -12,12 +12,30 @@ function listed(htmlBody: BodyPart[], attachments: BodyPart[]): (string | null)[
   return files({ htmlBody, attachments, bodyValues }).map(({ partId }) => partId);
 }
 
-test("a part that the body cannot show is listed as a file", () => {
+test("a part outside the HTML is listed as a file", () => {
   const html = part("body", "text/html");
   const png = part("png", "image/png");
   const video = part("video", "video/quicktime");
   assert.deepEqual(listed([html], [png, part("tiff", "image/tiff")]), ["tiff"]);
   assert.deepEqual(listed([part("body", "text/plain")], [png]), ["png"]);
-  assert.deepEqual(listed([html, png, video], []), ["video"]);
+  assert.deepEqual(listed([html, png, video], []), ["png", "video"]);
   assert.deepEqual(listed([html, video], [video]), ["video"]);
+});
+
+test("a file's name decides how it opens only if its type says nothing", () => {
+  const known: [string | null, string, string][] = [
+    ["Scan.PDF", "application/octet-stream", "Scan.PDF application/pdf pdf"],
+    ["a.jpg", "application/octet-stream", "a.jpg image/jpeg image"],
+    ["WINMAIL.DAT", "application/octet-stream", "WINMAIL.DAT application/ms-tnef tnef"],
+    ["pdf", "application/octet-stream", "pdf application/octet-stream undefined"],
+    ["a.pdf", "text/html", "a.pdf text/html undefined"],
+    ["a.svg", "image/svg+xml", "a.svg image/svg+xml undefined"],
+    [null, "message/rfc822", "message.eml message/rfc822 message"],
+    [null, "text/calendar", "invite.ics text/calendar undefined"],
+    [null, "image/png", "file.png image/png image"],
+  ];
+  for (const [given, givenType, expected] of known) {
+    const { name, type, kind } = mailFile({ ...part("1", givenType), name: given }, "file");
+    assert.equal(`${name} ${type} ${kind}`, expected);
+  }
 });

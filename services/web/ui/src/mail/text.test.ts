@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blocks, fromFirstMatch, snippetPieces, unflow, withLinks } from "./text";
+import { purposeOf } from "./subject";
+import { blocks, fromFirstMatch, snippetPieces, splitHistory, unflow, withLinks } from "./text";
 
 test("only web and mail addresses become links, and no text is lost", () => {
   const known: [string, string[]][] = [
     ["See https://a.test/x?y=1, or (www.b.test).", ["https://a.test/x?y=1", "https://www.b.test"]],
     ["<https://a.test/A_(b)>", ["https://a.test/A_(b)"]],
+    ["详见https://a.test/a，谢谢。（www.b.test/wiki/北京）", ["https://a.test/a", "https://www.b.test/wiki/北京"]],
+    ["https://a.test/a1をご覧ください “https://a.test/é”x", ["https://a.test/a1", "https://a.test/é"]],
     ["Ask bob+x@remote.test.", ["mailto:bob+x@remote.test"]],
     ["javascript:alert(1) data:text/html,x www... https://.", []],
   ];
@@ -44,4 +47,21 @@ test("flowed lines are rejoined within a quote level", () => {
   assert.equal(unflow(text, "text/plain; format=flowed"), "a b\n> c d \n>> e\n >f \n-- \ng");
   assert.equal(unflow("会 \n議", 'text/plain; DelSp=Yes;\r\n Format="Flowed"'), "会議");
   assert.equal(unflow(text, "text/plain"), text);
+});
+
+test("Outlook's history starts at its header fields", () => {
+  for (const history of [
+    "-----Original Message-----\nFrom: Ann\nSent: Monday\nTo: Bob\n\nOld",
+    `${"_".repeat(32)}\nDa: Ann\nInviato: lunedì\nA: Bob\n\nOld`,
+    "De : Ann\nEnvoyé : lundi\nÀ : Bob",
+  ]) {
+    assert.deepEqual(splitHistory(`Yes.\n\n${history}`), ["Yes.\n\n", history]);
+    assert.deepEqual(splitHistory(history), [history, ""]);
+  }
+  assert.equal(splitHistory("The train:\nFrom: Rome\nTo: Milan\n\nSee you")[1], "");
+});
+
+test("the first prefix tells a reply from a forward", () => {
+  const subjects = ["AW: WG: a", "[dev] Re[2]: a", "回复：a", "I: R: a", "TR : a", "Fwd: a", "Report: a", null];
+  assert.equal(subjects.map(purposeOf).join(" "), "reply reply reply forward forward forward new new");
 });

@@ -7,12 +7,15 @@ export interface Piece {
 }
 
 // The bounds keep the search linear in long lines.
-const LINK = /\b(?:https?:\/\/|www\.)[\p{L}\d][^\s<>"]*|\b[\w.+-]{1,64}@[a-z\d-]{1,63}(?:\.[a-z\d-]{1,63}){1,8}/giu;
+const ADDRESS = /\b[\w.+-]{1,64}@[a-z\d-]{1,63}(?:\.[a-z\d-]{1,63}){1,8}/u;
+/** Chinese and Japanese have no spaces: a URL ends at their punctuation, and where their text follows an ASCII word. */
+const URL_END = /[\s<>"“”«»…]|(?![\p{L}\p{N}])[\u3000-\u303f\uff00-\uff65]|(?<=[a-z\d])[\u3040-\u9fff\uac00-\ud7af]/u;
+const LINK = new RegExp(`\\b(?:https?://|www\\.)[\\p{L}\\d](?:(?!${URL_END.source}).)*|${ADDRESS.source}`, "giu");
 
 /** Removes the punctuation of the surrounding sentence. */
 function trimLink(link: string): string {
   let end = link.length;
-  const closers = `.,;:!?'’”»。、${link.includes("(") ? "" : ")"}${link.includes("[") ? "" : "]"}`;
+  const closers = `.,;:!?'’${link.includes("(") ? "" : ")"}${link.includes("[") ? "" : "]"}`;
   while (closers.includes(link.charAt(end - 1)) && end > 0) end--;
   return link.slice(0, end);
 }
@@ -63,6 +66,24 @@ export function blocks(text: string): Block[] {
     runs.at(-1)?.lines.push(line.replace(/^> ?/, ""));
   }
   return runs.map(({ lines, isQuoted }) => ({ text: lines.join("\n"), isQuoted }));
+}
+
+/** Whether a quote starts with Apple Mail's or Gmail's line for a forward. Other languages rely on the subject. */
+export function isForwardedText(quote: string): boolean {
+  return /^[\s-]*(?:begin forwarded message|forwarded message|(?:inizio )?messaggio inoltrato)/i.test(quote);
+}
+
+/** At least three lines such as "From: …", of which the first names a sender. */
+const HEADER =
+  /(?:From|Da|Von|De|Van|Från|Fra|Od|От|发件人|寄件者|差出人) ?[:：].+\n(?:[\p{L} ]{1,20}[:：].*(?:\n|$)){2}/u;
+const HISTORY = new RegExp(`^(?:(?:-{5}[^\\n]{1,40}-{5}|_{20,200})\\n)?${HEADER.source}`, "mu");
+
+export const startsWithHeader = (text: string): boolean => text.trimStart().slice(0, 2000).search(HISTORY) === 0;
+
+/** Splits a reply from Outlook, which repeats the earlier messages without ">", into its own text and those. */
+export function splitHistory(text: string): [own: string, history: string] {
+  const at = text.search(HISTORY);
+  return at > 0 && text.slice(0, at).trim() ? [text.slice(0, at), text.slice(at)] : [text, ""];
 }
 
 /** The number of characters before a match that a row has room for. */
