@@ -91,6 +91,8 @@ test("HTML mail is folded, fitted and themed, and its files open in place", asyn
       "content-disposition": expect.stringMatching(/^inline/),
       "x-content-type-options": "nosniff",
     });
+    const viewer = () => page.frames().find((it) => it.url().startsWith("chrome-extension:"));
+    await expect.poll(() => viewer()?.locator("#pagelength").textContent()).toBe("1");
     await screenshots(page, "pdf");
     await button(dialog, "Close").click();
     await button(page, "Next file").click();
@@ -175,8 +177,10 @@ test("replies reach the team and the list, and a forward keeps an invitation", a
   expect(await answer("Question", "Reply all")).toEqual({ from: [alice.address], to: ["dan@remote.test"], cc: [team] });
   await expect.poll(async () => (await emailsIn(server, bob, "inbox")).length).toBe(2);
   await expect(button(page, "Reply to list")).toHaveCount(0);
-  expect(await answer("Digest", "Reply to list")).toMatchObject({ to: ["dev@remote.test"], cc: [] });
+  await open(page, "Digest");
+  await expect(button(page, "Reply to list")).toBeVisible();
   await screenshots(page, "list");
+  expect(await answer("Digest", "Reply to list")).toMatchObject({ to: ["dev@remote.test"], cc: [] });
   await answer("Review", "Forward", "dan@remote.test");
   const { id } = (await emailsIn(server, alice, "sent")).find(({ subject }) => subject === "Fwd: Review");
   const bodyProperties = ["name", "charset", "header:Content-Type"];

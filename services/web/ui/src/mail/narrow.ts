@@ -75,12 +75,16 @@ export function narrow(body: HTMLElement, medium: "screen" | "paper"): void {
     else
       for (const cell of table.querySelectorAll<HTMLElement>("td, th")) styles.set(cell, { "white-space": "normal" });
   }
-  if (body.scrollWidth > available + 1) {
+  // The boxes of an earlier run hide the overflow.
+  if (scrolled.length > 0 || body.scrollWidth > available + 1) {
     const blocks = wideBlocks(body, left, available).slice(0, MAX_ELEMENTS);
     for (const [block, room, width] of blocks.map(([block, room]) => [block, room, widthOf(block)] as const)) {
       if (medium === "screen") scroller(block);
       if (medium === "paper" || width <= MAX_DESIGN_WIDTH) styles.set(block, { zoom: String((room - 1) / width) });
     }
   }
+  // Lines that do not wrap.
+  if (medium === "paper" && body.scrollWidth > available + 1)
+    styles.set(body, { zoom: String(available / body.scrollWidth) });
   for (const [box, scrollLeft] of scrolled) box.scrollLeft = scrollLeft;
 }

@@ -7,6 +7,9 @@ import { narrow } from "../mail/narrow";
 /** Pixels on the longer side of a copied image. */
 const MAX_PIXELS = 2000;
 
+const PAGE_RULE = `html, body { display: block !important; height: auto !important; margin: 0 !important;
+  overflow: visible !important }`;
+
 /** The images of the message's frame, if it is on the screen. */
 function shownImages(url: string): HTMLImageElement[] {
   const frames = [...document.querySelectorAll<HTMLIFrameElement>(".html-body iframe")];
@@ -34,7 +37,7 @@ export function embed(host: HTMLElement, html: string, url: string): void {
   const start = html.indexOf("<body>");
   const rules = Array.from(html.slice(0, start).matchAll(/<style>([^<]*)/g), ([, text]) => text);
   const sheet = new CSSStyleSheet();
-  sheet.replaceSync(`${rules.join("\n")} html, body { display: block !important; margin: 0 !important }`);
+  sheet.replaceSync(`${rules.join("\n")} ${PAGE_RULE}`);
   const { documentElement, body } = new DOMParser().parseFromString(`<!doctype html>${html.slice(start)}`, "text/html");
   const shown = shownImages(url);
   for (const [at, image] of [...body.querySelectorAll("img")].entries()) {
