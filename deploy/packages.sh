@@ -35,6 +35,8 @@ test=(
     rspamd redis-server python3-milter
     # An independent DKIM implementation; the second package gives it Ed25519.
     python3-dkim python3-nacl
+    # An independent SPF implementation, and a reader for its test suite.
+    python3-spf python3-yaml
     # Signing and verifying for Postfix; an ACME server.
     opendkim opendmarc pebble
     # Libraries of the servers below.

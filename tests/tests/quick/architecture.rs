@@ -8,7 +8,7 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 13] = [
+const PURE: [&str; 14] = [
     "postino-types",
     "postino-jmap",
     "postino-jmap-email",
@@ -19,6 +19,7 @@ const PURE: [&str; 13] = [
     "postino-message",
     "postino-milter",
     "postino-dkim",
+    "postino-sender-policy",
     "postino-archive",
     "postino-report",
     "postino-sieve",
@@ -200,7 +201,7 @@ fn dependencies_point_one_way() -> Result<()> {
     let graph = Graph::read()?;
     let layer = |name: &str| match name {
         "postino-types" | "postino-clock" | "postino-cache" | "postino-boxed" => 0,
-        "postino-managesieve" => 1,
+        "postino-managesieve" | "postino-sender-policy" => 1,
         "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" | "postino-milter"
         | "postino-dkim" => 1,
         "postino-config" | "postino-telemetry" | "postino-tls" | "postino-proto"
