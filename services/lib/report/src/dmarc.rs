@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use quick_xml::Reader;
 use quick_xml::escape::escape;
-use quick_xml::events::{BytesRef, Event};
 use serde::{Deserialize, Serialize};
 
-use crate::{Metadata, ReadError, Report, clean};
+use crate::read::MAX_FILES;
+use crate::xml::{Document, repair};
+use crate::{Metadata, ReadError, Report, clean, values};
 
-const MAX_DEPTH: usize = 16;
 const MAX_RECORDS: usize = 50_000;
 /// DKIM results, and SPF results, that are kept of one record.
 const MAX_RESULTS: usize = 4;
@@ -62,8 +61,13 @@ struct Parsed {
 }
 
 fn number(name: &str, text: &str) -> Result<u64, ReadError> {
-    let invalid = |_| ReadError::invalid(format!("{name} is not a number: {text:?}"));
-    text.parse().map_err(invalid)
+    values::number(text)
+        .ok_or_else(|| ReadError::invalid(format!("{name} is not a number: {text:?}")))
+}
+
+fn time(name: &str, text: &str) -> Result<u64, ReadError> {
+    values::seconds(text)
+        .ok_or_else(|| ReadError::invalid(format!("{name} is not a time: {text:?}")))
 }
 
 impl Parsed {
@@ -76,9 +80,9 @@ impl Parsed {
             ["report_metadata", "email"] => self.metadata.contact = text,
             ["report_metadata", "report_id"] => self.metadata.id = text,
             ["report_metadata", "date_range", "begin"] => {
-                self.metadata.begin = number("begin", &text)?;
+                self.metadata.begin = time("begin", &text)?;
             }
-            ["report_metadata", "date_range", "end"] => self.metadata.end = number("end", &text)?,
+            ["report_metadata", "date_range", "end"] => self.metadata.end = time("end", &text)?,
             ["policy_published", "domain"] => self.metadata.domain = word,
             ["policy_published", "adkim"] => self.policy.adkim = word,
             ["policy_published", "aspf"] => self.policy.aspf = word,
@@ -146,53 +150,21 @@ impl Parsed {
     }
 }
 
-/// Only character references and the five predefined entities are expanded, never those of a DTD.
-fn resolve(reference: &BytesRef<'_>) -> Option<char> {
-    match &**reference {
-        "amp" => Some('&'),
-        "lt" => Some('<'),
-        "gt" => Some('>'),
-        "quot" => Some('"'),
-        "apos" => Some('\''),
-        _ => reference.resolve_char_ref().ok()?,
+/// The reports of a file: usually one.
+pub(crate) fn parse(xml: &str) -> Result<Vec<Report>, ReadError> {
+    let xml = repair(xml);
+    let (mut document, mut reports) = (Document::new(&xml), Vec::new());
+    let mut records = 0;
+    while reports.len() <= MAX_FILES && document.find_report() {
+        let mut parsed = Parsed {
+            records,
+            ..Parsed::default()
+        };
+        document.read_report(&mut |path, text| parsed.take(path, text))?;
+        records = parsed.records;
+        reports.push(parsed.finish());
     }
-}
-
-pub(crate) fn parse(xml: &str) -> Result<Report, ReadError> {
-    let mut reader = Reader::from_str(xml);
-    reader.config_mut().expand_empty_elements = true;
-    reader.config_mut().allow_dangling_amp = true;
-    let (mut parsed, mut text) = (Parsed::default(), String::new());
-    let mut path: Vec<String> = Vec::new();
-    loop {
-        match reader.read_event() {
-            Ok(Event::Start(start)) => {
-                let name = clean(start.local_name().into_inner());
-                if path.is_empty() && name != "feedback" {
-                    return Err(ReadError::NotAReport);
-                }
-                if path.len() == MAX_DEPTH {
-                    return Err(ReadError::invalid("the XML is nested too deeply"));
-                }
-                path.push(name);
-                text.clear();
-            }
-            Ok(Event::Eof) | Err(_) if path.is_empty() => return Err(ReadError::NotAReport),
-            Ok(Event::End(_)) if path.len() <= 1 => return Ok(parsed.finish()),
-            Ok(Event::End(_)) => {
-                let names: Vec<&str> = path[1..].iter().map(String::as_str).collect();
-                parsed.take(&names, &text)?;
-                path.pop();
-                text.clear();
-            }
-            Ok(Event::Text(part)) => text.push_str(&part),
-            Ok(Event::CData(part)) => text.push_str(&part),
-            Ok(Event::GeneralRef(name)) => text.push(resolve(&name).unwrap_or('\u{fffd}')),
-            Ok(Event::Eof) => return Err(ReadError::invalid("the XML ends early")),
-            Ok(_) => {}
-            Err(error) => return Err(ReadError::invalid(format!("invalid XML: {error}"))),
-        }
-    }
+    Ok(reports)
 }
 
 fn element(name: &str, text: &str) -> String {

@@ -7,6 +7,8 @@ mod read;
 mod record;
 mod tally;
 pub mod tls;
+mod values;
+mod xml;
 
 pub use compose::{Attachment, Heading, compose, is_report_subject};
 pub use read::{MESSAGE_LIMIT, ReadError, read_message};

@@ -4,7 +4,7 @@ use std::io::{Cursor, Read};
 
 use flate2::read::GzDecoder;
 use postino_message::decode::TransferDecoder;
-use postino_message::{Kind, Limits, Scanner};
+use postino_message::{Kind, Limits, Scanner, first_field};
 use postino_types::Domain;
 use zip::ZipArchive;
 
@@ -15,7 +15,9 @@ pub const MESSAGE_LIMIT: usize = 10 << 20;
 /// Bytes that all files of a message may decompress to.
 const EXPANDED_LIMIT: u64 = 16 << 20;
 /// Parts of a message, files of a zip archive, and results of a message.
-const MAX_FILES: usize = 16;
+pub(crate) const MAX_FILES: usize = 16;
+/// Layers of compression that are opened: some reporters compress twice.
+const MAX_LAYERS: usize = 2;
 
 /// Why a file gave no report.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -49,6 +51,7 @@ pub fn read_message(message: &[u8]) -> Vec<Result<Report, ReadError>> {
     let mut is_announced = is_report_subject(&structure.header);
     let mut files = Files {
         budget: EXPANDED_LIMIT,
+        domain: announced_domain(&structure.header).unwrap_or_default(),
         found: Vec::new(),
     };
     let leaves = structure
@@ -62,13 +65,12 @@ pub fn read_message(message: &[u8]) -> Vec<Result<Report, ReadError>> {
         let mut file = Vec::new();
         decoder.feed(message.get(range).unwrap_or_default(), &mut file);
         decoder.finish(&mut file);
-        if let Err(error) = files.unpack(&file) {
+        if let Err(error) = files.unpack(&file, MAX_LAYERS) {
             files.found.push(Err(error));
         }
     }
     let mut found = files.found;
     found.retain(|result| match result {
-        Err(ReadError::NotAReport) => false,
         Err(ReadError::Archive(_)) => is_announced,
         _ => true,
     });
@@ -82,6 +84,15 @@ pub fn read_message(message: &[u8]) -> Vec<Result<Report, ReadError>> {
     found
 }
 
+/// The domain that the header names (RFC 8460 section 5.3, RFC 7489 section 7.2.1.1).
+fn announced_domain(header: &[u8]) -> Option<String> {
+    let field = |name| Some(first_field(header, name)?.decoded().to_ascii_lowercase());
+    let from_subject = || Some(field("Subject")?.split_once("report domain:")?.1.to_owned());
+    let text = field("TLS-Report-Domain").or_else(from_subject)?;
+    let domain = text.split_whitespace().next()?.parse::<Domain>().ok()?;
+    Some(domain.to_string())
+}
+
 fn too_many() -> ReadError {
     ReadError::invalid(format!("the message has over {MAX_FILES} reports"))
 }
@@ -89,16 +100,20 @@ fn too_many() -> ReadError {
 struct Files {
     /// Bytes that may still be decompressed.
     budget: u64,
+    /// The domain for a report that names none; may be empty.
+    domain: String,
     found: Vec<Result<Report, ReadError>>,
 }
 
 impl Files {
-    /// Archives within archives are not opened.
-    fn unpack(&mut self, file: &[u8]) -> Result<(), ReadError> {
+    /// Opens at most `layers` archives within each other.
+    fn unpack(&mut self, file: &[u8], layers: usize) -> Result<(), ReadError> {
         match file {
+            _ if self.found.len() > 2 * MAX_FILES => {}
+            _ if layers == 0 => self.parse(file),
             [0x1f, 0x8b, ..] => {
                 let file = self.expand(GzDecoder::new(file))?;
-                self.parse(&file);
+                self.unpack(&file, layers - 1)?;
             }
             [b'P', b'K', 3, 4, ..] => {
                 let mut zip = ZipArchive::new(Cursor::new(file)).map_err(ReadError::archive)?;
@@ -107,7 +122,7 @@ impl Files {
                 }
                 for index in 0..zip.len() {
                     let file = self.expand(zip.by_index(index).map_err(ReadError::archive)?)?;
-                    self.parse(&file);
+                    self.unpack(&file, layers - 1)?;
                 }
             }
             _ => self.parse(file),
@@ -133,27 +148,35 @@ impl Files {
         };
         let text = text.trim_start();
         let parsed = match text.as_bytes().first() {
-            Some(b'<') => dmarc::parse(text).map(|report| vec![report]),
-            Some(b'{') => tls::parse(text),
+            Some(b'<') => dmarc::parse(text),
+            Some(b'{') => tls::parse(text, &self.domain),
             _ => return,
         };
         match parsed {
-            Ok(reports) => self.found.extend(reports.into_iter().map(checked)),
+            Ok(reports) => {
+                let check = |report| checked(report, &self.domain, file);
+                self.found.extend(reports.into_iter().map(check));
+            }
+            Err(ReadError::NotAReport) => {}
             Err(error) => self.found.push(Err(error)),
         }
     }
 }
 
-/// Requires what identifies a report, and makes its domain canonical.
-fn checked(mut report: Report) -> Result<Report, ReadError> {
+/// Completes what identifies a report, and makes its domain canonical.
+fn checked(mut report: Report, announced: &str, file: &[u8]) -> Result<Report, ReadError> {
     let (Report::Dmarc(metadata, ..) | Report::Tls(metadata, _)) = &mut report;
+    if metadata.domain.is_empty() {
+        announced.clone_into(&mut metadata.domain);
+    }
     let Ok(domain) = metadata.domain.trim_end_matches('.').parse::<Domain>() else {
         let why = format!("the policy domain is invalid: {:?}", metadata.domain);
         return Err(ReadError::invalid(why));
     };
     metadata.domain = domain.to_string();
     if metadata.id.is_empty() {
-        return Err(ReadError::invalid("the report has no id"));
+        // So that a repeated report still counts once.
+        metadata.id = blake3::hash(file).to_hex()[..16].to_owned();
     }
     if metadata.begin == 0 || metadata.end < metadata.begin {
         return Err(ReadError::invalid("the date range is missing or reversed"));
@@ -189,8 +212,8 @@ mod tests {
                 "summary":{{}},"failure-details":[{rows}]}}]}}"#
             )
         };
-        assert!(crate::tls::parse(&json(1000)).is_ok());
-        let error = crate::tls::parse(&json(50_000)).expect_err("too many");
+        assert!(crate::tls::parse(&json(1000), "").is_ok());
+        let error = crate::tls::parse(&json(50_000), "").expect_err("too many");
         assert!(error.to_string().contains("over 50000 objects"), "{error}");
     }
 

@@ -23,16 +23,13 @@ pub struct Destination {
 impl PolicyRecord {
     /// The record among the TXT values of a name; `None` unless there is exactly one.
     pub fn select<'a>(kind: Kind, texts: impl Iterator<Item = &'a str>) -> Option<Self> {
-        let version = match kind {
-            Kind::Dmarc => "v=DMARC1",
-            Kind::Tls => "v=TLSRPTv1",
-        };
-        let first_tag = |text: &str| {
-            text.split(';')
-                .next()
-                .map(|tag| tag.replace([' ', '\t'], ""))
-        };
-        let mut records = texts.filter(|text| first_tag(text).as_deref() == Some(version));
+        let mut records = texts.filter(|text| match kind {
+            Kind::Dmarc => postino_sender_policy::dmarc::is_record(text),
+            Kind::Tls => {
+                let first_tag = text.split(';').next().unwrap_or_default();
+                first_tag.replace([' ', '\t'], "") == "v=TLSRPTv1"
+            }
+        });
         let record = records.next()?;
         records.next().is_none().then(|| Self(record.to_owned()))
     }

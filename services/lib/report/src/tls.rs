@@ -3,15 +3,18 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use crate::{Metadata, ReadError, Report, clean};
+use crate::{Metadata, ReadError, Report, clean, values};
 
 /// Policy domains in one report.
 const MAX_DOMAINS: usize = 16;
 /// Objects and arrays in one report. Each may become a row that is far larger than its JSON.
 const MAX_VALUES: usize = 50_000;
+/// Members and array elements in one report, for the same reason.
+const MAX_MEMBERS: usize = 10 * MAX_VALUES;
 
 /// The sessions under one policy.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -29,9 +32,9 @@ pub struct PolicyResult {
 #[serde(rename_all = "kebab-case")]
 #[expect(missing_docs, reason = "the members of RFC 8460 section 4.4")]
 pub struct Policy {
-    #[serde(deserialize_with = "text")]
+    #[serde(default, deserialize_with = "text")]
     pub policy_type: String,
-    #[serde(deserialize_with = "text")]
+    #[serde(default, deserialize_with = "text")]
     pub policy_domain: String,
 }
 
@@ -40,9 +43,9 @@ pub struct Policy {
 #[serde(rename_all = "kebab-case")]
 #[expect(missing_docs, reason = "the members of RFC 8460 section 4.4")]
 pub struct Summary {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "count")]
     pub total_successful_session_count: u64,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "count")]
     pub total_failure_session_count: u64,
 }
 
@@ -51,7 +54,7 @@ pub struct Summary {
 #[serde(rename_all = "kebab-case")]
 #[expect(missing_docs, reason = "the members of RFC 8460 section 4.4")]
 pub struct Failure {
-    #[serde(deserialize_with = "text")]
+    #[serde(default, deserialize_with = "text")]
     pub result_type: String,
     #[serde(default, deserialize_with = "text")]
     pub sending_mta_ip: String,
@@ -61,26 +64,30 @@ pub struct Failure {
     pub receiving_ip: String,
     #[serde(default, deserialize_with = "text")]
     pub failure_reason_code: String,
+    #[serde(default, deserialize_with = "count")]
     pub failed_session_count: u64,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 struct Document {
-    #[serde(deserialize_with = "text")]
+    #[serde(default, deserialize_with = "text")]
     organization_name: String,
     date_range: DateRange,
     #[serde(default, deserialize_with = "text")]
     contact_info: String,
-    #[serde(deserialize_with = "text")]
+    #[serde(default, deserialize_with = "text")]
     report_id: String,
+    #[serde(deserialize_with = "nullable")]
     policies: Vec<PolicyResult>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 struct DateRange {
+    #[serde(deserialize_with = "text")]
     start_datetime: String,
+    #[serde(deserialize_with = "text")]
     end_datetime: String,
 }
 
@@ -90,18 +97,30 @@ fn nullable<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
     Option::<T>::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
+/// A string or a number, or the first in an array. Other values are empty.
 fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
-    nullable(deserializer).map(|text: String| clean(&text))
+    let value = Value::deserialize(deserializer)?;
+    Ok(match value.get(0).unwrap_or(&value) {
+        Value::String(text) => clean(text),
+        Value::Number(number) => number.to_string(),
+        _ => String::new(),
+    })
+}
+
+fn count<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    match text(deserializer)?.as_str() {
+        "" => Ok(0),
+        text => values::number(text).ok_or_else(|| D::Error::custom("a count is not a number")),
+    }
 }
 
 fn seconds(text: &str) -> Result<u64, ReadError> {
-    let time = text.trim().parse::<Timestamp>().ok();
-    time.and_then(|time| u64::try_from(time.as_second()).ok())
-        .ok_or_else(|| ReadError::invalid(format!("not an RFC 3339 time: {:?}", clean(text))))
+    values::seconds(text)
+        .ok_or_else(|| ReadError::invalid(format!("not an RFC 3339 time: {text:?}")))
 }
 
-/// One report for each policy domain.
-pub(crate) fn parse(json: &str) -> Result<Vec<Report>, ReadError> {
+/// One report for each policy domain. Policies without one belong to the `announced` domain.
+pub(crate) fn parse(json: &str, announced: &str) -> Result<Vec<Report>, ReadError> {
     if !json.contains("\"policies\"") {
         return Err(ReadError::NotAReport);
     }
@@ -112,6 +131,9 @@ pub(crate) fn parse(json: &str) -> Result<Vec<Report>, ReadError> {
         > MAX_VALUES
     {
         return Err(ReadError::invalid(format!("over {MAX_VALUES} objects")));
+    }
+    if json.bytes().filter(|byte| *byte == b',').count() > MAX_MEMBERS {
+        return Err(ReadError::invalid(format!("over {MAX_MEMBERS} values")));
     }
     let document: Document = serde_json::from_str(json)
         .map_err(|error| ReadError::invalid(format!("invalid JSON: {error}")))?;
@@ -125,11 +147,20 @@ pub(crate) fn parse(json: &str) -> Result<Vec<Report>, ReadError> {
     };
     let mut domains: BTreeMap<String, Vec<PolicyResult>> = BTreeMap::new();
     for result in document.policies {
-        let domain = result.policy.policy_domain.to_ascii_lowercase();
-        domains.entry(domain).or_default().push(result);
+        let domain = match result.policy.policy_domain.trim_end_matches('.') {
+            "" => announced,
+            named => named,
+        };
+        domains
+            .entry(domain.to_ascii_lowercase())
+            .or_default()
+            .push(result);
     }
-    if !(1..=MAX_DOMAINS).contains(&domains.len()) {
-        let why = format!("a report needs 1 to {MAX_DOMAINS} policy domains");
+    if domains.is_empty() {
+        domains.insert(announced.to_owned(), Vec::new());
+    }
+    if domains.len() > MAX_DOMAINS {
+        let why = format!("the report has over {MAX_DOMAINS} policy domains");
         return Err(ReadError::invalid(why));
     }
     let report = |(domain, results)| {

@@ -46,7 +46,7 @@ def tls():
     }
     report = {
         "organization-name": "far\x1b[2J",
-        "date-range": {"start-datetime": f"{day}T00:00:00Z", "end-datetime": f"{day}T23:59:59Z"},
+        "date-range": {"start-datetime": f"{day}T00:00:00", "end-datetime": f"{day}T23:59:59Z"},
         "report-id": "1",
         "policies": [policy],
     }
@@ -74,10 +74,11 @@ def main():
     good = record("192.0.2.1", 5, "pass", "fail")
     first = dmarc("zip", good + record("2001:DB8:0::1", 3, "fail", "fail"))
     many = "".join(record(f"10.0.{n // 250}.{n % 250}", 1, "fail", "pass") for n in range(2000))
+    stray = dmarc("gzip", good).replace("<feedback", "<xs:schema><feedback")
     messages = {
         "zip": message(zipped(first), multipart=False),
         "repeated": message(gzip.compress(first.encode())),
-        "gzip": message(gzip.compress(dmarc("gzip", good).encode("utf-8-sig")) + b"\r\n"),
+        "gzip": message(gzip.compress(stray.encode("utf-8-sig")) + b"\r\n"),
         "xml": message(dmarc("xml", good).encode("utf-16")),
         "old": message(zipped(dmarc("old", many, age=30))),
         "expired": message(zipped(dmarc("expired", good, age=100))),
