@@ -11,6 +11,7 @@ pub mod fault;
 pub mod login;
 mod options;
 pub mod packed;
+mod records;
 mod route;
 mod secret;
 pub mod sieve;
@@ -20,6 +21,7 @@ mod unary;
 
 pub use dkim::DKIM_PENDING;
 pub use fault::{Fault, FaultKind};
+pub use records::record_shard;
 
 macro_rules! generated {
     ($($(#[$doc:meta])* $name:ident = $package:literal;)*) => {

@@ -1,21 +1,25 @@
 //! The `Forwarding` gRPC service, and the cluster's SRS secret.
 
+use std::str::FromStr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use postino_client::{CallError, DirectoryCache};
 use postino_clock::now_ms;
 use postino_proto::routing::v1::forwarding_server::{self, ForwardingServer};
 use postino_proto::routing::v1::{RewriteRequest, RewriteResponse};
-use postino_proto::store::v1::{PutRecordRequest, RecordKind};
-use postino_types::{EmailAddress, EnhancedStatus, Reply};
+use postino_proto::store::v1::{PutRecordRequest, Record, RecordKind};
+use postino_types::{Domain, EmailAddress, EnhancedStatus, Reply};
 use tokio::sync::OnceCell;
 use tonic::{Code, Request, Response, Status};
 
 use crate::config::RoutingConfig;
-use crate::srs::{self, Srs, SrsError};
+use crate::srs::{self, Origin, Srs, SrsError};
 
 /// The key of the secret's record.
 const SECRET: &str = "secret";
+/// The feature level from which stores keep SRS records on mail shards.
+const STORED_SENDERS: u32 = 9;
 
 /// Rewrites the senders of forwarded mail, and leads bounces back. Clones share the secret.
 #[derive(Clone)]
@@ -23,6 +27,8 @@ pub struct Forwarding {
     directory: DirectoryCache,
     rewrites: bool,
     srs: Arc<OnceCell<Srs>>,
+    /// Whether the cluster is known to have reached [`STORED_SENDERS`].
+    stores_senders: Arc<AtomicBool>,
 }
 
 impl Forwarding {
@@ -32,6 +38,7 @@ impl Forwarding {
             directory,
             rewrites: config.srs,
             srs: Arc::default(),
+            stores_senders: Arc::default(),
         }
     }
 
@@ -92,8 +99,49 @@ impl Forwarding {
         if !self.rewrites || self.is_ours(&sender).await? || !self.is_ours(&recipient).await? {
             return Ok(None);
         }
-        let srs = self.secret().await?;
-        Ok(srs.and_then(|srs| srs.forward(&sender, recipient.domain(), now_ms())))
+        let Some(srs) = self.secret().await? else {
+            return Ok(None);
+        };
+        let inline = srs.forward(&sender, recipient.domain(), now_ms());
+        if inline.as_ref().is_some_and(srs::fits) || !self.stores_senders().await? {
+            return Ok(inline);
+        }
+        self.store_sender(srs, &sender, recipient.domain()).await
+    }
+
+    async fn stores_senders(&self) -> Result<bool, CallError> {
+        if !self.stores_senders.load(Ordering::Relaxed) {
+            let store = self.directory.store();
+            let record = store
+                .record(RecordKind::Cluster, postino_proto::FEATURE_LEVEL)
+                .await?;
+            let is_reached = parsed(record).is_some_and(|level: u32| level >= STORED_SENDERS);
+            self.stores_senders.fetch_or(is_reached, Ordering::Relaxed);
+        }
+        Ok(self.stores_senders.load(Ordering::Relaxed))
+    }
+
+    /// Stores a long sender, and returns the short address that stands for it.
+    async fn store_sender(
+        &self,
+        srs: &Srs,
+        sender: &EmailAddress,
+        ours: &Domain,
+    ) -> Result<Option<EmailAddress>, CallError> {
+        let store = self.directory.store();
+        let shards = store.mail_shards().await?;
+        let Some((address, key)) = srs.forward_stored(sender, ours, shards, now_ms()) else {
+            return Ok(None);
+        };
+        let request = PutRecordRequest {
+            kind: RecordKind::Srs.into(),
+            key,
+            value: sender.to_string().into(),
+            if_version: None,
+            ttl_ms: srs::STORED_MS,
+        };
+        store.put_record(request).await?;
+        Ok(Some(address))
     }
 
     /// The sender that an SRS address of ours stands for, or the reply that refuses it. `None` for any
@@ -109,6 +157,14 @@ impl Forwarding {
             Some(srs) => srs.reverse(address, now_ms()),
             None => Err(SrsError::Forged),
         };
+        let reversed = match reversed {
+            Ok(Origin::Address(sender)) => Ok(sender),
+            Ok(Origin::Stored(key)) => {
+                let record = self.directory.store().record(RecordKind::Srs, &key).await?;
+                parsed(record).ok_or(SrsError::Expired)
+            }
+            Err(error) => Err(error),
+        };
         Ok(match reversed {
             Ok(sender) => Some(Ok(sender)),
             // It may be another system's, which has an alias or a catch-all here.
@@ -119,6 +175,11 @@ impl Forwarding {
             }
         })
     }
+}
+
+/// The value of a record that holds text.
+fn parsed<T: FromStr>(record: Option<Record>) -> Option<T> {
+    std::str::from_utf8(&record?.value).ok()?.parse().ok()
 }
 
 #[tonic::async_trait]

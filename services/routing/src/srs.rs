@@ -5,19 +5,26 @@
 //! | `ann@a.example`               | `SRS0=HASH=DAY=a.example=ann@ours`        | the sender       |
 //! | `SRS0=rest@b.example`         | `SRS1=HASH=b.example==rest@ours`          | the sender       |
 //! | `SRS1=H=b.example==rest@c...` | `SRS1=HASH=b.example==rest@ours`          | `SRS0=rest@b...` |
+//! | too long for those forms      | `SRS0=HASH=DAY=-SHARD=TOKEN@ours`         | the stored sender |
 //!
 //! Hashes ignore case, because some servers change it.
 
-use postino_types::{Domain, EmailAddress};
+use postino_types::{Domain, EmailAddress, ShardId};
 
 const ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 /// Characters of a hash, of five bits each.
 const HASH: usize = 10;
+/// Characters of the token for a stored sender.
+const TOKEN: usize = 20;
+/// Octets of a local part that every server must accept (RFC 5321 section 4.5.3.1.1).
+const MAX_LOCAL_PART: usize = 64;
 /// The day is written modulo this.
 const DAYS: u64 = 1024;
 /// Days for which bounces are accepted: longer than our queue and the next one keep a message.
 const LIFETIME: u64 = 21;
 const DAY_MS: u64 = 86_400_000;
+/// How long a stored sender is kept: until its address has expired on every clock.
+pub(crate) const STORED_MS: u64 = (LIFETIME + 2) * DAY_MS;
 
 /// Why an SRS address leads nowhere.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -26,6 +33,14 @@ pub(crate) enum SrsError {
     Forged,
     #[error("this SRS address has expired")]
     Expired,
+}
+
+/// Where an SRS address leads.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Address(EmailAddress),
+    /// To the sender in the record with this key.
+    Stored(String),
 }
 
 /// The cluster's secret.
@@ -42,6 +57,11 @@ pub(crate) fn is_rewritten(address: &EmailAddress) -> bool {
     let local = address.local().as_str();
     let rest = behind("SRS0", local).or_else(|| behind("SRS1", local));
     rest.is_some_and(|rest| rest.starts_with('='))
+}
+
+/// Whether every server must accept the local part.
+pub(crate) fn fits(address: &EmailAddress) -> bool {
+    address.local().to_string().len() <= MAX_LOCAL_PART
 }
 
 fn stamp(day: u64) -> String {
@@ -90,12 +110,31 @@ impl Srs {
         address(&format!("{tag}={hash}={text}"), ours.as_str())
     }
 
+    /// A short address in `ours` for a sender of any length, and the key of the record that must
+    /// hold the sender. The address names the record's shard, so it survives a change of their number.
+    pub(crate) fn forward_stored(
+        &self,
+        sender: &EmailAddress,
+        ours: &Domain,
+        mail_shards: u32,
+        now_ms: u64,
+    ) -> Option<(EmailAddress, String)> {
+        let digest = blake3::keyed_hash(&self.0, format!("sender {sender}").as_bytes());
+        let (token, rest) = digest.as_bytes().split_at(TOKEN);
+        let token: String = token.iter().map(|byte| digit(u64::from(*byte))).collect();
+        let shard = ShardId::of_hash(u64::from_be_bytes(*rest.first_chunk()?), mail_shards).get();
+        // No domain starts with a hyphen.
+        let text = format!("{}=-{shard}={token}", stamp(now_ms / DAY_MS));
+        let local = format!("SRS0={}={text}", self.hash("SRS0", &text));
+        Some((address(&local, ours.as_str())?, format!("{shard}/{token}")))
+    }
+
     /// The address that a rewritten one stands for.
     pub(crate) fn reverse(
         &self,
         rewritten: &EmailAddress,
         now_ms: u64,
-    ) -> Result<EmailAddress, SrsError> {
+    ) -> Result<Origin, SrsError> {
         let parts = rewritten.local().as_str().splitn(3, '=');
         let [tag, hash, text] = parts.collect::<Vec<_>>()[..] else {
             return Err(SrsError::Forged);
@@ -113,8 +152,13 @@ impl Srs {
             if !days.any(|day| day.eq_ignore_ascii_case(made)) {
                 return Err(SrsError::Expired);
             }
+            if let Some(place) = text[made.len()..].strip_prefix("=-") {
+                return Ok(Origin::Stored(place.replace('=', "/").to_ascii_uppercase()));
+            }
         }
-        original(tag, text).ok_or(SrsError::Forged)
+        original(tag, text)
+            .map(Origin::Address)
+            .ok_or(SrsError::Forged)
     }
 }
 
@@ -160,7 +204,10 @@ mod tests {
             let rewritten = forward(&srs, sender, "ours.example");
             assert!(is_rewritten(&rewritten), "{rewritten}");
             let on_the_wire = parsed(&rewritten.to_string());
-            assert_eq!(srs.reverse(&on_the_wire, NOW), Ok(parsed(sender)));
+            assert_eq!(
+                srs.reverse(&on_the_wire, NOW),
+                Ok(Origin::Address(parsed(sender)))
+            );
         }
     }
 
@@ -170,7 +217,10 @@ mod tests {
         let text = forward(&srs, "ann@a.example", "ours.example").to_string();
         assert!(text.ends_with("=RA=a.example=ann@ours.example"), "{text}");
         let reverse = |text: &str| srs.reverse(&parsed(text), NOW);
-        assert_eq!(reverse(&text.to_lowercase()), Ok(parsed("ann@a.example")));
+        assert_eq!(
+            reverse(&text.to_lowercase()),
+            Ok(Origin::Address(parsed("ann@a.example")))
+        );
         for (from, to) in [
             ("ann", "eve"),
             ("=RA=", "=RB="),
@@ -182,6 +232,49 @@ mod tests {
         assert_eq!(reverse("SRS0==RA=a.example=ann@x"), Err(SrsError::Forged));
         let other = Srs::new(b"another");
         assert_eq!(other.reverse(&parsed(&text), NOW), Err(SrsError::Forged));
+    }
+
+    #[test]
+    fn a_long_sender_gets_a_short_address_that_names_its_record() {
+        let (srs, ours) = (Srs::new(b"secret"), "ours.example".parse().unwrap());
+        let sender = |length| format!("{}@a.example", "x".repeat(length));
+        assert!(fits(&forward(&srs, &sender(35), "ours.example")));
+        assert!(!fits(&forward(&srs, &sender(36), "ours.example")));
+        let stored = |sender: &str| {
+            srs.forward_stored(&parsed(sender), &ours, u32::MAX, NOW)
+                .unwrap()
+        };
+        let (short, key) = stored(&sender(240));
+        assert!(fits(&short) && is_rewritten(&short), "{short}");
+        assert_ne!(stored(&sender(240).replacen('x', "X", 1)).1, key);
+        let reverse = |text: String| srs.reverse(&parsed(&text), NOW);
+        assert_eq!(
+            reverse(short.to_string().to_lowercase()),
+            Ok(Origin::Stored(key))
+        );
+        assert_eq!(
+            reverse(short.to_string().replace("=-", "=-1")),
+            Err(SrsError::Forged)
+        );
+        assert_eq!(
+            srs.reverse(&short, NOW + 22 * DAY_MS),
+            Err(SrsError::Expired)
+        );
+    }
+
+    #[test]
+    fn a_long_address_of_an_earlier_release_still_leads_back() {
+        let sender = format!("{}@a.example", "x".repeat(46));
+        let issued = format!(
+            "SRS0=4QUNHIYNGC=RA=a.example={}@ours.example",
+            "x".repeat(46)
+        );
+        assert_eq!(
+            forward(&Srs::new(b"secret"), &sender, "ours.example").to_string(),
+            issued
+        );
+        let origin = Srs::new(b"secret").reverse(&parsed(&issued), NOW);
+        assert_eq!(origin, Ok(Origin::Address(parsed(&sender))));
     }
 
     #[test]
@@ -201,7 +294,7 @@ mod tests {
         let second = forward(&c, &first.to_string(), "c.example");
         let third = forward(&d, &second.to_string(), "d.example");
         assert_eq!(third.to_string().len(), second.to_string().len());
-        assert_eq!(c.reverse(&second, NOW).as_ref(), Ok(&first));
-        assert_eq!(d.reverse(&third, NOW), Ok(first));
+        assert_eq!(c.reverse(&second, NOW), Ok(Origin::Address(first.clone())));
+        assert_eq!(d.reverse(&third, NOW), Ok(Origin::Address(first)));
     }
 }

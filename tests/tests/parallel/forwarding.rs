@@ -5,6 +5,7 @@ use postino_tests::imap::{self, Imap};
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::postfix::Postfix;
 use postino_tests::smtp::{self, Smtp};
+use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, Postino};
 
 const ALIAS: &str = "away@example.org";
@@ -56,6 +57,79 @@ async fn forwarded_mail_has_our_sender_and_its_bounce_finds_the_way_back() -> Re
     let bounce = arrived.iter().find(is_bounce).context("no bounce")?;
     assert_eq!(field(bounce, "X-Original-To:")?, SENDER);
     Ok(())
+}
+
+#[tokio::test]
+async fn a_long_sender_gets_a_short_address_and_its_bounce_returns() -> Result<()> {
+    let postfix = Postfix::start("remote.test").await?;
+    let route = format!("remote.test={}", postfix.address());
+    let builder = Cluster::builder().stores(3).ingresses(2);
+    let cluster = builder.arguments(["--route", &route]).start().await?;
+    let alias = ["alias", "add", ALIAS, "far@remote.test"];
+    cluster.command(&alias).await?.success()?;
+    let senders = [46, 200].map(|length| format!("{}@remote.test", "x".repeat(length)));
+    for sender in &senders {
+        let message = letter(&fresh_id(), SENDER, ALIAS, 500);
+        smtp::send(cluster.smtp()?, sender, &[ALIAS], &message).await?;
+    }
+    let forwarded = postfix.wait_letters(2).await?;
+
+    // The senders are replicated, and another process finds them.
+    cluster.stop("store-1").await?;
+    let other = cluster.address("ingress-2", "smtp")?;
+    for message in forwarded {
+        let rewritten = field(&message, "Return-Path:")?;
+        let local = rewritten.strip_suffix("@example.org").context("not ours")?;
+        assert!(local.starts_with("SRS0=") && local.len() <= 64, "{local}");
+        let bounce = letter(&fresh_id(), "mailer-daemon@remote.test", &rewritten, 500);
+        let recipient = rewritten.to_lowercase();
+        let send = async || smtp::send(other, "", &[&recipient], &bounce).await.ok();
+        until("the bounce is accepted", seconds(60), send).await?;
+    }
+    let have_returned = async || {
+        let arrived = postfix.letters();
+        let is_for = |sender, message: &Vec<u8>| {
+            field(message, "X-Original-To:").is_ok_and(|to| to == sender)
+        };
+        let all = senders
+            .iter()
+            .all(|it| arrived.iter().any(|message| is_for(it.as_str(), message)));
+        all.then_some(())
+    };
+    until("both bounces", seconds(60), have_returned).await?;
+    cluster.down().await
+}
+
+#[tokio::test]
+async fn a_long_address_from_before_an_upgrade_still_leads_back() -> Result<()> {
+    let postfix = Postfix::start("remote.test").await?;
+    let route = format!("remote.test={}", postfix.address());
+    let builder = Cluster::builder().stores(1).arguments(["--route", &route]);
+    let cluster = builder
+        .environment("POSTINO_FEATURE_LEVEL", "8")
+        .start()
+        .await?;
+    let alias = ["alias", "add", ALIAS, "far@remote.test"];
+    cluster.command(&alias).await?.success()?;
+    let (local, message) = ("x".repeat(46), letter(&fresh_id(), SENDER, ALIAS, 500));
+    let sender = format!("{local}@remote.test");
+    smtp::send(cluster.smtp()?, &sender, &[ALIAS], &message).await?;
+    let rewritten = field(&postfix.wait_letters(1).await?[0], "Return-Path:")?;
+    assert!(rewritten.contains(&local), "{rewritten}");
+
+    cluster.stop("store-1").await?;
+    cluster
+        .start_without("store-1", "POSTINO_FEATURE_LEVEL")
+        .await?;
+    let ingress = cluster.smtp()?;
+    let send = async || smtp::send(ingress, "", &[&rewritten], &message).await.ok();
+    until("the bounce is accepted", seconds(60), send).await?;
+    let has_returned = async || {
+        let mut arrived = postfix.letters().into_iter();
+        arrived.find(|it| field(it, "X-Original-To:").is_ok_and(|to| to == sender))
+    };
+    until("the bounce", seconds(60), has_returned).await?;
+    cluster.down().await
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! `Records`: shared values of the stateless roles, and which role may touch which kind.
 
 use postino_clock::now_ms;
+use postino_proto::record_shard;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::records_server::Records;
@@ -74,10 +75,10 @@ fn admit<T>(request: &Request<T>, kind: RecordKind, roles: &[Role]) -> Result<()
 pub struct SharedRecords(pub Shards);
 
 impl SharedRecords {
-    /// One record. This node must hold a replica of the control group.
+    /// One record. This node must hold a replica of its shard.
     #[postino_boxed::boxed]
     pub async fn get(&self, kind: RecordKind, key: String) -> Result<Option<Record>, Status> {
-        let group = self.0.replica(ShardId::CONTROL)?;
+        let group = self.0.replica(record_shard(kind, &key))?;
         if kind == RecordKind::Cluster && key == postino_proto::FEATURE_LEVEL {
             return Ok(Some(Record {
                 key,
@@ -107,7 +108,7 @@ impl SharedRecords {
         Ok(ListStoredRecordsResponse { records, next })
     }
 
-    /// Writes or deletes one record. This node must lead the control group.
+    /// Writes or deletes one record. This node must lead its shard.
     #[postino_boxed::boxed]
     pub async fn put(&self, request: PutRecordRequest) -> Result<PutRecordResponse, Status> {
         if !(1..=KEY_LIMIT).contains(&request.key.len()) || request.key.contains('\0') {
@@ -118,7 +119,7 @@ impl SharedRecords {
             let why = format!("a record's value has at most {VALUE_LIMIT} bytes");
             return Err(Status::invalid_argument(why));
         }
-        let group = self.0.led(ShardId::CONTROL)?;
+        let group = self.0.led(record_shard(request.kind(), &request.key))?;
         let committed = self.0.propose(&group, Kind::PutRecord(request), None);
         match committed.await?.answer {
             Answer::Record(response) => Ok(response),

@@ -1,5 +1,6 @@
 //! Shared records: keys, policies and caches in the control group.
 
+use postino_proto::record_shard;
 use postino_proto::store::v1::records_client::RecordsClient;
 use postino_proto::store::v1::{
     GetRecordRequest, GetRecordResponse, ListStoredRecordsRequest, ListStoredRecordsResponse,
@@ -13,12 +14,14 @@ use crate::retry::Repeat;
 
 unary! { RecordsClient, quick:
     /// One record. See [`StoreClient::record`].
-    get_record(GetRecordRequest) -> GetRecordResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
+    get_record(GetRecordRequest) -> GetRecordResponse, Always,
+        Place::Shard(|it: &GetRecordRequest| Ok(record_shard(it.kind(), &it.key)));
     /// A page of records of one kind.
     list_records(ListStoredRecordsRequest) -> ListStoredRecordsResponse, Always,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Writes or deletes one record, in a synced commit.
-    put_record(PutRecordRequest) -> PutRecordResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
+    put_record(PutRecordRequest) -> PutRecordResponse, Always,
+        Place::Shard(|it: &PutRecordRequest| Ok(record_shard(it.kind(), &it.key)));
 }
 
 impl StoreClient {

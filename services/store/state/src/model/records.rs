@@ -1,4 +1,4 @@
-//! Shared records, in the control group.
+//! Shared records, in the control group. Mail shards have those of long SRS senders.
 //!
 //! | key                                  | value                     |
 //! |--------------------------------------|---------------------------|
