@@ -1,6 +1,7 @@
 //! Questions to the DNS. Only this module names hickory.
 
 mod proof;
+pub(crate) mod senders;
 mod servers;
 mod system;
 #[cfg(test)]
@@ -199,27 +200,6 @@ impl Dns for Resolver {
         let found = answers.find(|timed| matches!(timed.answer, Answer::Found(_)));
         found.unwrap_or(written)
     }
-}
-
-/// Clients for mail-auth, which cannot use [`Servers`]: one for all name servers and then, if there
-/// are several, one for each.
-pub(crate) fn authenticators(
-    config: &RoutingConfig,
-) -> Result<
-    (
-        mail_auth::MessageAuthenticator,
-        Vec<mail_auth::MessageAuthenticator>,
-    ),
-    DnsSetupError,
-> {
-    let authenticator = |servers| client(servers, config).map(mail_auth::MessageAuthenticator);
-    let servers = system::name_servers(config);
-    let each = servers.iter().filter(|_| servers.len() > 1);
-    let each = each.map(|server| authenticator(vec![server.clone()]));
-    Ok((
-        authenticator(servers.clone())?,
-        each.collect::<Result<_, _>>()?,
-    ))
 }
 
 /// A caching client of these name servers.

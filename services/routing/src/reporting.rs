@@ -6,23 +6,17 @@ use postino_proto::routing::v1::{
 };
 use postino_proto::store::v1::ReportKind;
 use postino_report::{Destination, Kind, PolicyRecord};
+use postino_sender_policy::dmarc::organizational_domain;
+use postino_sender_policy::{DnsFailure, txt};
 use postino_types::Domain;
 use tonic::{Request, Response, Status};
 
 use crate::config::RoutingConfig;
 use crate::dns::{DnsSetupError, Resolver};
 use crate::metrics::Metrics;
-use crate::records::Answer;
-use crate::zone::{self, Data};
-
-/// The longest DNS name (RFC 1035 section 2.3.4).
-const NAME_LIMIT: usize = 253;
 
 /// Looks up report destinations for the queue.
 pub struct ReportingService(Resolver);
-
-/// A lookup had no usable answer.
-struct DnsFailed;
 
 impl ReportingService {
     /// A service that asks the name server of `config`.
@@ -35,49 +29,22 @@ impl ReportingService {
         ReportingServer::new(self)
     }
 
-    async fn record(&self, kind: Kind, name: String) -> Result<Option<PolicyRecord>, DnsFailed> {
-        if name.len() > NAME_LIMIT {
-            return Ok(None);
-        }
-        let answer = self.0.look_up(&name, zone::Kind::Txt).await;
-        if matches!(answer, Answer::Failed(_)) {
-            return Err(DnsFailed);
-        }
-        let texts = answer.records().iter().filter_map(|data| match data {
-            Data::Text(text) => Some(text.as_str()),
-            _ => None,
-        });
-        Ok(PolicyRecord::select(kind, texts))
-    }
-
-    /// The organizational domain, by the tree walk of RFC 9989 section 4.10.2.
-    async fn organization(&self, domain: &str) -> Result<String, DnsFailed> {
-        let labels: Vec<&str> = domain.split('.').collect();
-        let parents = labels.len().saturating_sub(7).max(1)..labels.len();
-        let mut found = 0;
-        for start in std::iter::once(0).chain(parents) {
-            let name = format!("_dmarc.{}", labels[start..].join("."));
-            let Some(record) = self.record(Kind::Dmarc, name).await? else {
-                continue;
-            };
-            match record.tag("psd") {
-                Some("y") if start > 0 => return Ok(labels[start - 1..].join(".")),
-                Some("n") => return Ok(labels[start..].join(".")),
-                _ => found = start,
-            }
-        }
-        Ok(labels[found..].join("."))
-    }
-
     /// RFC 7489 section 7.1: an external destination must agree, and may name other addresses at its
     /// own domain.
-    async fn verified(&self, domain: &str, to: Destination) -> Result<Vec<Destination>, DnsFailed> {
+    async fn verified(
+        &self,
+        domain: &str,
+        to: Destination,
+    ) -> Result<Vec<Destination>, DnsFailure> {
         let host = to.address.domain().as_str();
-        if host == domain || self.organization(host).await? == self.organization(domain).await? {
+        let organization = |name| organizational_domain(&self.0, name);
+        if host == domain || organization(host).await? == organization(domain).await? {
             return Ok(vec![to]);
         }
-        let name = format!("{domain}._report._dmarc.{host}");
-        let Some(consent) = self.record(Kind::Dmarc, name).await? else {
+        // Unlike a policy, the agreement may be one of several records.
+        let texts = txt(&self.0, &format!("{domain}._report._dmarc.{host}")).await?;
+        let parse = |text: &String| PolicyRecord::select(Kind::Dmarc, [text.as_str()].into_iter());
+        let Some(consent) = texts.iter().find_map(parse) else {
             tracing::info!(
                 domain,
                 host,
@@ -93,12 +60,13 @@ impl ReportingService {
         Ok(others)
     }
 
-    async fn destinations(&self, kind: Kind, domain: &str) -> Result<Vec<Destination>, DnsFailed> {
+    async fn destinations(&self, kind: Kind, domain: &str) -> Result<Vec<Destination>, DnsFailure> {
         let name = match kind {
             Kind::Dmarc => format!("_dmarc.{domain}"),
             Kind::Tls => format!("_smtp._tls.{domain}"),
         };
-        let record = self.record(kind, name).await?;
+        let texts = txt(&self.0, &name).await?;
+        let record = PolicyRecord::select(kind, texts.iter().map(String::as_str));
         let listed = record.map(|it| it.destinations()).unwrap_or_default();
         if kind == Kind::Tls {
             return Ok(listed);

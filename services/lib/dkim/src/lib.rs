@@ -6,12 +6,17 @@
 mod body;
 mod key;
 mod key_file;
+mod published;
 mod record;
 mod selector;
 mod signature;
+mod syntax;
+mod tags;
 
 pub use body::{BodyHasher, Canonicalization, HashAlgorithm};
 pub use key::{Algorithm, KeyError, SigningKey};
+pub use published::{KeyUse, PublishedKey, UnusableKey};
 pub use record::publishes;
 pub use selector::{Selector, SelectorError};
 pub use signature::{Signable, body_hasher};
+pub use syntax::SignatureField;

@@ -1,5 +1,7 @@
 //! Key records in DNS (RFC 6376 section 3.6.1).
 
+use crate::{KeyUse, PublishedKey};
+
 /// Whether the TXT records found at a selector let receivers verify signatures of the key whose record
 /// is `ours`. The order of tags and whitespace do not matter. Receivers may pick any of several
 /// records, so all must fit (RFC 6376 section 3.6.2.2).
@@ -8,22 +10,8 @@ pub fn publishes<T: AsRef<str>>(found: &[T], ours: &str) -> bool {
 }
 
 fn fits(found: &str, ours: &str) -> bool {
-    let algorithm = |record| tag(record, "k").unwrap_or_else(|| "rsa".to_owned());
-    let allows = |name, wanted: &[&str]| {
-        tag(found, name).is_none_or(|list| list.split(':').any(|item| wanted.contains(&item)))
-    };
-    tag(found, "p").is_some_and(|key| Some(key) == tag(ours, "p"))
-        && algorithm(found) == algorithm(ours)
-        && allows("v", &["DKIM1"])
-        && allows("h", &["sha256"])
-        && allows("s", &["*", "email"])
-}
-
-/// The value of a tag, without whitespace.
-fn tag(record: &str, name: &str) -> Option<String> {
-    let mut tags = record.split(';').filter_map(|tag| tag.split_once('='));
-    let (_, value) = tags.find(|(found, _)| found.trim() == name)?;
-    Some(value.split_ascii_whitespace().collect())
+    let key = |record| PublishedKey::parse(record, KeyUse::Email).map(|it| (it.algorithm, it.data));
+    key(found).is_ok_and(|found| Ok(found) == key(ours))
 }
 
 #[cfg(test)]

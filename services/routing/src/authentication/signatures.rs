@@ -1,19 +1,26 @@
 //! DKIM (RFC 6376) and ARC (RFC 8617) verification from the header and the body hashes.
 
+use futures::future::join_all;
 use mail_auth::common::crypto::{Algorithm, HashAlgorithm};
+use mail_auth::common::headers::Header;
+use mail_auth::common::verify::VerifySignature as _;
 use mail_auth::dkim::{Canonicalization, DkimError, Signature};
-use mail_auth::{
-    AuthenticatedMessage, DkimOutput, DkimResult, DnsError, Error, MessageAuthenticator,
-};
+use mail_auth::{AuthenticatedMessage, DkimResult, Error, MessageAuthenticator, Parameters};
+use postino_dkim::{KeyUse, SignatureField};
 use postino_proto::routing::v1::{ArcSet, AuthResult, BodyHash, DkimVerification};
-use tokio::time::{Instant, timeout_at};
+use postino_sender_policy::Dns;
 
+use super::keys::Keys;
+
+const MALFORMED: &str = "malformed signature";
 /// DKIM signatures that are verified, from the top (RFC 6376 section 6.1).
 const MAX_SIGNATURES: usize = 10;
 /// Verification time grows with the product of these two: the fields of the header, and the names
 /// in a signature's `h=` tag.
 const MAX_FIELDS: usize = 2000;
 const MAX_SIGNED_FIELDS: usize = 500;
+/// RFC 8617 section 5.2.
+const MAX_ARC_SETS: usize = 50;
 
 /// Parses a header with its empty line. A header with too many fields counts as unsigned.
 pub(super) fn parse<'a>(header: &'a [u8], hashes: &[BodyHash]) -> AuthenticatedMessage<'a> {
@@ -36,26 +43,9 @@ pub(super) fn parse<'a>(header: &'a [u8], hashes: &[BodyHash]) -> AuthenticatedM
     message
 }
 
-/// A copy of the message for each DKIM signature, so that their keys are fetched concurrently.
-pub(super) fn one_per_signature<'a>(
-    message: &AuthenticatedMessage<'a>,
-) -> Vec<AuthenticatedMessage<'a>> {
-    let singles = message.dkim_headers.iter().cloned().map(|mut field| {
-        // Failure reports (RFC 6651) and ATPS (RFC 6541) would cost further queries.
-        field.header.r = false;
-        field.header.atps = None;
-        AuthenticatedMessage {
-            headers: message.headers.clone(),
-            body_hashes: message.body_hashes.clone(),
-            dkim_headers: vec![field],
-            ..AuthenticatedMessage::default()
-        }
-    });
-    singles.collect()
-}
-
 /// Why a signature is not verified at all.
-fn unacceptable(signature: &Signature) -> Option<&'static str> {
+fn unacceptable(field: &Header<'_, Signature>) -> Option<&'static str> {
+    let signature = &field.header;
     if signature.a == Algorithm::RsaSha1 {
         // RFC 8301 section 3.1.
         Some("SHA-1 is obsolete")
@@ -68,90 +58,128 @@ fn unacceptable(signature: &Signature) -> Option<&'static str> {
         Some("From is not signed")
     } else if signature.h.len() > MAX_SIGNED_FIELDS {
         Some("too many signed fields")
+    } else if !SignatureField::Dkim.is_well_formed(field.value) {
+        Some(MALFORMED)
     } else {
         None
     }
 }
 
-/// Verifies one of the copies of [`one_per_signature`].
-pub(super) async fn dkim<'a>(
-    dns: &MessageAuthenticator,
-    single: &'a AuthenticatedMessage<'a>,
-    deadline: Instant,
-) -> DkimOutput<'a> {
-    let signature = &single.dkim_headers[0].header;
-    if unacceptable(signature).is_some() {
-        return DkimOutput::perm_err(Error::ParseError).with_signature(signature);
-    }
-    let outputs = timeout_at(deadline, dns.verify_dkim(single)).await;
-    outputs
-        .ok()
-        .and_then(|mut outputs| outputs.pop())
-        .unwrap_or_else(|| {
-            let error = Error::Dns(DnsError::Resolver("timeout".to_owned()));
-            DkimOutput::temp_err(error).with_signature(signature)
-        })
-}
-
-/// The results of the verified signatures, and one for all that cannot be parsed.
-pub(super) fn report(
+/// The results of the signatures, and one for all that cannot be parsed.
+pub(super) async fn dkim(
+    verifier: &MessageAuthenticator,
+    dns: &dyn Dns,
     message: &AuthenticatedMessage<'_>,
-    outputs: &[DkimOutput<'_>],
 ) -> Vec<DkimVerification> {
-    let verified = outputs.iter().filter_map(|output| {
-        let signature = output.signature()?;
-        let (result, reason) = match output.result() {
-            DkimResult::Pass => (AuthResult::Pass, ""),
-            DkimResult::None => (AuthResult::None, ""),
-            DkimResult::Neutral(Error::Dkim(DkimError::FailedBodyHashMatch)) => {
-                (AuthResult::Fail, "body hash mismatch")
-            }
-            DkimResult::Neutral(_) => (AuthResult::Neutral, "signature expired"),
-            DkimResult::Fail(_) => (AuthResult::Fail, "bad signature"),
-            DkimResult::TempError(_) => (AuthResult::Temperror, "key lookup failed"),
-            DkimResult::PermError(_) => (
-                AuthResult::Permerror,
-                unacceptable(signature).unwrap_or("no usable key"),
-            ),
-        };
-        Some(DkimVerification {
-            result: result.into(),
-            domain: signature.d.clone(),
-            selector: signature.s.clone(),
-            reason: reason.to_owned(),
-        })
+    let fields = message.dkim_headers.iter();
+    let checks: Vec<_> = fields
+        .map(|it| verify(verifier, dns, message, it))
+        .collect();
+    let results = message.dkim_headers.iter().zip(join_all(checks).await);
+    let verified = results.map(|(field, (result, reason))| DkimVerification {
+        result: result.into(),
+        domain: field.header.d.clone(),
+        selector: field.header.s.clone(),
+        reason,
     });
     let mut names = message.errors.iter().map(|field| field.name.trim_ascii());
     let malformed = names.any(|name| name.eq_ignore_ascii_case(b"DKIM-Signature"));
     let malformed = malformed.then(|| DkimVerification {
         result: AuthResult::Permerror.into(),
-        reason: "malformed signature".to_owned(),
+        reason: MALFORMED.to_owned(),
         ..DkimVerification::default()
     });
     verified.chain(malformed).collect()
 }
 
+fn key_use(message: &AuthenticatedMessage<'_>) -> KeyUse {
+    let mut names = message.headers.iter().map(|(name, _)| name);
+    match names.any(|name| name.eq_ignore_ascii_case(b"TLS-Report-Domain")) {
+        true => KeyUse::TlsReport,
+        false => KeyUse::Email,
+    }
+}
+
+/// The result of one signature, and the reason unless it passes.
+async fn verify<'a>(
+    verifier: &MessageAuthenticator,
+    dns: &dyn Dns,
+    message: &AuthenticatedMessage<'a>,
+    field: &Header<'a, Signature>,
+) -> (AuthResult, String) {
+    if let Some(reason) = unacceptable(field) {
+        return (AuthResult::Permerror, reason.to_owned());
+    }
+    let name = field.header.domain_key();
+    let keys = Keys::fetch(dns, [name.clone()].into(), key_use(message)).await;
+    let mut field = field.clone();
+    // Failure reports (RFC 6651) and ATPS (RFC 6541) would need further queries.
+    (field.header.r, field.header.atps) = (false, None);
+    let single = AuthenticatedMessage {
+        headers: message.headers.clone(),
+        body_hashes: message.body_hashes.clone(),
+        dkim_headers: vec![field],
+        ..AuthenticatedMessage::default()
+    };
+    let parameters = Parameters::new(&single).with_txt_cache(&keys);
+    let outputs = verifier.verify_dkim(parameters).await;
+    let (result, reason) = match outputs.last().map(|output| output.result()) {
+        Some(DkimResult::Pass) => (AuthResult::Pass, ""),
+        Some(DkimResult::None) | None => (AuthResult::None, ""),
+        Some(DkimResult::Neutral(Error::Dkim(DkimError::FailedBodyHashMatch))) => {
+            (AuthResult::Fail, "body hash mismatch")
+        }
+        Some(DkimResult::Neutral(_)) => (AuthResult::Neutral, "signature expired"),
+        Some(DkimResult::Fail(_)) => (AuthResult::Fail, "bad signature"),
+        Some(DkimResult::TempError(_)) => (AuthResult::Temperror, "key lookup failed"),
+        Some(DkimResult::PermError(_)) => (
+            AuthResult::Permerror,
+            keys.problem(&name).unwrap_or("no usable key"),
+        ),
+    };
+    (result, reason.to_owned())
+}
+
+/// Whether every ARC field is well-formed and belongs to a complete set (RFC 8617 section 5.2).
+fn has_valid_arc_structure(message: &AuthenticatedMessage<'_>) -> bool {
+    let (seals, signatures) = (&message.as_headers, &message.ams_headers);
+    let is_well_formed = |(name, value): &(&[u8], &[u8])| {
+        SignatureField::of_arc(name.trim_ascii()).is_none_or(|field| field.is_well_formed(value))
+    };
+    seals.len() <= MAX_ARC_SETS
+        && seals.len() == signatures.len()
+        && seals.len() == message.aar_headers.len()
+        && seals.iter().all(|seal| seal.header.a != Algorithm::RsaSha1)
+        && signatures
+            .iter()
+            .all(|it| it.header.h.len() <= MAX_SIGNED_FIELDS)
+        && message.headers.iter().all(is_well_formed)
+}
+
 /// Validates the ARC chain. Returns its sets unless it has failed.
 pub(super) async fn arc<'a>(
-    dns: &MessageAuthenticator,
+    verifier: &MessageAuthenticator,
+    dns: &dyn Dns,
     message: &'a AuthenticatedMessage<'a>,
-    deadline: Instant,
 ) -> (AuthResult, Vec<ArcSet>) {
-    let (seals, signatures) = (&message.as_headers, &message.ams_headers);
-    if seals.len() != signatures.len()
-        || seals.iter().any(|seal| seal.header.a == Algorithm::RsaSha1)
-        || signatures
-            .iter()
-            .any(|field| field.header.h.len() > MAX_SIGNED_FIELDS)
-    {
+    if !has_valid_arc_structure(message) {
         return (AuthResult::Fail, Vec::new());
     }
-    let output = timeout_at(deadline, dns.verify_arc(message)).await;
-    let result = match output.as_ref().map(|output| output.result()) {
-        Ok(DkimResult::Pass) => AuthResult::Pass,
-        Ok(DkimResult::TempError(_)) | Err(_) => AuthResult::Temperror,
-        Ok(DkimResult::None) => return (AuthResult::None, Vec::new()),
-        Ok(_) => return (AuthResult::Fail, Vec::new()),
+    let seals = &message.as_headers;
+    // Only the newest message signature is verified.
+    let newest = message.ams_headers.last().map(|it| it.header.domain_key());
+    let names = seals
+        .iter()
+        .map(|it| it.header.domain_key())
+        .chain(newest)
+        .collect();
+    let keys = Keys::fetch(dns, names, KeyUse::Email).await;
+    let parameters = Parameters::new(message).with_txt_cache(&keys);
+    let result = match verifier.verify_arc(parameters).await.result() {
+        DkimResult::Pass => AuthResult::Pass,
+        DkimResult::TempError(_) => AuthResult::Temperror,
+        DkimResult::None => return (AuthResult::None, Vec::new()),
+        _ => return (AuthResult::Fail, Vec::new()),
     };
     let sets = seals
         .iter()

@@ -151,14 +151,10 @@ async fn only_configured_hosts_use_the_search_list() {
 async fn sender_authentication_asks_each_server_after_a_temperror() {
     let broken = server(Behaviour::Fails(ResponseCode::ServFail)).await.0;
     let healthy = server(Behaviour::Healthy).await.0;
-    let asking = |server| {
-        let client = client(vec![name_server(server)], &RoutingConfig::default());
-        mail_auth::MessageAuthenticator(client.expect("a client"))
-    };
     for (last, expected) in [(healthy, AuthResult::None), (broken, AuthResult::Temperror)] {
-        let clients = (asking(broken), vec![asking(broken), asking(last)]);
-        let service =
-            AuthenticationService::with_clients(clients, &"mx.test".parse().expect("a domain"));
+        let (servers, config) = ([broken, last].map(name_server), RoutingConfig::default());
+        let dns = senders::SenderDns::asking(servers.into(), &config).expect("a resolver");
+        let service = AuthenticationService::with_dns(dns, &config).expect("a service");
         let request = VerifyRequest {
             client_ip: ADDRESS.to_string(),
             helo: "far.test".into(),

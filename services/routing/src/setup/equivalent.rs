@@ -1,6 +1,8 @@
 //! Whether the records in DNS do the job of the one that we suggest. Operators tighten policies and add
 //! senders, which is no fault.
 
+use postino_sender_policy::{dmarc, spf};
+
 use crate::zone::Data;
 
 /// Whether `found`, all records of the name for the same purpose, serve as `wanted`.
@@ -52,12 +54,12 @@ fn serves_as_text(wanted: &str, found: &[&str]) -> bool {
     if wanted.starts_with("v=spf1") {
         let ours = mechanisms(wanted);
         let theirs = mechanisms(&lower);
-        ours.iter().all(|mechanism| theirs.contains(mechanism))
+        spf::is_valid(found) && ours.iter().all(|mechanism| theirs.contains(mechanism))
     } else if let Some(id) = wanted.strip_prefix("v=STSv1; id=") {
         // With another id, senders keep an outdated policy.
         found.starts_with("v=STSv1") && tag("id") == Some(id)
     } else if wanted.starts_with("v=DMARC1") {
-        found.starts_with("v=DMARC1") && matches!(tag("p"), Some("none" | "quarantine" | "reject"))
+        dmarc::Record::parse(found).is_some_and(|record| record.has_valid_policy)
     } else {
         found.starts_with("v=TLSRPTv1") && tag("rua").is_some_and(|to| !to.is_empty())
     }
@@ -91,7 +93,10 @@ mod tests {
             (spf, &["v=spf1 mx -all a:out.a.test"], false),
             (spf, &["v=spf1 -mx a:out.a.test ~all"], false),
             (spf, &[spf, "v=spf1 -all"], false),
+            (spf, &["v=spf1 mx a:out.a.test ip:192.0.2.1 ~all"], false),
             (dmarc, &["v=DMARC1;p=reject"], true),
+            (dmarc, &["v=DMARC1; p=reject; fo=1,d"], true),
+            (dmarc, &["v=DMARC1; p=reject; sp=block"], false),
             (dmarc, &["v=DMARC1; sp=reject"], false),
             (tls, &["v=TLSRPTv1; rua=https://b.test"], true),
             (tls, &["v=TLSRPTv1"], false),

@@ -3,6 +3,7 @@
 
 mod outages;
 mod policies;
+mod records;
 mod signatures;
 
 use std::collections::HashMap;
