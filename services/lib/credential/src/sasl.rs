@@ -98,23 +98,25 @@ impl Exchange {
         let Ok(message) = decoded.map(Zeroizing::new) else {
             return Step::Malformed;
         };
-        match std::str::from_utf8(&message) {
-            Ok(message) => self.take(message).await.unwrap_or(Step::Malformed),
-            Err(_) => Step::Malformed,
-        }
+        self.take(&message).await.unwrap_or(Step::Malformed)
     }
 
     /// `None` if the message is malformed.
-    async fn take(&mut self, message: &str) -> Option<Step> {
-        let is_field = !message.is_empty() && !message.contains('\0');
+    async fn take(&mut self, octets: &[u8]) -> Option<Step> {
+        let is_field = !octets.is_empty() && !octets.contains(&0);
+        // Only a password may be in another encoding.
+        let message = match (std::str::from_utf8(octets), &self.state) {
+            (Err(_), State::Plain | State::LoginPassword(_)) => "",
+            (text, _) => text.ok()?,
+        };
         match std::mem::replace(&mut self.state, State::Ended) {
-            State::Plain => Plain::decode(message.as_bytes()).ok().map(Step::Password),
+            State::Plain => Plain::decode(octets).ok().map(Step::Password),
             State::LoginName => is_field.then(|| {
                 self.state = State::LoginPassword(message.to_owned());
                 challenge("Password:")
             }),
             State::LoginPassword(name) => {
-                is_field.then(|| Step::Password(Plain::new(name, Secret::new(message))))
+                is_field.then(|| Step::Password(Plain::new(name, Secret::from_octets(octets))))
             }
             State::ScramFirst(authenticator) => {
                 let first = ClientFirst::parse(message)?;

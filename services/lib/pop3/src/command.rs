@@ -63,7 +63,14 @@ impl Command {
     pub fn parse(line: &[u8]) -> Result<Self, CommandError> {
         let line = match std::str::from_utf8(line) {
             Ok(line) => line,
-            Err(_) => return Err(CommandError::Arguments),
+            Err(_) => {
+                return match line.split_at_checked(5) {
+                    Some((keyword, password)) if keyword.eq_ignore_ascii_case(b"PASS ") => {
+                        Ok(Self::Pass(Secret::from_octets(password)))
+                    }
+                    _ => Err(CommandError::Arguments),
+                };
+            }
         };
         let (keyword, rest) = match line.split_once(' ') {
             Some((keyword, rest)) => (keyword, Some(rest)),

@@ -116,14 +116,15 @@ impl Exchange {
                 self.0 = State::LoginPassword { username };
                 Step::Challenge(PASSWORD)
             }),
-            State::LoginPassword { username } => name(message).map_or(malformed, |password| {
-                Step::Done(Plain::new(username, Secret::new(password)))
-            }),
+            State::LoginPassword { .. } if message.is_empty() || message.contains(&0) => malformed,
+            State::LoginPassword { username } => {
+                Step::Done(Plain::new(username, Secret::from_octets(message)))
+            }
         }
     }
 }
 
-/// A name or a password of LOGIN: neither empty nor with a NUL.
+/// A name of LOGIN: neither empty nor with a NUL.
 fn name(message: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(message).ok()?;
     (!text.is_empty() && !text.contains('\0')).then_some(text)

@@ -37,18 +37,19 @@ impl Plain {
     }
 
     /// Reads `[authzid] NUL authcid NUL passwd` (RFC 4616 section 2): UTF-8, in which neither the
-    /// name nor the password is empty, and none holds a NUL.
+    /// name nor the password is empty, and none holds a NUL. The password may also be Latin-1.
     pub fn decode(message: &[u8]) -> Result<Self, NotPlain> {
-        let text = std::str::from_utf8(message).map_err(|_| NotPlain)?;
-        let mut fields = text.split('\0');
+        let name = |octets| std::str::from_utf8(octets).map_err(|_| NotPlain);
+        let mut fields = message.split(|octet| *octet == 0);
         match (fields.next(), fields.next(), fields.next(), fields.next()) {
             (Some(authorization), Some(authentication), Some(password), None)
                 if !authentication.is_empty() && !password.is_empty() =>
             {
+                let (authorization, authentication) = (name(authorization)?, name(authentication)?);
                 Ok(Self {
                     authorization: (!authorization.is_empty()).then(|| authorization.into()),
                     authentication: authentication.into(),
-                    password: Secret::new(password),
+                    password: Secret::from_octets(password),
                 })
             }
             _ => Err(NotPlain),

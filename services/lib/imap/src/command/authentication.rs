@@ -20,7 +20,7 @@ impl Login {
         cursor.space()?;
         let user = cursor.astring()?;
         cursor.space()?;
-        let password = Secret::new(cursor.astring()?);
+        let password = Secret::from_octets(&cursor.astring_bytes()?);
         Ok(Self { user, password })
     }
 
