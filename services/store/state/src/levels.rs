@@ -81,6 +81,8 @@ const TRACKING: u32 = 8;
 pub const RECORDS: u32 = 8;
 /// The level at which a delivery can name another mailbox than INBOX, and add header fields.
 pub(crate) const DESTINATIONS: u32 = 8;
+/// The level at which a copy into Trash may exceed the quota.
+pub(crate) const TRASH_MARGIN: u32 = 9;
 /// The level at which a subscription change raises the account's mod-sequence.
 pub(crate) const SUBSCRIPTION_EVENTS: u32 = 8;
 /// The level at which an account can be disabled.

@@ -2,7 +2,7 @@
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    RefusalKind, TransferAnswer, TransferCommand, TransferMode, UidPair,
+    RefusalKind, SpecialUse, TransferAnswer, TransferCommand, TransferMode, UidPair,
 };
 
 use super::append::too_many_keywords;
@@ -14,7 +14,7 @@ use crate::model::message::MessageRow;
 
 /// Copies or moves messages into another mailbox of the account, or the same one.
 pub(super) fn transfer(commit: &mut Commit<'_>, command: &TransferCommand) -> Outcome {
-    let (target_id, _) = commit.mailbox_named(command.account, &command.target)?;
+    let (target_id, target) = commit.mailbox_named(command.account, &command.target)?;
     let mut source = commit.open(command.account, command.mailbox)?;
     let previous_mod_seq = (target_id != command.mailbox).then_some(source.mailbox.highest_mod_seq);
     let (messages, next_uid) = commit.messages(&source, &command.uids, command.limit)?;
@@ -28,7 +28,16 @@ pub(super) fn transfer(commit: &mut Commit<'_>, command: &TransferCommand) -> Ou
     let octets = messages
         .iter()
         .fold(0_u64, |sum, (_, row)| sum.saturating_add(row.size));
-    if !moves && !source.account.has_room(octets, messages.len() as u64) {
+    let mut account = source.account.clone();
+    // Clients without MOVE delete by copying into Trash, which may briefly double the usage.
+    if target.special_use == i32::from(SpecialUse::Trash)
+        && target_id != command.mailbox
+        && commit.shard.level() >= levels::TRASH_MARGIN
+    {
+        account.quota_octets = account.quota_octets.saturating_mul(2);
+        account.quota_messages = account.quota_messages.saturating_mul(2);
+    }
+    if !moves && !account.has_room(octets, messages.len() as u64) {
         return Err(refuse(RefusalKind::OverQuota, "the account is over quota"));
     }
     if moves {

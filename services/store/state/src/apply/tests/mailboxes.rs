@@ -593,6 +593,24 @@ fn append_files_once_and_keeps_to_the_quota() {
 }
 
 #[test]
+fn a_copy_into_trash_may_use_twice_the_quota_from_level_9() {
+    let mut bench = Bench::new();
+    bench.fill(12);
+    let copy = |target| transfer(TransferMode::Copy, vec![range(1, 1)], target);
+    assert_eq!(bench.refused(copy("Trash")), RefusalKind::OverQuota);
+    let raise = postino_proto::store::v1::RaiseLevelCommand { level: 9 };
+    bench.done(Kind::RaiseLevel(raise));
+    assert_eq!(bench.refused(copy("Drafts")), RefusalKind::OverQuota);
+    let size = bench.messages(1, bench.named(1, "INBOX").unwrap())[0]
+        .1
+        .size;
+    while bench.account(1).unwrap().octets + size <= 2000 {
+        assert_eq!(pairs(bench.apply(copy("Trash"))).len(), 1);
+    }
+    assert_eq!(bench.refused(copy("Trash")), RefusalKind::OverQuota);
+}
+
+#[test]
 fn append_all_does_everything_or_nothing() {
     let mut bench = Bench::new();
     let raise = postino_proto::store::v1::RaiseLevelCommand { level: 8 };
