@@ -238,8 +238,8 @@ impl MailAccount {
         Ok(self.store.mailbox_state(request).await?)
     }
 
-    /// Takes the `\Recent` messages of a mailbox below a UID.
-    pub(crate) async fn claim_recent(&self, mailbox: u64, below: u32) -> Answer<()> {
+    /// Takes the `\Recent` messages of a mailbox below a UID. Returns the first UID that was not taken before.
+    pub(crate) async fn claim_recent(&self, mailbox: u64, below: u32) -> Answer<u32> {
         let request = v1::OpenMailboxRequest {
             account: Some(self.account()),
             which: Some(open_mailbox_request::Which::Mailbox(mailbox)),
@@ -247,8 +247,7 @@ impl MailAccount {
             claim_recent_below: below,
             find_unseen: false,
         };
-        self.store.open_mailbox(request).await?;
-        Ok(())
+        Ok(self.store.open_mailbox(request).await?.first_recent)
     }
 
     pub(crate) async fn list_uids(&self, mailbox: u64) -> Answer<ListUidsResponse> {

@@ -94,11 +94,11 @@ impl AccountWatch {
     }
 
     /// Records that a read-write session was told of the messages up to `last`. They are `\Recent` in no
-    /// later session of this process.
-    pub(crate) fn claim_recent(&self, mailbox: u64, last: u32) {
+    /// other session of this process. Returns the first UID that no session had claimed.
+    pub(crate) fn claim_recent(&self, mailbox: u64, last: u32) -> u32 {
         let mut claimed = lock(&self.follower.claimed);
         let known = claimed.entry(mailbox).or_default();
-        *known = last.max(*known);
+        std::mem::replace(known, last.max(*known)).saturating_add(1)
     }
 
     /// The first UID after those of [`Self::claim_recent`].

@@ -2,13 +2,13 @@
 
 use postino_imap::request::EventKind;
 use postino_imap::response::{self, Condition, FetchWriter, ResponseCode, Vanished};
-use postino_imap::state::Access;
 use postino_imap::{Changes, Expunges, UidRuns, Update};
 use postino_types::ModSeq;
 use roaring::RoaringBitmap;
 
 use super::failure::Failure;
 use super::link::{Closed, Link};
+use super::recent::{self, Claim};
 use super::session::{CondStore, Selected, Session, Stage};
 use crate::cache::{Delta, Messages, Row, Want, runs};
 use crate::watch::News;
@@ -43,7 +43,7 @@ pub(super) async fn tell_news(session: &mut Session, expunges: Expunges) -> Resu
     match news {
         // Older flags must not follow those that a command has shown.
         News::Changes(delta) if delta.highest >= selected.shown => {
-            Box::pin(tell(session, &delta, expunges)).await?;
+            Box::pin(tell(session, &delta, expunges, Claim::InProcess)).await?;
         }
         News::None if selected.shown <= known => {
             if expunges == Expunges::Tell && selected.view.holds_expunges() {
@@ -59,20 +59,36 @@ pub(super) async fn tell_news(session: &mut Session, expunges: Expunges) -> Resu
 
 /// Reads all changes since the view's mod-sequence from the store, and tells them.
 pub(super) async fn synchronise(session: &mut Session, expunges: Expunges) -> Result<(), Failure> {
+    read_changes(session, expunges, Claim::InProcess).await
+}
+
+/// [`catch_up`] for NOOP: no session of any process sees the new messages as `\Recent` after this one.
+pub(super) async fn poll(session: &mut Session) -> Result<(), Failure> {
+    match read_changes(session, Expunges::Tell, Claim::InStore).await {
+        Ok(()) | Err(Failure::Store(_)) => Ok(()),
+        Err(failure) => Err(failure),
+    }
+}
+
+async fn read_changes(
+    session: &mut Session,
+    expunges: Expunges,
+    claim: Claim,
+) -> Result<(), Failure> {
     // Boxed, so that a waiting session does not hold room for it.
     Box::pin(async move {
         let heard = session.user()?.watch.heard();
         let selected = session.selected()?;
         let since = selected.view.mod_seq().get();
         let delta = selected.cache.changes(since).await?;
-        tell(session, &delta, expunges).await?;
+        tell(session, &delta, expunges, claim).await?;
         session.selected()?.heard = heard;
         Ok(())
     })
     .await
 }
 
-/// The same for commands that have done what they were asked, or that always succeed: they do not fail
+/// [`synchronise`] for commands that have done what they were asked, or that always succeed: they do not fail
 /// for what cannot be read now. It is told later.
 pub(super) async fn catch_up(session: &mut Session, expunges: Expunges) -> Result<(), Failure> {
     match synchronise(session, expunges).await {
@@ -82,7 +98,12 @@ pub(super) async fn catch_up(session: &mut Session, expunges: Expunges) -> Resul
 }
 
 /// Tells a delta that continues the view. If it fails, the view keeps its mod-sequence.
-async fn tell(session: &mut Session, delta: &Delta, expunges: Expunges) -> Result<(), Failure> {
+async fn tell(
+    session: &mut Session,
+    delta: &Delta,
+    expunges: Expunges,
+    claim: Claim,
+) -> Result<(), Failure> {
     if delta.gone {
         return Err(Failure::Bye(None, "the selected mailbox no longer exists"));
     }
@@ -94,6 +115,9 @@ async fn tell(session: &mut Session, delta: &Delta, expunges: Expunges) -> Resul
     let known = &delta.changed - &arrived;
     if expunges == Expunges::Tell {
         tell_expunges(session).await?;
+    }
+    if let Some(last) = arrived.max() {
+        recent::take_arrivals(session, last, claim).await;
     }
     tell_arrivals(session, &arrived);
     let since = session.selected()?.view.mod_seq().get();
@@ -223,7 +247,7 @@ pub(super) async fn put_vanished(
 }
 
 fn tell_arrivals(session: &mut Session, uids: &RoaringBitmap) {
-    let (Stage::Selected(user, selected), Some(last)) = (&mut session.stage, uids.max()) else {
+    let (Stage::Selected(_, selected), Some(last)) = (&mut session.stage, uids.max()) else {
         return;
     };
     let recent = selected.view.recent();
@@ -231,9 +255,6 @@ fn tell_arrivals(session: &mut Session, uids: &RoaringBitmap) {
     selected.last_uid = last;
     if let Some(events) = &mut session.events {
         events.arrived(uids.min());
-    }
-    if selected.access == Access::ReadWrite {
-        user.watch.claim_recent(selected.mailbox, last);
     }
     response::put_exists(session.link.out(), selected.view.exists());
     if selected.view.recent() > recent && !session.enabled.rev2 {

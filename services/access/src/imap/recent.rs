@@ -1,20 +1,47 @@
 //! `\Recent`: only the first session that is told of a message sees it so (RFC 3501 section 2.3.2).
 //!
-//! SELECT takes the messages that are there. Those that come while the mailbox is selected are taken
-//! when the session leaves it, and not one by one: that would be a write to the store for each push.
+//! SELECT and NOOP take the messages that they report, in the store. Those that IDLE or another command
+//! reports are taken there when the session leaves the mailbox: otherwise each push would cost a commit.
 //! Until then only this process knows that they are taken: see `AccountWatch::claim_recent`.
-//! While two sessions have a mailbox selected, it is open which of them sees a message as `\Recent`.
 
 use std::time::Duration;
 
 use postino_imap::state::Access;
 use tokio::time::timeout;
 
-use super::session::Selected;
+use super::session::{Selected, Session, Stage};
 use crate::account::MailAccount;
 
 /// How long a client waits for it at most that the messages it was told of are taken.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Where a session records that it was told of new messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Claim {
+    InProcess,
+    InStore,
+}
+
+/// Decides which of the new messages up to `last` are `\Recent` in this session. Call it before they
+/// are added to the view.
+pub(super) async fn take_arrivals(session: &mut Session, last: u32, place: Claim) {
+    let Stage::Selected(user, selected) = &mut session.stage else {
+        return;
+    };
+    let mut first = match selected.access {
+        Access::ReadWrite => user.watch.claim_recent(selected.mailbox, last),
+        Access::ReadOnly => user.watch.first_unclaimed(selected.mailbox),
+    };
+    let takes_some = selected.access == Access::ReadWrite && first <= last;
+    if takes_some && place == Claim::InStore && !session.enabled.rev2 {
+        let below = last.saturating_add(1);
+        if let Some(unclaimed) = claim(user.store.clone(), selected.mailbox, below).await {
+            first = first.max(unclaimed);
+            selected.claimed_below = below;
+        }
+    }
+    selected.view.not_recent_below(first);
+}
 
 /// Where the messages end that a session was told of since SELECT, if it has to take some.
 pub(super) fn unclaimed(selected: &Selected) -> Option<u32> {
@@ -25,11 +52,12 @@ pub(super) fn unclaimed(selected: &Selected) -> Option<u32> {
 }
 
 /// Takes the messages below a UID. If that fails they stay `\Recent`, as the RFC wants where it
-/// cannot be known who was told.
-pub(super) async fn claim(store: MailAccount, mailbox: u64, below: u32) {
+/// cannot be known who was told. Returns the first UID that was not taken before.
+pub(super) async fn claim(store: MailAccount, mailbox: u64, below: u32) -> Option<u32> {
     match timeout(PATIENCE, store.claim_recent(mailbox, below)).await {
-        Ok(Ok(())) => {}
+        Ok(Ok(first)) => return Some(first),
         Ok(Err(error)) => tracing::debug!(%error, "messages stay recent"),
         Err(_) => tracing::debug!("messages stay recent: no answer in time"),
     }
+    None
 }

@@ -103,6 +103,8 @@ pub struct View {
     held: UidRuns,
     /// From here on a message is `\Recent` in this session.
     first_recent: u32,
+    /// The exceptions, ascending: another session was told of these first.
+    not_recent: Vec<RangeInclusive<u32>>,
     mod_seq: ModSeq,
 }
 
@@ -114,8 +116,26 @@ impl View {
             uids,
             held: UidRuns::default(),
             first_recent,
+            not_recent: Vec::new(),
             mod_seq,
         }
+    }
+
+    /// Says that the messages that arrive next are not `\Recent` here if their UID is below `end`.
+    pub fn not_recent_below(&mut self, end: u32) {
+        let known = self.not_recent.last().map(|range| *range.end());
+        let last = self.uids.last().max(known).unwrap_or(0);
+        let start = last.saturating_add(1).max(self.first_recent);
+        if start >= end {
+            return;
+        }
+        if self.recent() == 0 {
+            self.first_recent = end;
+            return self.not_recent.clear();
+        }
+        let joined = self.not_recent.pop_if(|range| *range.end() == last);
+        let start = joined.map_or(start, |range| *range.start());
+        self.not_recent.push(start..=end - 1);
     }
 
     /// The mod-sequence up to which the view knows the mailbox: changes are asked from here.
@@ -130,12 +150,20 @@ impl View {
 
     /// How many of them are `\Recent`.
     pub fn recent(&self) -> u32 {
-        self.uids.count_from(self.first_recent)
+        let from = |uid| self.uids.count_from(uid);
+        let within = |range: &RangeInclusive<u32>| from(*range.start()) - from(*range.end() + 1);
+        from(self.first_recent) - self.not_recent.iter().map(within).sum::<u32>()
     }
 
     /// Whether a message is `\Recent` here.
     pub fn is_recent(&self, uid: Uid) -> Recent {
-        match uid.get() >= self.first_recent {
+        let uid = uid.get();
+        let next = self.not_recent.partition_point(|range| *range.end() < uid);
+        let is_taken = self
+            .not_recent
+            .get(next)
+            .is_some_and(|range| range.contains(&uid));
+        match uid >= self.first_recent && !is_taken {
             true => Recent::Yes,
             false => Recent::No,
         }

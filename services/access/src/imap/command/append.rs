@@ -97,7 +97,14 @@ async fn receive(
                 if urls > session.server.config.max_arguments {
                     return Err(Failure::no(ResponseCode::Limit, "too many URLs"));
                 }
-                catenate::copy(session, &url, message, transfer).await?;
+                if let Err(failure) = catenate::copy(session, &url, message, transfer).await {
+                    // RFC 9051 section 6.3.12: a missing mailbox must be reported as TRYCREATE.
+                    let opened = session.store()?.open_mailbox(target, Purpose::Status).await;
+                    return Err(match opened {
+                        Err(StoreError::NotFound) => try_create(StoreError::NotFound),
+                        _ => failure,
+                    });
+                }
             }
             (AppendStep::MessageEnd, current) => {
                 if let Some(message) = current.take() {

@@ -66,16 +66,20 @@ pub(in crate::imap) async fn put(
 
 /// How many messages no session has seen yet. Calls the store only if the mailbox has gaps.
 async fn recent(session: &mut Session, state: &MailboxState) -> Result<u32, Failure> {
-    if state.exists == 0 || !(1..state.uid_next).contains(&state.first_recent) {
+    let first = match state.first_recent {
+        0 => 0,
+        first => first.max(session.user()?.watch.first_unclaimed(state.mailbox)),
+    };
+    if state.exists == 0 || !(1..state.uid_next).contains(&first) {
         return Ok(0);
     }
-    if state.first_recent == 1 {
+    if first == 1 {
         return Ok(state.exists);
     }
     if state.exists == state.uid_next - 1 {
-        return Ok(state.uid_next - state.first_recent);
+        return Ok(state.uid_next - first);
     }
     let uids = session.store()?.list_uids(state.mailbox).await?;
     let runs = UidRuns::from_ranges(sets::from_ranges(&uids.uids));
-    Ok(runs.count_from(state.first_recent))
+    Ok(runs.count_from(first))
 }

@@ -35,6 +35,17 @@ fn held_expunges_keep_the_numbers_until_they_are_told() {
 }
 
 #[test]
+fn arrivals_that_another_session_took_are_not_recent() {
+    let mut subject = view(&[1], 2);
+    for (number, is_taken) in [(2, true), (3, false), (4, true), (6, true), (7, false)] {
+        subject.not_recent_below(if is_taken { number + 1 } else { 1 });
+        subject.append([number..=number]);
+    }
+    let recent = (1..=7).filter(|n| subject.is_recent(uid(*n)) == Recent::Yes);
+    assert_eq!((recent.collect(), subject.recent()), (vec![3, 7], 2));
+}
+
+#[test]
 fn arrivals_are_recent_and_flags_pass_through() {
     let mut subject = view(&[1, 2], 3);
     assert_eq!(subject.recent(), 0);
