@@ -4,7 +4,7 @@
 //! envelope sender and the From field are both in a domain of ours (RFC 7489 section 3.1.2).
 
 use postino_proto::store::v1::LookupRequest;
-use postino_types::Reply;
+use postino_types::{Domain, Reply, ReversePath};
 
 use super::{Session, unavailable};
 use crate::checks::DmarcFailure;
@@ -30,6 +30,27 @@ impl Session {
             }
         }
         Ok(None)
+    }
+
+    /// Whether a message with this reverse-path would be taken for one that `author` has authorised: the
+    /// domain is ours, is below one of ours, or aligns with the reverse-path.
+    pub(super) async fn vouches_for(
+        &self,
+        sender: &ReversePath,
+        author: &Domain,
+    ) -> Result<bool, Reply> {
+        let (hostname, author) = (&self.server.surroundings.hostname, author.as_str());
+        let identity = sender.address().map_or(hostname, |sender| sender.domain());
+        let mut domains = linking_domains(author, author);
+        domains.extend(linking_domains(identity.as_str(), author));
+        domains.push(author);
+        domains.dedup();
+        for domain in domains {
+            if self.is_ours(domain).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Whether a domain is hosted here or is our hostname. A relay domain is neither.

@@ -8,6 +8,9 @@ use super::mail::Transaction;
 use crate::config::FromCheck;
 use crate::server::Port;
 
+/// Limits the lookups for the authors of a redirected message.
+const MAX_REDIRECTED_AUTHORS: usize = 8;
+
 impl Session {
     /// Whether the `From:` of a submitted letter is the user's, unless any may be there
     /// (RFC 6409 section 6.1).
@@ -28,15 +31,38 @@ impl Session {
             // What is not looked at may be anybody's.
             return Err(not_yours());
         }
+        let sender = &transaction.reverse_path;
+        let is_own = async |address: &EmailAddress| -> Result<bool, Reply> {
+            Ok(is_sender(sender, address) || self.owns(user.account, address).await?)
+        };
+        let mut foreign = Vec::new();
         for field in structure.fields().filter(|field| field.is("From")) {
             for address in from_addresses(&field.unfolded()) {
                 // What is no address to us may still look like somebody's to a reader.
                 let address: EmailAddress = address.parse().map_err(|_| not_yours())?;
-                if !is_sender(&transaction.reverse_path, &address)
-                    && !self.owns(user.account, &address).await?
-                {
+                if !is_own(&address).await? {
+                    foreign.push(address);
+                }
+                if foreign.len() > MAX_REDIRECTED_AUTHORS {
                     return Err(not_yours());
                 }
+            }
+        }
+        if foreign.is_empty() {
+            return Ok(());
+        }
+        // RFC 5322 section 3.6.6: a redirected message keeps its author. The newest Resent-From is first.
+        let resent = structure.fields().find(|field| field.is("Resent-From"));
+        let resenders = resent.map(|field| from_addresses(&field.unfolded()));
+        let [resender] = &resenders.unwrap_or_default()[..] else {
+            return Err(not_yours());
+        };
+        if !is_own(&resender.parse().map_err(|_| not_yours())?).await? {
+            return Err(not_yours());
+        }
+        for author in foreign {
+            if self.vouches_for(sender, author.domain()).await? {
+                return Err(not_yours());
             }
         }
         Ok(())
