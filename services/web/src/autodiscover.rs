@@ -1,9 +1,10 @@
 //! Outlook's autodiscover in plain XML ("POX", MS-OXDSCLI).
 
-use postino_types::EmailAddress;
+use postino_types::{Domain, EmailAddress};
 use quick_xml::Reader;
 use quick_xml::escape::{escape, unescape};
 use quick_xml::events::Event;
+use serde_json::{Value, json};
 
 use crate::site::{IMAPS, POP3S, SUBMISSIONS, Site};
 
@@ -28,6 +29,11 @@ pub(crate) fn address(request: &[u8]) -> Result<EmailAddress, Refusal> {
         return Err(Refusal::Schema);
     }
     let address = element(text, "EMailAddress")?.ok_or(Refusal::Invalid)?;
+    parse_address(&address)
+}
+
+/// An address that an XML answer can repeat.
+pub(crate) fn parse_address(address: &str) -> Result<EmailAddress, Refusal> {
     // XML cannot carry these, even escaped.
     if address.contains(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}')) {
         return Err(Refusal::Invalid);
@@ -85,6 +91,20 @@ pub(crate) fn settings(site: &Site, address: &EmailAddress) -> String {
 {protocols}    </Account>
   </Response>"#
     ))
+}
+
+/// The answer of "Autodiscover V2", which only says where a protocol is served. Outlook asks it first.
+pub(crate) fn location(domain: &Domain, protocol: &str) -> Result<Value, Value> {
+    match protocol.eq_ignore_ascii_case("AutodiscoverV1") {
+        true => Ok(json!({
+            "Protocol": "AutodiscoverV1",
+            "Url": format!("https://autodiscover.{domain}/autodiscover/autodiscover.xml"),
+        })),
+        false => Err(json!({
+            "ErrorCode": "InvalidProtocol",
+            "ErrorMessage": "The only supported protocol is AutodiscoverV1.",
+        })),
+    }
 }
 
 /// The error document for a refusal.

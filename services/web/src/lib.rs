@@ -11,6 +11,7 @@ mod config;
 mod gate;
 mod listener;
 mod metrics;
+mod mobileconfig;
 mod mta_sts;
 mod responses;
 mod routes;

@@ -13,10 +13,12 @@ use postino_types::Domain;
 use postino_web_login::read_body;
 
 use crate::site::Site;
-use crate::{acme, autoconfig, autodiscover};
+use crate::{acme, autoconfig, autodiscover, mobileconfig};
 
 /// The largest request body, in bytes.
 const BODY: usize = 16 << 10;
+const LOCATOR: &str = "/autodiscover/autodiscover.json";
+const APPLE: &str = "/mail/apple.mobileconfig";
 const XML: &str = "text/xml; charset=utf-8";
 
 /// What the handlers share.
@@ -57,6 +59,9 @@ pub(crate) fn router(files: Files) -> Router {
         .route("/autodiscover/autodiscover.xml", post(outlook))
         .route("/Autodiscover/Autodiscover.xml", post(outlook))
         .route("/AutoDiscover/AutoDiscover.xml", post(outlook))
+        .route(LOCATOR, get(locate))
+        .route(&format!("{LOCATOR}/v1.0/{{address}}"), get(locate))
+        .route(APPLE, get(apple))
         .route("/.well-known/acme-challenge/{token}", get(challenge))
         .with_state(Arc::new(files))
 }
@@ -94,6 +99,8 @@ pub(crate) fn kind(method: &Method, path: &str) -> Kind {
         "/api/session" if method == Method::POST => Kind::Public("login"),
         _ if path.starts_with("/api/admin/") => Kind::Application("console"),
         _ if path.starts_with("/api/") => Kind::Application("account"),
+        APPLE => Kind::Public("autoconfig"),
+        _ if path.starts_with(LOCATOR) => Kind::Public("autodiscover"),
         _ if path.ends_with("/mail/config-v1.1.xml") => Kind::Public("autoconfig"),
         _ if path.eq_ignore_ascii_case("/autodiscover/autodiscover.xml") => {
             Kind::Public("autodiscover")
@@ -109,6 +116,18 @@ impl Files {
         let domain: Domain = name.parse().map_err(|_| NOT_FOUND)?;
         let found = self.directory.catch_all(&domain).await?;
         found.domain_is_local.then_some(domain).ok_or(NOT_FOUND)
+    }
+
+    /// The hosted domain of an address, or else of the Host header.
+    async fn asked(&self, address: Option<&str>, headers: &HeaderMap) -> Result<Domain, Failure> {
+        if let Some((_, domain)) = address.and_then(|address| address.rsplit_once('@')) {
+            return self.hosted(domain).await;
+        }
+        let host = host(headers)?;
+        let domain = host
+            .strip_prefix("autoconfig.")
+            .or(host.strip_prefix("autodiscover."));
+        self.hosted(domain.unwrap_or(&host)).await
     }
 }
 
@@ -134,22 +153,43 @@ async fn policy(State(files): State<Arc<Files>>, headers: HeaderMap) -> Answer {
     Ok(file("text/plain", files.site.policy.text.clone()))
 }
 
+/// A parameter of the query. Clients differ in the case of its name.
+fn parameter(uri: &Uri, name: &str) -> Option<String> {
+    let mut query = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+    let (_, value) = query.find(|(key, _)| key.eq_ignore_ascii_case(name))?;
+    Some(value.into_owned())
+}
+
 async fn thunderbird(State(files): State<Arc<Files>>, uri: Uri, headers: HeaderMap) -> Answer {
-    let query = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
-    let address = query.into_owned().find(|(key, _)| key == "emailaddress");
-    let domain = match address
-        .as_ref()
-        .and_then(|(_, address)| address.rsplit_once('@'))
-    {
-        Some((_, domain)) => files.hosted(domain).await?,
-        None => {
-            let host = host(&headers)?;
-            files
-                .hosted(host.strip_prefix("autoconfig.").unwrap_or(&host))
-                .await?
-        }
-    };
+    let address = parameter(&uri, "emailaddress");
+    let domain = files.asked(address.as_deref(), &headers).await?;
     Ok(file(XML, autoconfig::file(&files.site, &domain)))
+}
+
+async fn apple(State(files): State<Arc<Files>>, uri: Uri, headers: HeaderMap) -> Answer {
+    let address = parameter(&uri, "emailaddress");
+    let domain = files.asked(address.as_deref(), &headers).await?;
+    let address = address.as_deref().map(autodiscover::parse_address);
+    let invalid = Failure(StatusCode::BAD_REQUEST, "The address is not valid.\n");
+    let address = address.transpose().map_err(|_| invalid)?;
+    let profile = mobileconfig::profile(&files.site, &domain, address.as_ref());
+    Ok(file(mobileconfig::CONTENT_TYPE, profile))
+}
+
+async fn locate(
+    State(files): State<Arc<Files>>,
+    address: Option<Path<String>>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Answer {
+    let address = address.map(|path| path.0).or(parameter(&uri, "Email"));
+    let domain = files.asked(address.as_deref(), &headers).await?;
+    let protocol = parameter(&uri, "Protocol").unwrap_or_default();
+    let (status, answer) = match autodiscover::location(&domain, &protocol) {
+        Ok(location) => (StatusCode::OK, location),
+        Err(error) => (StatusCode::BAD_REQUEST, error),
+    };
+    Ok((status, file("application/json", answer.to_string())).into_response())
 }
 
 async fn outlook(State(files): State<Arc<Files>>, request: Body) -> Answer {

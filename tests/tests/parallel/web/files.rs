@@ -106,6 +106,50 @@ async fn mail_clients_get_settings_for_hosted_domains_only() -> Result<()> {
 }
 
 #[tokio::test]
+async fn outlook_and_apple_mail_find_their_settings() -> Result<()> {
+    let postino = Postino::builder().arguments(HOSTNAME).start().await?;
+    let get = async |path: &str| ask(&postino, "autoconfig.example.org", path, &[]).await;
+    let locator = "/autodiscover/autodiscover.json";
+    let url = format!("https://autodiscover.example.org{AUTODISCOVER}");
+    for query in [
+        "?Email=nobody%40example.org&Protocol=AutodiscoverV1",
+        "/v1.0/alice@example.org?protocol=autodiscoverv1&RedirectCount=1",
+    ] {
+        let (status, answer) = get(&format!("{locator}{query}")).await?;
+        let expected = json!({"Protocol": "AutodiscoverV1", "Url": url});
+        assert_eq!((status, serde_json::from_str(&answer)?), (200, expected));
+    }
+    let (status, error) = get(&format!("{locator}?Protocol=ActiveSync")).await?;
+    assert!(
+        status == 400 && error.contains("InvalidProtocol"),
+        "{error}"
+    );
+    assert_eq!(get(&format!("{locator}/v1.0/a@other.test")).await?.0, 404);
+
+    let script = "import plistlib, sys, uuid\n\
+        profile = plistlib.loads(sys.argv[1].encode()); [mail] = profile['PayloadContent']\n\
+        assert uuid.UUID(profile['PayloadUUID']) != uuid.UUID(mail['PayloadUUID'])\n\
+        keys = 'Username', 'HostName', 'PortNumber', 'UseSSL'\n\
+        print(*(mail.get(way + 'MailServer' + key) for way in ('Incoming', 'Outgoing') for key in keys))";
+    let apple = "/mail/apple.mobileconfig";
+    for (query, user) in [
+        ("", "None"),
+        ("?emailaddress=a%26b@example.org", "a&b@example.org"),
+    ] {
+        let (_, profile) = get(&format!("{apple}{query}")).await?;
+        let expected = format!("{user} mail.example.org 993 True {user} mail.example.org 465 True");
+        assert_eq!(python(script, &[&profile]).await?.trim(), expected);
+    }
+    for (address, status) in [("a@other.test", 404), ("%3C@example.org", 400)] {
+        assert_eq!(
+            get(&format!("{apple}?emailaddress={address}")).await?.0,
+            status
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn the_txt_record_changes_with_the_policy() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let config = directory.path().join("postino.toml");
