@@ -61,6 +61,6 @@ pub mod raft {
         Applied, ApplyHalt, BodyRef, CommittedCommand, CommittedEntry, CounterSnapshot, Counters,
         Exchange, Exchanged, Group, GroupStatus, Leadership, Machine, MemberProgress,
         MembershipError, NodeAddress, Progress, Proposal, ProposeError, RaftError, RaftNode,
-        RaftService, RaftSettings, ReadError,
+        RaftService, RaftSettings, ReadError, quiet_log_filter,
     };
 }

@@ -69,7 +69,9 @@ impl Process {
 
     /// Starts logs, binds every port, and makes the clients; nothing is served yet.
     pub(crate) async fn prepare(mut config: Config, roles: Vec<Role>) -> Result<Self> {
-        let telemetry = postino_telemetry::init(&roles, &config.telemetry)?;
+        let mut telemetry = config.telemetry.clone();
+        telemetry.log = postino_store::raft::quiet_log_filter(&telemetry.log);
+        let telemetry = postino_telemetry::init(&roles, &telemetry)?;
         descriptors::raise_limit();
         let hostname = config.name()?;
         let grpc_tls = MutualTls::load(&config.grpc.tls)?;

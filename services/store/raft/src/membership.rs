@@ -15,6 +15,7 @@ use super::NodeAddress;
 use super::address::AddressBook;
 use super::error::MembershipError;
 use super::group::Group;
+use super::logging::read_state;
 use super::release::Place;
 use super::types::{Config, Raft, StoredMembership};
 
@@ -103,11 +104,11 @@ impl Group {
     pub async fn without(&self, node: NodeId) -> Result<Option<Place>, MembershipError> {
         self.confirm_leader().await?;
         // The replica itself: its metrics may be older than that.
-        let asked = self.raft().with_raft_state(move |state| {
+        let asked = read_state(self.raft(), move |state| {
             let members = &state.membership_state;
             without(members.effective(), members.committed(), node.get())
         });
-        asked.await.map_err(|_| MembershipError::Stopped)
+        asked.await.ok_or(MembershipError::Stopped)
     }
 
     /// A node that has ended its replica will begin anew, with nothing: everything is to be sent to it

@@ -22,6 +22,7 @@ use super::error::RaftError;
 use super::group::{Group, Parts};
 use super::halt::{Cure, Halted};
 use super::log::LogStore;
+use super::logging::read_state;
 use super::machine::Machine;
 use super::network::{Factory, Network, Prober};
 use super::purge::Purger;
@@ -417,7 +418,7 @@ pub(super) async fn sweep(db: Db, closed: CancellationToken) {
 
 /// Asks the replica itself: right after its start, its metrics know of no members yet.
 async fn is_only_voter(raft: &Raft, id: u64) -> bool {
-    let asked = raft.with_raft_state(move |state| {
+    let asked = read_state(raft, move |state| {
         let membership = state.membership_state.effective();
         membership.voter_ids().eq([id])
     });

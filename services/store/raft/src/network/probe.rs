@@ -20,6 +20,7 @@ use postino_types::{NodeId, ShardId};
 use super::Network;
 use super::service::refused;
 use crate::group::Group;
+use crate::logging::read_state;
 use crate::types::{Config, Raft};
 use crate::{codec, rows};
 
@@ -41,11 +42,11 @@ impl Prober {
     pub(crate) async fn confirm(&self, raft: &Raft) -> Option<Linearizer<Config>> {
         // Only its read index is used. The probes, not the lease, prove the leadership.
         let linearizer = raft.get_read_linearizer(ReadPolicy::LeaseRead).await.ok()?;
-        let state = raft.with_raft_state(|state| {
+        let state = read_state(raft, |state| {
             let membership = Arc::clone(state.membership_state.effective());
             (codec::vote_out(state.vote_ref()), membership)
         });
-        let (vote, membership) = state.await.ok()?;
+        let (vote, membership) = state.await?;
         let me = self.network.node.get();
         let term = linearizer.read_log_id().log_id().leader_id.term;
         if (vote.term, vote.node_id, vote.committed) != (term, me, true) {
