@@ -61,6 +61,8 @@ pods=(
 command -v containerd >/dev/null || pods+=(containerd runc)
 # The last for promtool, which checks the chart's alerts.
 unpacked=(exim4-daemon-light opensmtpd prometheus)
+# Callers of sendmail. Installed, they would use the machine's own.
+unpacked+=(cron bsd-mailx liblockfile1 libbsd0)
 servers=${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}
 
 case ${1:-} in

@@ -105,6 +105,13 @@ pub(crate) enum Command {
     },
     /// Create or update the domains, accounts and aliases that a TOML file declares; deletes nothing.
     Apply(ApplyArgs),
+    /// Submit the message on standard input, as the sendmail command does for cron and PHP.
+    #[command(after_help = postino_sendmail::FLAGS)]
+    Sendmail {
+        /// The flags below, then the recipients.
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Inspect and control the delivery queue.
     Queue {
         #[command(subcommand)]

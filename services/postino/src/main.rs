@@ -25,7 +25,12 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Exit codes: 0 done, 1 refused; 2, for what is not understood, is clap's.
 fn main() -> ExitCode {
-    let cli = Cli::parse();
+    // sendmail's flags predate the conventions that clap follows.
+    let line: Vec<_> = std::env::args_os().collect();
+    if let Some(code) = postino_sendmail::run_if_named(&line) {
+        return code;
+    }
+    let cli = Cli::parse_from(line);
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -54,6 +59,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             cli::completion::print(shell);
             return Ok(());
         }
+        Command::Sendmail { .. } => unreachable!("main runs sendmail before clap"),
         Command::Man { directory } => return told(false, None, cli::man::write(&directory)),
         Command::Config { action, json } => {
             return told(json, Some(config::NEXT_STEP), config::run(action, json));
