@@ -12,6 +12,7 @@ pub mod maildir;
 pub mod mbox;
 pub mod metadata;
 pub mod read;
+pub mod roles;
 pub mod uidlist;
 
 use postino_types::FlagSet;

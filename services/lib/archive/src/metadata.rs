@@ -98,9 +98,9 @@ pub(crate) fn of_mbox(header: &[u8], is_dovecot: bool) -> (Metadata, Vec<u8>) {
         .take(2)
         .find(|field| field.is("X-Gmail-Labels"));
     metadata.labels = labels.filter(|_| !is_dovecot).map(|field| field.decoded());
-    // Thunderbird and Takeout have their own fields for flags, so `X-Status` there is the sender's.
-    let is_thunderbird = !is_dovecot && rest.len() < header.len();
-    if !is_thunderbird && metadata.labels.is_none() {
+    // Thunderbird, Takeout and readpst have their own fields for flags, so `X-Status` there is the sender's.
+    let has_flags = !is_dovecot && (rest.len() < header.len() || is_readpst(header));
+    if !has_flags && metadata.labels.is_none() {
         for field in fields(header) {
             metadata.add_flags(&field, separators);
         }
@@ -116,6 +116,11 @@ pub(crate) fn of_mbox(header: &[u8], is_dovecot: bool) -> (Metadata, Vec<u8>) {
 /// The metadata of a message that has a file of its own, and its header without Thunderbird's fields.
 pub(crate) fn of_file(header: &[u8]) -> (Metadata, Vec<u8>) {
     let mut metadata = dated(header);
+    if is_readpst(header)
+        && let Some(status) = first_field(header, "Status")
+    {
+        metadata.add_flags(&status, &[]);
+    }
     // Only at most X-Account-Key and X-UIDL precede Thunderbird's own. A sender's field must not mark a
     // message as deleted.
     let mut own =
@@ -128,6 +133,12 @@ pub(crate) fn of_file(header: &[u8]) -> (Metadata, Vec<u8>) {
     }
     metadata.add_mozilla(header);
     (metadata, without(header, &MOZILLA))
+}
+
+/// Whether readpst wrote this header. It puts every body in a multipart with its own boundary.
+pub(crate) fn is_readpst(header: &[u8]) -> bool {
+    fields(header)
+        .any(|field| field.is("Content-Type") && text(&field).contains("boundary-LibPST-"))
 }
 
 /// Reads the flags that `mbox::Writer` puts first. What follows `Status` belongs to the message.

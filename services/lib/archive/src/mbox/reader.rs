@@ -76,12 +76,15 @@ impl<R: BufRead> Reader<R> {
         if is_first {
             self.start()?;
         }
-        let mut from = Vec::new();
-        if !self.take_line(&mut from)? {
+        let Some(from) = self.whole_line()? else {
             return Ok(None);
+        };
+        let mut received_ms = time_of(&from);
+        // A message that was copied from another mbox file may still have its old separator, quoted.
+        while self.at_quoted_separator()? {
+            let quoted = self.whole_line()?.unwrap_or_default();
+            received_ms = received_ms.or_else(|| time_of(&quoted));
         }
-        while self.inside_line && self.take_line(&mut Vec::new())? {}
-        let from = String::from_utf8_lossy(&from);
         let header = self.header()?;
         if is_first {
             self.timed = is_timed(&from);
@@ -109,7 +112,7 @@ impl<R: BufRead> Reader<R> {
             }
         }
         Ok(Some(Entry {
-            received_ms: time_of(&from),
+            received_ms,
             metadata,
         }))
     }
@@ -138,6 +141,21 @@ impl<R: BufRead> Reader<R> {
         self.inside_line = line.last().is_some_and(|last| *last != b'\n');
         self.input.consume(length);
         Ok(length > 0)
+    }
+
+    /// Consumes a line, and returns it or the first piece of a long one. `None` at the end of the file.
+    fn whole_line(&mut self) -> io::Result<Option<String>> {
+        let mut line = Vec::new();
+        if !self.take_line(&mut line)? {
+            return Ok(None);
+        }
+        while self.inside_line && self.take_line(&mut Vec::new())? {}
+        Ok(Some(String::from_utf8_lossy(&line).into_owned()))
+    }
+
+    fn at_quoted_separator(&mut self) -> io::Result<bool> {
+        let line = self.input.line(0)?;
+        Ok(unquoted(line).len() < line.len() && !is_field(line))
     }
 
     /// Reads the header up to its empty line.
@@ -223,7 +241,7 @@ impl<R: BufRead> Reader<R> {
         let next = match self.input.line(offset + length)? {
             next if next.is_empty() || is_empty_line(next) => Next::EmptyLine,
             // procmail quotes a second envelope line.
-            next if is_field(next) || next.starts_with(b">From ") => Next::Field,
+            next if is_field(next) || unquoted(next).len() < next.len() => Next::Field,
             _ => Next::Text,
         };
         let context = Context {

@@ -22,8 +22,10 @@ pub(super) const DBOX: &str = "Dovecot's sdbox and mdbox formats are not support
 const ENCRYPTED: &str = "encrypted by Dovecot's mail_crypt plugin; on the old server, write a decrypted \
     copy with `doveadm -o plugin/mail_crypt_save_version=0 backup -u USER maildir:DIRECTORY` and import \
     that directory";
-const OUTLOOK: &str = "Outlook's PST and OST formats are not supported; convert the file with `readpst` \
+const OUTLOOK: &str = "Outlook's PST and OST formats are not supported; convert the file with `readpst -r` \
     and import the result";
+pub(super) const CYRUS: &str = "a Cyrus mail spool; Cyrus keeps folder names and flags in its own \
+    databases, so copy the accounts from the running server with `postino migrate imap`";
 const UTF_16: &str =
     "the file is UTF-16 text; if it is mail, convert it with `iconv -f UTF-16 -t UTF-8`";
 const BARE_CR: &str = "its lines end with CR alone; convert it with `tr '\\r' '\\n'`";
@@ -37,6 +39,8 @@ pub(super) enum Content {
     Emlx,
     Zip,
     Tar,
+    /// vCard or iCalendar.
+    Groupware,
     /// Mail that cannot be read, with advice.
     Unsupported(&'static str),
     Unknown,
@@ -62,7 +66,16 @@ pub(super) fn identify(head: &[u8]) -> Content {
         _ if is_mail && has_bare_cr_lines(first) => Content::Unsupported(BARE_CR),
         // RFC 5322 section 4.5 allows a space before the colon of a From field.
         _ if text.starts_with(b"From ") && !is_field(text) => Content::Mbox,
+        _ if matches!(
+            first.trim_ascii(),
+            b"BEGIN:VCARD" | b"BEGIN:VCALENDAR" | b"BEGIN:VJOURNAL"
+        ) =>
+        {
+            Content::Groupware
+        }
         _ if is_message(text) => Content::Message,
+        // A message that was saved from an mbox file with its quoted separator.
+        _ if text.starts_with(b">From ") && is_message(rest) => Content::Message,
         _ if is_count(first) && is_message(rest) => Content::Emlx,
         _ => Content::Unknown,
     }

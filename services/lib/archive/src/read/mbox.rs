@@ -15,8 +15,9 @@ use crate::metadata::UidBase;
 use crate::uidlist;
 
 const PLACEHOLDER: &str = "the folder's internal placeholder message";
-const TRANSLATED: &str = "no English Gmail system label was found; labels in other languages become \
-    ordinary mailboxes, and all messages are marked as read";
+const TRANSLATED: &str = "no Gmail system label in a known language was found, so all labels became \
+    ordinary mailboxes and all messages are marked as read; set the Google account's language to English \
+    and export again";
 
 pub(super) fn read_file(run: &mut Run<'_>, source: &Source) -> io::Result<()> {
     let input = run.file(&source.path)?;
@@ -34,6 +35,7 @@ pub(super) fn read(
     let (path, mut reader) = (source.path.as_path(), Reader::new(input));
     let shown = run.plan.shown(path);
     let (mut expunged, mut has_system_label) = (0_u64, None);
+    let mut labels = labels::Labels::default();
     for number in 1_u64.. {
         let mut content = BufWriter::new(buffer());
         let stopped = |error| io::Error::other(format!("stopped at message {number}: {error}"));
@@ -77,7 +79,7 @@ pub(super) fn read(
         };
         match metadata.labels {
             Some(field) => {
-                let placed = labels::place(&field);
+                let placed = labels.place(&field);
                 *has_system_label.get_or_insert(false) |= placed.has_system_label;
                 place(run, source, message, placed)?;
             }

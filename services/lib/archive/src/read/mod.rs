@@ -7,10 +7,12 @@ mod compression;
 mod container;
 mod content;
 mod labels;
+mod languages;
 mod listing;
 mod maildir;
 mod mbox;
 mod names;
+mod outlook;
 mod run;
 mod single;
 #[cfg(test)]
@@ -135,6 +137,11 @@ impl Plan {
             Some(_) => 0,
             None => self.found.size,
         }
+    }
+
+    /// The mailboxes that files and directories are named for. Takeout's labels are not among them.
+    pub fn mailboxes(&self) -> impl Iterator<Item = &MailboxName> {
+        self.found.sources.iter().map(|source| &source.mailbox)
     }
 
     /// The subscribed mailboxes, if the source has a subscription file.

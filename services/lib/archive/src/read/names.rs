@@ -8,7 +8,7 @@ use postino_types::MailboxName;
 
 use crate::folder::{decode, is_taken};
 
-const COMPRESSED: [&str; 5] = [".gz", ".bz2", ".xz", ".zst", ".lz4"];
+pub(super) const COMPRESSED: [&str; 5] = [".gz", ".bz2", ".xz", ".zst", ".lz4"];
 
 /// The levels of a Maildir's name: Maildir++ (`.A.B`), a directory tree (`A/B`), or Thunderbird's
 /// (`A.sbd/B`).
@@ -69,7 +69,11 @@ pub(super) fn of_directory(relative: &Path) -> Vec<String> {
 /// The levels of each name in a subscription file of Dovecot or Courier. `separator` separates levels in
 /// the formats that do not use a tab.
 pub(super) fn of_subscriptions(text: &str, separator: char) -> Vec<Vec<String>> {
-    let (text, separator) = match text.strip_prefix("V\t2\n") {
+    let text = text.trim_start_matches('\u{feff}');
+    let version_2 = text
+        .strip_prefix("V\t2\n")
+        .or(text.strip_prefix("V\t2\r\n"));
+    let (text, separator) = match version_2 {
         Some(rest) => (rest, '\t'),
         None => (text, separator),
     };
@@ -120,7 +124,7 @@ pub(super) fn has_extension(path: &Path, extension: &str) -> bool {
 }
 
 /// Octets that are not UTF-8 are written as `=FC`, so that different names stay different.
-fn components(path: &Path) -> Vec<String> {
+pub(super) fn components(path: &Path) -> Vec<String> {
     let text = |name: &std::ffi::OsStr| {
         let mut text = String::new();
         for chunk in name.as_bytes().utf8_chunks() {

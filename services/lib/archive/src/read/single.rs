@@ -119,6 +119,10 @@ fn parse(run: &Run<'_>, path: &Path, out: &mut SpooledTempFile) -> io::Result<(M
         Content::Unsupported(advice) => return Err(io::Error::other(advice)),
         _ => return Err(io::Error::other("not a message")),
     };
+    let message = match message.starts_with(b">From ") && length.is_none() {
+        true => split_line(message).1,
+        false => message,
+    };
     let prefix = opened.head.len() - message.len();
     let mut file = opened.buffered();
     file.read_exact(&mut vec![0; prefix])?;
@@ -142,7 +146,8 @@ fn parse(run: &Run<'_>, path: &Path, out: &mut SpooledTempFile) -> io::Result<(M
         let plist = plist.trim_ascii();
         if !is_complete || !(plist.is_empty() || plist.starts_with(b"<")) {
             return Err(io::Error::other(
-                "the length in the first line of this .emlx file is wrong",
+                "the length in the first line of this .emlx file is wrong; if a transfer changed \
+                 its line ends, copy it again in binary mode",
             ));
         }
         add_plist(&mut metadata, &String::from_utf8_lossy(plist));

@@ -9,6 +9,8 @@ use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
 use super::*;
 
+mod foreign;
+
 const FROM: &str = "From a@x.test Tue Nov 14 22:13:20 2023\n";
 
 type Files<'a> = &'a [(&'a str, Vec<u8>)];

@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 use postino_types::MailboxName;
 
 use super::compression::{Budget, Opened};
-use super::content::{self, Content, DBOX};
-use super::{names, single};
+use super::content::{self, CYRUS, Content, DBOX};
+use super::{names, outlook, single};
 use crate::maildir::PARTS;
+use crate::roles::is_inbox_name;
 
 pub(super) const OUTSIDE: &str = "a symbolic link that is broken or leads out of the imported directory; \
     import its target separately";
@@ -24,9 +25,10 @@ const SUBSCRIPTIONS: [&str; 3] = ["subscriptions", ".subscriptions", "courierima
 
 /// Indexes and settings of mail programs, by the start or the end of the name. They are not reported.
 const AUXILIARY_STARTS: &str = "dovecot .dovecot courier maildirfolder maildirsize subscriptions \
-    .subscriptions table_of_contents .DS_Store ._ Thumbs.db .uidvalidity .mbsyncstate .mh_sequences";
+    .subscriptions table_of_contents .DS_Store ._ Thumbs.db .uidvalidity .mbsyncstate .mh_sequences \
+    temp_file_attachment";
 const AUXILIARY_ENDS: &str =
-    ".msf .plist .lock .emlxpart msgFilterRules.dat popstate.dat desktop.ini";
+    ".size .type .msf .plist .lock .emlxpart msgFilterRules.dat popstate.dat desktop.ini";
 /// Directories of the same kind.
 const AUXILIARY_DIRECTORIES: &str = ".imap .git .notmuch __MACOSX courierimapkeywords courierimaphieracl \
     fts-flatcurve xapian-indexes lucene-indexes";
@@ -66,6 +68,8 @@ pub(super) struct Found {
     pub(super) subscriptions: Option<BTreeSet<MailboxName>>,
     /// The size of the sources' files.
     pub(super) size: u64,
+    /// The sources that readpst wrote: the index of each, and its levels.
+    outlook: Vec<(usize, Vec<String>)>,
 }
 
 /// Searches a file or a directory, whose path is canonical.
@@ -82,6 +86,7 @@ pub(super) fn find(root: &Path, top: &MailboxName) -> io::Result<Found> {
         return Ok(walk.found);
     }
     walk.directory(root, root, 0)?;
+    walk.name_outlook_folders();
     walk.subscriptions()?;
     // A Maildir goes first among the sources of one mailbox: only an empty mailbox can keep UIDs.
     walk.found.sources.sort_by_cached_key(|source| {
@@ -130,6 +135,16 @@ impl Walk<'_> {
             self.skip(path, DBOX, true);
             return Ok(());
         }
+        if ["cyrus.header", "cyrus.index"]
+            .iter()
+            .any(|name| path.join(name).is_file())
+        {
+            // A spool has such a directory for each folder of each user.
+            if !self.found.skipped.iter().any(|skip| skip.reason == CYRUS) {
+                self.skip(self.root, CYRUS, true);
+            }
+            return Ok(());
+        }
         if path.join("prefs.js").is_file()
             && ["Mail", "ImapMail"].iter().any(|d| path.join(d).is_dir())
         {
@@ -166,7 +181,9 @@ impl Walk<'_> {
                 self.skip(&child, &error.to_string(), true);
             }
         }
-        if has_messages {
+        if has_messages && outlook::has_messages(path) {
+            self.add_outlook(Kind::Messages, path, names::components(relative));
+        } else if has_messages {
             self.add(Kind::Messages, path, &names::of_directory(relative));
         }
         Ok(())
@@ -229,6 +246,9 @@ impl Walk<'_> {
             || is_listed(".mbox .mbx")
             || path.with_added_extension("msf").exists();
         match content {
+            _ if !is_root && outlook::is_attachment(path) => {
+                self.skip(path, outlook::ATTACHMENT, true);
+            }
             _ if single::is_message(path, content) => {
                 self.found.size += fs::metadata(path)?.len();
                 return Ok(true);
@@ -237,11 +257,24 @@ impl Walk<'_> {
             _ if is_auxiliary && !is_listed(".mbox .eml") => {}
             // macOS writes one of these beside each file that it copies to another file system.
             Content::Unknown if name.starts_with("._") => {}
+            Content::Empty if is_root => {
+                self.skip(
+                    path,
+                    "an empty file; if it should hold mail, export it again",
+                    false,
+                );
+                self.mbox(base, path)?;
+            }
             Content::Empty if is_mailbox_name => self.mbox(base, path)?,
             Content::Empty => self.skip(path, "an empty file", false),
+            Content::Groupware => self.skip(path, "contacts or calendar entries, not mail", false),
+            _ if is_listed(".msg") && path.with_extension("eml").is_file() => {
+                self.skip(path, "a copy of the .eml file of that name", false);
+            }
             _ if !is_root && is_listed(NOT_MAIL) => self.skip(path, "not mail", false),
             Content::Unsupported(advice) => self.skip(path, advice, true),
             Content::Zip | Content::Tar => self.skip(path, NESTED, true),
+            _ if is_listed(".msg") => self.skip(path, outlook::MSG, true),
             _ => self.skip(path, UNKNOWN, true),
         }
         Ok(false)
@@ -250,12 +283,37 @@ impl Walk<'_> {
     fn mbox(&mut self, base: &Path, path: &Path) -> io::Result<()> {
         self.found.size += fs::metadata(path)?.len();
         let is_bundle = names::is_bundle(&base.to_string_lossy()) && path == base.join("mbox");
-        let levels = match is_bundle {
-            true => Vec::new(),
-            false => names::of_mbox(path.strip_prefix(base).unwrap_or(path)),
-        };
-        self.add(Kind::Mbox, path, &levels);
+        let relative = path.strip_prefix(base).unwrap_or(path);
+        if is_bundle {
+            self.add(Kind::Mbox, path, &[]);
+        } else if let Some(levels) = outlook::of_mbox(path, relative, &head(path)?) {
+            self.add_outlook(Kind::Mbox, path, levels);
+        } else {
+            self.add(Kind::Mbox, path, &names::of_mbox(relative));
+        }
         Ok(())
+    }
+
+    /// Adds a source whose name depends on the others.
+    fn add_outlook(&mut self, kind: Kind, path: &Path, levels: Vec<String>) {
+        self.found.outlook.push((self.found.sources.len(), levels));
+        self.add(kind, path, &[]);
+    }
+
+    fn name_outlook_folders(&mut self) {
+        let (indexes, mut folders): (Vec<_>, Vec<_>) = self.found.outlook.drain(..).unzip();
+        if indexes.len() == self.found.sources.len() {
+            outlook::unwrap(&mut folders);
+        }
+        for (index, mut levels) in indexes.into_iter().zip(folders) {
+            if let Some(first) = levels.first_mut() {
+                if is_inbox_name(first) {
+                    "INBOX".clone_into(first);
+                }
+                let source = &mut self.found.sources[index];
+                (source.mailbox, source.is_renamed) = names::mailbox(&levels);
+            }
+        }
     }
 
     fn link(&mut self, path: &Path) {
