@@ -189,8 +189,13 @@ const TABLE: &[Row] = &[
     ),
     (
         "postino.store.v1.Catalog",
-        &["ReadCatalog", "UpdateEmails", "EditMailbox"],
+        &["ReadCatalog", "UpdateEmails"],
         &[ACCESS],
+    ),
+    (
+        "postino.store.v1.Catalog",
+        &["EditMailbox"],
+        &[ACCESS, STORE],
     ),
     (
         "postino.store.v1.MailboxDetails",
@@ -529,6 +534,7 @@ const TABLE: &[Row] = &[
             "SetSubscription",
             "StoreFlags",
             "Expunge",
+            "EditMailbox",
         ],
         &[ADMIN],
     ),

@@ -407,6 +407,7 @@ async fn transfer(
             }
         };
         whole.target_uid_validity = answer.target_uid_validity;
+        whole.target_mailbox = answer.target_mailbox;
         whole.highest_mod_seq = answer.highest_mod_seq;
         whole.previous_mod_seq = chain.add(answer.previous_mod_seq, answer.highest_mod_seq);
         whole.pairs.extend(answer.pairs);
@@ -423,11 +424,15 @@ async fn take_back(
     done: &TransferAnswer,
 ) -> Result<(), Status> {
     let (account, validity) = (command.account, done.target_uid_validity);
-    // By its UIDVALIDITY, which no other has: it may have another name by now.
+    let known = done.target_mailbox;
+    // The target may have another name by now. Older stores report no id, but their UIDVALIDITYs are unique.
     let id = steps.read(move |snapshot, space| {
         let mailboxes = mailbox::all(snapshot, space, account).map_err(broken)?;
         let mut mailboxes = mailboxes.into_iter();
-        let target = mailboxes.find(|(_, row)| row.uid_validity == validity);
+        let target = mailboxes.find(|(id, row)| match known {
+            0 => row.uid_validity == validity,
+            known => *id == known,
+        });
         Ok(target.map(|(id, _)| id))
     });
     let Some(mailbox) = id.await? else {

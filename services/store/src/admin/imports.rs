@@ -63,6 +63,22 @@ impl Imports for MailAdmin {
         Ok(Response::new(answer))
     }
 
+    async fn edit_mailbox(
+        &self,
+        request: Request<EditMailboxRequest>,
+    ) -> Result<Response<EditMailboxResponse>, Status> {
+        let caller = Caller::of(&request);
+        let mut request = request.into_inner();
+        self.audit
+            .record_use(caller, "Append", request.account)
+            .await?;
+        if let Some(edit) = &mut request.edit {
+            edit.remove_emails = false;
+        }
+        let answer = self.everywhere.edit_mailbox(request).await?;
+        Ok(Response::new(answer))
+    }
+
     async fn expunge(
         &self,
         request: Request<ExpungeRequest>,

@@ -95,6 +95,8 @@ const IMPORTED_HASHES: u32 = 8;
 const ATOMIC_APPENDS: u32 = 8;
 /// The level at which imports keep UIDs and POP3 UIDLs.
 const IMPORTS: u32 = 8;
+/// The level at which imported mailboxes of one account can have the same UIDVALIDITY.
+pub(crate) const SHARED_UID_VALIDITIES: u32 = 9;
 /// The level at which a mailbox name may contain `%` and `*`.
 const WILDCARD_NAMES: u32 = 8;
 /// The level that brings the catalog of emails, and save dates.

@@ -60,6 +60,7 @@ pub(super) fn transfer(commit: &mut Commit<'_>, command: &TransferCommand) -> Ou
     };
     Ok(Answer::Transferred(TransferAnswer {
         target_uid_validity: target.mailbox.uid_validity,
+        target_mailbox: target_id,
         pairs: messages.iter().zip(uids).map(pair).collect(),
         highest_mod_seq,
         next_uid,

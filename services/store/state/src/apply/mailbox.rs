@@ -144,6 +144,7 @@ pub(super) fn delete(commit: &mut Commit<'_>, command: &DeleteMailboxCommand) ->
     }
     let (id, row) = commit.mailbox_named(command.account, name.as_str())?;
     let mut account = commit.account(command.account)?;
+    super::source_uids::vacate(commit, command.account, &mut account, id, &row)?;
     doom(commit, command.account, &mut account, id)?;
     super::metadata::clear(commit, command.account, id)?;
     account.highest_mod_seq += 1;
@@ -224,11 +225,15 @@ pub(super) fn rename(commit: &mut Commit<'_>, command: &RenameMailboxCommand) ->
         let key = mailbox::name(commit.space(), command.account, &old);
         commit.rows.delete(Family::Mailbox, key);
         put_name(commit, command.account, new.as_str(), id);
-        let row = commit.mailbox(command.account, id)?;
-        let mut row = MailboxRow {
-            name: new.as_str().to_owned(),
-            ..row
-        };
+        let mut row = commit.mailbox(command.account, id)?;
+        super::source_uids::rename(
+            commit,
+            command.account,
+            &mut account,
+            id,
+            &mut row,
+            new.as_str(),
+        )?;
         if commit.has_catalog() {
             row.edited_mod_seq = account.highest_mod_seq + 1;
         }

@@ -5,6 +5,10 @@
 //! never sees half a mailbox under the source's UIDVALIDITY, and what a client cached under the
 //! mailbox's own stays true. If a later import shows that both sides gave out the same UID, the mailbox
 //! gets a new UIDVALIDITY.
+//!
+//! Some servers give several folders one UIDVALIDITY, and so may their copies. A name must never come
+//! back with the same UIDVALIDITY and other messages (RFC 9051 section 2.3.1.1), so the account remembers
+//! the names that such mailboxes have left.
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
@@ -17,6 +21,7 @@ use super::append;
 use super::commit::{Commit, Outcome, refuse};
 use super::filing::Opened;
 use super::mailbox::next_uid_validity;
+use crate::levels;
 use crate::model::account::AccountRow;
 use crate::model::mailbox::{self, ImportRow, MailboxRow};
 use crate::model::message::MessageRow;
@@ -77,6 +82,13 @@ fn advance(
     };
     if let Some(clash) = clash {
         if opened.mailbox.uid_validity == validity {
+            vacate(
+                commit,
+                opened.account_id,
+                &mut opened.account,
+                opened.id,
+                &opened.mailbox,
+            )?;
             retire(&mut opened.account, &opened.mailbox);
             opened.mailbox.uid_validity = next_uid_validity(commit, &mut opened.account);
         }
@@ -91,16 +103,19 @@ fn advance(
         return Ok(UidOutcome::Kept);
     }
     let others = mailbox::all(&commit.rows, commit.space(), opened.account_id)?;
+    let may_share = commit.shard.level() >= levels::SHARED_UID_VALIDITIES;
     let holder = others
         .into_iter()
-        .find(|(_, row)| row.uid_validity == validity);
+        .find(|(_, row)| row.uid_validity == validity && !(may_share && is_shareable(row)));
     let is_held = holder.as_ref().is_some_and(|(_, row)| row.uid_next > 1);
-    if import.spent || is_held || is_retired(&opened.account, validity) {
+    let is_vacated =
+        may_share && is_retired(&opened.account, name_key(&opened.mailbox.name, validity));
+    if import.spent || is_held || is_vacated || is_retired(&opened.account, validity) {
         return Ok(UidOutcome::ValidityUsed);
     }
     if command.finish {
         adopt(commit, opened, import);
-        // A UIDVALIDITY is unique in its account. This holder has never had a message.
+        // This holder has never had a message, so it can give the UIDVALIDITY up.
         if let Some((id, mut row)) = holder {
             row.uid_validity = next_uid_validity(commit, &mut opened.account);
             commit.put_mailbox(opened.account_id, id, &row);
@@ -139,12 +154,71 @@ fn adopt(commit: &Commit<'_>, opened: &mut Opened, import: ImportRow) {
 pub(super) fn retire(account: &mut AccountRow, row: &MailboxRow) {
     let Some(import) = row.import else { return };
     let was_used = import.spent || import.uid_validity == row.uid_validity;
-    let retired = &mut account.retired_uid_validities;
-    if was_used
-        && row.uid_next > 1
-        && let Err(place) = retired.binary_search(&import.uid_validity)
+    if was_used && row.uid_next > 1 {
+        remember(account, import.uid_validity);
+    }
+}
+
+/// Whether another import may use this mailbox's UIDVALIDITY. A mailbox with UIDs of its own may have
+/// given them out under the name that the import wants; INBOX never had another name.
+fn is_shareable(row: &MailboxRow) -> bool {
+    let import = import_of(row, row.uid_validity);
+    import.is_some_and(|import| import.uid_next == row.uid_next || row.name == "INBOX")
+}
+
+/// Remembers the name that a mailbox is about to leave, if another mailbox has or had its UIDVALIDITY.
+/// Returns whether one has or had.
+pub(super) fn vacate(
+    commit: &Commit<'_>,
+    account_id: u64,
+    account: &mut AccountRow,
+    id: u64,
+    row: &MailboxRow,
+) -> Outcome<bool> {
+    let validity = row.uid_validity;
+    if commit.shard.level() < levels::SHARED_UID_VALIDITIES || import_of(row, validity).is_none() {
+        return Ok(false);
+    }
+    let all = mailbox::all(&commit.rows, commit.space(), account_id)?;
+    let mut others = all.iter().filter(|(other, _)| *other != id);
+    let is_shared =
+        is_retired(account, validity) || others.any(|(_, other)| other.uid_validity == validity);
+    if is_shared && row.uid_next > 1 {
+        remember(account, name_key(&row.name, validity));
+    }
+    Ok(is_shared)
+}
+
+/// Renames a row. It gets a new UIDVALIDITY if the new name has had the present one.
+pub(super) fn rename(
+    commit: &Commit<'_>,
+    account_id: u64,
+    account: &mut AccountRow,
+    id: u64,
+    row: &mut MailboxRow,
+    name: &str,
+) -> Outcome<()> {
+    if vacate(commit, account_id, account, id, row)?
+        && is_retired(account, name_key(name, row.uid_validity))
     {
-        retired.insert(place, import.uid_validity);
+        row.uid_validity = next_uid_validity(commit, account);
+        commit.catalog_renumber(account);
+    }
+    name.clone_into(&mut row.name);
+    Ok(())
+}
+
+/// Stands for a name with a UIDVALIDITY among the retired UIDVALIDITYs. A collision only costs clients
+/// their cache.
+fn name_key(name: &str, validity: u32) -> u32 {
+    let [a, b, c, d, ..] = *blake3::hash(name.as_bytes()).as_bytes();
+    u32::from_be_bytes([a, b, c, d]) ^ validity
+}
+
+fn remember(account: &mut AccountRow, key: u32) {
+    let retired = &mut account.retired_uid_validities;
+    if let Err(place) = retired.binary_search(&key) {
+        retired.insert(place, key);
         if retired.len() > RETIRED {
             retired.remove(0);
         }

@@ -151,6 +151,41 @@ fn a_uidvalidity_is_used_once_in_an_account() {
 }
 
 #[test]
+fn mailboxes_share_a_uidvalidity_but_no_name_gets_it_twice() {
+    let mut bench = bench();
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 9 }));
+    for name in ["A", "B", "C", "D"] {
+        bench.done(create(name));
+        bench.begin(name, 8);
+        assert_eq!(bench.add(name, 7), 7);
+        assert_eq!(bench.finish(name, 8), UidOutcome::Kept);
+    }
+    // Returns whether the mailbox still has the source's UIDVALIDITY.
+    let rename = |bench: &mut Bench, from: &str, to: &str| {
+        bench.done(Kind::RenameMailbox(RenameMailboxCommand {
+            account: 1,
+            from: from.into(),
+            to: to.into(),
+            mailbox_limit: 99,
+            ..RenameMailboxCommand::default()
+        }));
+        bench.begin(to, 8) == UidOutcome::Kept
+    };
+    assert!(rename(&mut bench, "A", "X"));
+    bench.done(create("A"));
+    assert_eq!(bench.begin("A", 8), UidOutcome::ValidityUsed);
+    for name in ["A", "C"] {
+        bench.done(Kind::DeleteMailbox(DeleteMailboxCommand {
+            account: 1,
+            name: name.into(),
+        }));
+    }
+    assert!(rename(&mut bench, "X", "Y"));
+    assert!(!rename(&mut bench, "B", "A"));
+    assert!(!rename(&mut bench, "D", "C"));
+}
+
+#[test]
 fn an_unused_mailbox_gives_up_a_uidvalidity_that_an_import_needs() {
     let mut bench = bench();
     let taken = bench.inbox_validity();
