@@ -13,7 +13,7 @@
 #   api          those of build, and tools for tests/api.sh
 #   install      those of build, and tools for tests/install.sh
 #   lint, fuzz   only the tools for tests/lint.sh or tests/fuzz.sh
-# Exim and OpenSMTPD cannot be installed beside Postfix: their packages are unpacked, not installed,
+# Exim and OpenSMTPD cannot be installed beside Postfix, nor Cyrus beside Dovecot: their packages are unpacked
 # into $POSTINO_SERVERS (~/.cache/postino-servers). "test" also installs conda-forge's Jaeger there, if micromamba exists.
 set -euo pipefail
 
@@ -42,6 +42,7 @@ test=(
     # Libraries of the servers below.
     libdb5.3 libgnutls-dane0 libgnutls30 libidn12 libidn2-0 libnsl2 libpcre2-8-0 libcrypt1
     libevent-2.1-7 libpam0g libssl3 zlib1g
+    libical3 libicu72 libjansson4 libkrb5-3 libpcre3 libpq5 libsqlite3-0 libwrap0 libxapian30 libxml2
     # What drives them.
     python3 python3-venv jq openssl procps iproute2 ca-certificates time
     # dkimpy needs it for ARC.
@@ -64,6 +65,8 @@ unpacked=(exim4-daemon-light opensmtpd prometheus)
 # Callers of sendmail. Installed, they would use the machine's own.
 unpacked+=(cron bsd-mailx liblockfile1 libbsd0)
 servers=${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}
+# A source for postino migrate.
+unpacked+=(cyrus-common cyrus-imapd)
 
 case ${1:-} in
     build) wanted=("${build[@]}") unpacked=() ;;

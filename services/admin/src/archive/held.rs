@@ -1,8 +1,8 @@
 //! What a mailbox held before an import: messages that an earlier run has filed stand there, also once the
 //! store has forgotten the ids of its appends (`store.appended_ttl`).
 
-use std::collections::BTreeSet;
-use std::io::{Read, Seek};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Read, Seek};
 
 use futures::{Stream, StreamExt};
 use postino_proto::store::v1::{BodyChunk, MailboxState};
@@ -11,13 +11,19 @@ use tonic::Status;
 use super::account::{MailAccount, unless_gone};
 use crate::AdminError;
 
+type Digest = [u8; blake3::OUT_LEN];
+
 /// The messages of a mailbox; none of one that was not there.
 #[derive(Debug, Default)]
 pub(super) struct Held {
     mailbox: u64,
     uid_next: u32,
-    /// Of each: its size, when it arrived, and its UID.
+    /// Of each that has not been read: its size, when it arrived, and its UID.
     messages: BTreeSet<(u64, i64, u32)>,
+    /// The digests of those that have been read, under the same key.
+    digests: BTreeMap<(u64, i64, u32), Digest>,
+    /// Their UIDs by size, arrival and digest.
+    digested: BTreeSet<((u64, i64, Digest), u32)>,
 }
 
 impl Held {
@@ -29,7 +35,7 @@ impl Held {
         let mut held = Self {
             mailbox: state.mailbox,
             uid_next: state.uid_next,
-            messages: BTreeSet::new(),
+            ..Self::default()
         };
         let mut pages = account.messages(state.mailbox).await?;
         while let Some(page) = pages.next().await {
@@ -51,10 +57,14 @@ impl Held {
     /// Whether the message with this UID has this size and date. It is then taken.
     pub(super) fn take_uid(&mut self, arrived_ms: i64, size: u64, uid: u32) -> bool {
         self.messages.remove(&(size, arrived_ms, uid))
+            || self
+                .digests
+                .remove(&(size, arrived_ms, uid))
+                .is_some_and(|digest| self.digested.remove(&((size, arrived_ms, digest), uid)))
     }
 
     /// Whether there is a message with these octets that arrived then. It stands for one: the next of the
-    /// same needs another.
+    /// same needs another. Each stored message is read at most once.
     pub(super) async fn take(
         &mut self,
         account: &MailAccount,
@@ -63,50 +73,57 @@ impl Held {
         octets: &mut (impl Read + Seek),
     ) -> Result<bool, AdminError> {
         let alike = (size, arrived_ms, 0)..=(size, arrived_ms, u32::MAX);
-        let alike: Vec<_> = self.messages.range(alike).copied().collect();
-        for message in alike {
-            if size == 0 || self.has(account, message.2, octets).await? {
-                self.messages.remove(&message);
+        if self.messages.range(alike.clone()).next().is_none()
+            && self.digests.range(alike.clone()).next().is_none()
+        {
+            return Ok(false);
+        }
+        let mut hasher = blake3::Hasher::new();
+        // What cannot be read here is told when it is to be filed.
+        if octets
+            .rewind()
+            .and_then(|()| io::copy(octets, &mut hasher))
+            .is_err()
+        {
+            return Ok(false);
+        }
+        let wanted = (size, arrived_ms, *hasher.finalize().as_bytes());
+        if let Some(&(_, uid)) = self.digested.range((wanted, 0)..=(wanted, u32::MAX)).next() {
+            return Ok(self.take_uid(arrived_ms, size, uid));
+        }
+        while let Some(&message @ (_, _, uid)) = self.messages.range(alike.clone()).next() {
+            self.messages.remove(&message);
+            if size == 0 {
                 return Ok(true);
+            }
+            let Some(chunks) = account.read(self.mailbox, uid).await? else {
+                continue;
+            };
+            match digest(chunks).await? {
+                Some(digest) if digest == wanted.2 => return Ok(true),
+                Some(digest) => {
+                    self.digests.insert(message, digest);
+                    self.digested.insert(((size, arrived_ms, digest), uid));
+                }
+                None => {}
             }
         }
         Ok(false)
     }
-
-    /// Whether a message has these octets, of which there are as many.
-    async fn has(
-        &self,
-        account: &MailAccount,
-        uid: u32,
-        octets: &mut (impl Read + Seek),
-    ) -> Result<bool, AdminError> {
-        let Some(chunks) = account.read(self.mailbox, uid).await? else {
-            return Ok(false);
-        };
-        // What cannot be read here is told when it is to be filed.
-        if octets.rewind().is_err() {
-            return Ok(false);
-        }
-        is_same(chunks, octets).await
-    }
 }
 
-/// Whether a message has these octets. One that goes while it is read has not.
-async fn is_same(
+/// `None` if the message goes while it is read.
+async fn digest(
     mut chunks: impl Stream<Item = Result<BodyChunk, Status>> + Unpin,
-    octets: &mut impl Read,
-) -> Result<bool, AdminError> {
-    let mut ours = Vec::new();
+) -> Result<Option<Digest>, AdminError> {
+    let mut hasher = blake3::Hasher::new();
     while let Some(chunk) = chunks.next().await {
-        let Some(BodyChunk { data: theirs }) = unless_gone(chunk)? else {
-            return Ok(false);
+        let Some(BodyChunk { data }) = unless_gone(chunk)? else {
+            return Ok(None);
         };
-        ours.resize(theirs.len(), 0);
-        if octets.read_exact(&mut ours).is_err() || ours[..] != theirs[..] {
-            return Ok(false);
-        }
+        hasher.update(&data);
     }
-    Ok(true)
+    Ok(Some(hasher.finalize().into()))
 }
 
 #[cfg(test)]
@@ -129,8 +146,8 @@ mod tests {
             ([chunk("hel"), chunk("p!")], false),
             ([chunk("hel"), gone()], false),
         ] {
-            let same = is_same(stream::iter(chunks), &mut &b"hello"[..]).await;
-            assert_eq!(same.unwrap(), outcome);
+            let digest = digest(stream::iter(chunks)).await.unwrap();
+            assert_eq!(digest == Some(blake3::hash(b"hello").into()), outcome);
         }
     }
 }

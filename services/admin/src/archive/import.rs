@@ -10,8 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::Args;
 use postino_archive::read::{Event, Message, Plan, Skipped};
+use postino_archive::roles;
 use postino_archive::uidlist::{DEFAULT_UIDL_FORMAT, UidlFormat};
-use postino_types::MailboxName;
+use postino_types::{MailboxName, SpecialUse};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
@@ -80,7 +81,11 @@ pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
         let what = "neither a Maildir nor an mbox file nor a message was found";
         return Err(AdminError::Input(format!("{}: {what}", path.display())));
     }
+    let mailboxes: Vec<MailboxName> = plan.mailboxes().cloned().collect();
+    let roles = roles::choose(mailboxes.iter().map(|name| (name, None)));
     let mut import = Import {
+        mailboxes: mailboxes.iter().collect(),
+        roles: roles.into_iter().collect(),
         sink: sink.as_ref(),
         path: path.display().to_string(),
         subscriptions: plan.subscriptions().cloned(),
@@ -104,6 +109,9 @@ struct Import<'a> {
     /// `None` in a dry run.
     sink: Option<&'a Sink>,
     path: String,
+    /// The mailboxes that files are named for, and the special uses among them.
+    mailboxes: Vec<&'a MailboxName>,
+    roles: BTreeMap<&'a MailboxName, SpecialUse>,
     subscriptions: Option<BTreeSet<MailboxName>>,
     open: BTreeMap<MailboxName, Folder<'a>>,
     /// Octets added since all open mailboxes were flushed.
@@ -190,6 +198,11 @@ impl Import<'_> {
                     uid_validity: uids.validity,
                     uid_next: uids.next,
                 });
+                if let Some(role) = self.role(&mailbox)
+                    && let Some(note) = sink.assign_role(&mailbox, role, &self.mailboxes).await?
+                {
+                    self.summary.warn(mailbox.to_string(), note);
+                }
                 let folder = sink.open(&mailbox, uids).await?;
                 self.open.insert(mailbox, folder);
             }
@@ -197,6 +210,13 @@ impl Import<'_> {
             (Event::Close, Some(sink)) => self.close(sink).await?,
         }
         Ok(())
+    }
+
+    /// The special use of a mailbox. That of a Takeout label is not in the plan.
+    fn role(&self, mailbox: &MailboxName) -> Option<SpecialUse> {
+        let is_archive = mailbox.as_str() == "Archive" && !self.mailboxes.contains(&mailbox);
+        let planned = self.roles.get(mailbox).copied();
+        planned.or(is_archive.then_some(SpecialUse::Archive))
     }
 
     async fn add(&mut self, message: Message) -> Result<(), AdminError> {

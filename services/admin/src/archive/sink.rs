@@ -9,6 +9,7 @@
 
 mod batch;
 mod late;
+mod roles;
 mod room;
 mod stream;
 mod tracked;
@@ -157,20 +158,10 @@ impl Sink {
         name: &MailboxName,
         source: Option<SourceUids>,
     ) -> Result<Folder<'_>, AdminError> {
-        self.open_as(name, SpecialUse::default(), source).await
-    }
-
-    /// Like [`open`](Self::open); a new mailbox gets `special_use`.
-    async fn open_as(
-        &self,
-        name: &MailboxName,
-        special_use: SpecialUse,
-        source: Option<SourceUids>,
-    ) -> Result<Folder<'_>, AdminError> {
         let source = source.filter(|source| source.uid_validity != 0);
         let state = match self.find(name).await? {
             Some(state) => state,
-            None => self.create(name, special_use).await?,
+            None => self.create(name, SpecialUse::default()).await?,
         };
         let begun = match self.import_mailbox(name, source, Stage::Begin).await {
             Err(error) if is_unsupported(&error) => None,

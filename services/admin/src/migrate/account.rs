@@ -32,10 +32,12 @@ pub(super) async fn copy(migration: &Migration, login: &Login) -> AccountReport 
         address: login.address.clone(),
         folders: Vec::new(),
         scripts: Vec::new(),
+        paused: false,
         error: None,
     };
-    let mut source = Source::new(&migration.server, &login.credentials);
+    let mut source = Source::new(&migration.server, login, &migration.meter);
     let outcome = copy_folders(migration, login, &mut source, &mut report.folders).await;
+    report.paused = matches!(outcome, Err(Failure::Source(SourceError::Throttled(_))));
     report.error = outcome.err().map(|failure| failure.to_string());
     source.log_out().await;
     if let (Some(port), None) = (migration.sieve_port, &report.error) {
@@ -68,8 +70,12 @@ async fn copy_folders(
         all_copied: false,
         subscribed,
     };
+    let notes = run.assign_roles(&folders).await;
     for folder in &folders {
         let mut report = FolderReport::new(&folder.shown);
+        if let Some(note) = notes.get(folder.wire.as_str()) {
+            report.note(note);
+        }
         let outcome = match &folder.destination {
             Destination::Mailbox(name) => {
                 copy_folder(&run, source, folder, name, &mut report).await
@@ -138,7 +144,9 @@ async fn copy_folder(
     report: &mut FolderReport,
 ) -> Result<(), Failure> {
     match run.copy(source, folder, name, report).await {
-        Err(failure @ Failure::Source(SourceError::NoSession(_))) => Err(failure),
+        Err(failure @ Failure::Source(SourceError::NoSession(_) | SourceError::Throttled(_))) => {
+            Err(failure)
+        }
         outcome => {
             report.error = outcome.err().map(|failure| failure.to_string());
             Ok(())

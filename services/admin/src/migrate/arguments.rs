@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use super::oauth::OAuthArgs;
 use super::server::Encryption;
 
 /// Where `postino migrate` copies from.
@@ -33,8 +34,8 @@ pub struct ImapArgs {
     #[arg(long, value_name = "FILE")]
     pub(super) ca_file: Option<PathBuf>,
     /// CSV file with one line per account: address, password on the source, and optionally the user name
-    /// there. With --master-user the password may be empty.
-    #[arg(long, value_name = "FILE", required_unless_present = "master_user")]
+    /// there. With --master-user or OAuth the password may be empty.
+    #[arg(long, value_name = "FILE", required_unless_present_any = ["master_user", "oauth_token_file", "oauth_token_url"])]
     pub(super) accounts: Option<PathBuf>,
     /// A user of the source that may log in as any account (SASL PLAIN authorization identity).
     #[arg(long, value_name = "NAME", requires = "master_password_file")]
@@ -46,6 +47,8 @@ pub struct ImapArgs {
     /// usually '*').
     #[arg(long, value_name = "TEXT", requires = "master_user")]
     pub(super) master_separator: Option<String>,
+    #[command(flatten)]
+    pub(super) oauth: OAuthArgs,
     /// Directory that records what was copied. Use the same one for every run.
     #[arg(long, value_name = "DIR", default_value = "postino-migration")]
     pub(super) state: PathBuf,
@@ -55,6 +58,9 @@ pub struct ImapArgs {
     /// Timeout for connecting and for each response of the source.
     #[arg(long, value_name = "SECONDS", default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(super) timeout: u64,
+    /// How long an account waits for a source that throttles it. After that, it is left for the next run.
+    #[arg(long, value_name = "SECONDS", default_value_t = 900)]
+    pub(super) max_pause: u64,
     /// Delete the copies of messages that are no longer on the source. Mail that arrived at Postino is
     /// never deleted.
     #[arg(long)]

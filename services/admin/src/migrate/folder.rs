@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use postino_archive::roles;
 use postino_proto::store::v1::MailboxState;
 use postino_types::{FlagSet, MailboxName};
 
@@ -62,7 +63,7 @@ impl FolderRun<'_> {
         };
         let mut folder = match self.mode {
             Mode::DryRun => None,
-            Mode::Write => Some(self.sink.track(&name, from.special_use, Some(uids)).await?),
+            Mode::Write => Some(self.sink.track(&name, Some(uids)).await?),
         };
         let target = self.find(|mailbox| mailbox.name == name.as_str()).await?;
         let target = target.unwrap_or_default();
@@ -117,6 +118,37 @@ impl FolderRun<'_> {
         outcome.and(self.save(&mut state).await)
     }
 
+    /// Gives mailboxes their special uses. Returns notes by the name of the source folder.
+    pub(super) async fn assign_roles<'f>(
+        &self,
+        folders: &'f [SourceFolder],
+    ) -> BTreeMap<&'f str, String> {
+        let mut notes = BTreeMap::new();
+        let copied = || {
+            folders
+                .iter()
+                .filter_map(|folder| Some((folder.mailbox()?, folder)))
+        };
+        let names: Vec<&MailboxName> = copied().map(|(name, _)| name).collect();
+        let roles = roles::choose(copied().map(|(name, folder)| (name, folder.special_use)));
+        for (name, folder) in copied().filter(|_| self.mode == Mode::Write) {
+            let Some((_, role)) = roles.iter().find(|(chosen, _)| *chosen == name) else {
+                continue;
+            };
+            // The user may have renamed the mailbox. A damaged state is reported with its folder.
+            let Ok(last_run) = self.last_run(&folder.wire).await else {
+                continue;
+            };
+            let name = last_run.as_ref().map_or(name, |(_, name)| name);
+            let note = match self.sink.assign_role(name, *role, &names).await {
+                Ok(note) => note,
+                Err(error) => Some(format!("{} was not set: {error}", role.attribute())),
+            };
+            notes.extend(note.map(|note| (folder.wire.as_str(), note)));
+        }
+        notes
+    }
+
     /// Expunges the copies from a folder that the source no longer has. The mailbox stays.
     pub(super) async fn expunge_folder(
         &self,
@@ -131,7 +163,7 @@ impl FolderRun<'_> {
         let mut vanished = plan(state.messages, &Listing::new(), &mailbox, 0).vanished;
         let mut folder = match self.mode {
             Mode::DryRun => None,
-            Mode::Write => Some(self.sink.track(&name, None, None).await?),
+            Mode::Write => Some(self.sink.track(&name, None).await?),
         };
         self.expunge(folder.as_mut(), state.mailbox, &mut vanished, report)
             .await?;

@@ -20,6 +20,15 @@ pub(super) struct SourceFolder {
     pub(super) destination: Destination,
 }
 
+impl SourceFolder {
+    pub(super) fn mailbox(&self) -> Option<&MailboxName> {
+        match &self.destination {
+            Destination::Mailbox(name) => Some(name),
+            Destination::Ignored(_) | Destination::Invalid(_) => None,
+        }
+    }
+}
+
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Destination {
     Mailbox(MailboxName),
@@ -54,11 +63,7 @@ pub(super) fn map(
     listed.insert(0, inbox);
     let mut taken = BTreeSet::new();
     let folder = |line: Listed| {
-        let is_shared = |prefix: &String| {
-            let top = prefix.strip_suffix(|last: char| Some(last) == line.separator);
-            line.name.starts_with(prefix) || top == Some(line.name.as_str())
-        };
-        let destination = if spaces.shared.iter().any(is_shared) {
+        let destination = if spaces.is_shared(&line.name, line.separator) {
             Destination::Ignored("a shared or public folder")
         } else if views == Virtual::Ignore && is_virtual(&line) {
             Destination::Ignored(
@@ -143,6 +148,7 @@ mod tests {
         let spaces = Namespaces {
             personal: "INBOX.".into(),
             shared: vec!["shared.".into()],
+            ..Namespaces::default()
         };
         let listed = lines.iter().map(|(name, attribute)| Listed {
             name: (*name).to_owned(),

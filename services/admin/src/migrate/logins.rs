@@ -2,8 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use postino_oauth::{TokenSource, xoauth2};
 use postino_types::sasl::Plain;
 use postino_types::{EmailAddress, Secret};
+
+use super::oauth::Tokens;
+use super::server::SourceError;
 
 /// A user of the source that may log in as any other.
 pub(super) struct Master {
@@ -13,45 +17,92 @@ pub(super) struct Master {
     pub(super) separator: Option<String>,
 }
 
+impl Master {
+    fn log_in_as(&self, user: &str) -> Plain {
+        let password = self.password.clone();
+        match &self.separator {
+            Some(separator) => Plain::new(format!("{user}{separator}{}", self.user), password),
+            None => Plain {
+                authorization: Some(user.into()),
+                ..Plain::new(self.user.as_str(), password)
+            },
+        }
+    }
+}
+
+/// How accounts without a password log in.
+pub(super) enum Fallback {
+    Master(Master),
+    OAuth(Tokens),
+}
+
+pub(super) enum Credentials {
+    Password(Plain),
+    Token(TokenSource),
+}
+
+/// What one login sends.
+pub(super) struct Sasl {
+    pub(super) mechanism: &'static str,
+    pub(super) response: Secret,
+    /// The password or token in the response.
+    pub(super) secret: Secret,
+}
+
 /// An account to copy.
-#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Login {
     /// In Postino, in lower case.
     pub(super) address: String,
     /// Its user name on the source.
     pub(super) user: String,
-    pub(super) credentials: Plain,
+    pub(super) credentials: Credentials,
 }
 
 impl Login {
-    /// Uses the account's own password if there is one, and the master user otherwise.
+    /// Uses the account's own password if there is one, and the fallback otherwise.
     pub(super) fn new(
         address: String,
         user: &str,
         password: &str,
-        master: Option<&Master>,
+        fallback: Option<&Fallback>,
     ) -> Result<Self, &'static str> {
         if user.contains(char::is_control) || password.contains(['\0', '\r', '\n']) {
             return Err("the user name or password contains a control character");
         }
-        let credentials = match master {
-            _ if !password.is_empty() => Plain::new(user, Secret::new(password)),
-            None => return Err("no password, and no --master-user"),
-            Some(master) => match &master.separator {
-                Some(separator) => Plain::new(
-                    format!("{user}{separator}{}", master.user),
-                    master.password.clone(),
-                ),
-                None => Plain {
-                    authorization: Some(user.into()),
-                    ..Plain::new(master.user.as_str(), master.password.clone())
-                },
-            },
+        let credentials = match fallback {
+            _ if !password.is_empty() => {
+                Credentials::Password(Plain::new(user, Secret::new(password)))
+            }
+            None => return Err("no password, and neither --master-user nor OAuth"),
+            Some(Fallback::Master(master)) => Credentials::Password(master.log_in_as(user)),
+            Some(Fallback::OAuth(tokens)) => Credentials::Token(tokens.of(user)?),
         };
         Ok(Self {
             address,
             user: user.to_owned(),
             credentials,
+        })
+    }
+
+    /// The SASL response for one login, with a current token.
+    pub(super) async fn sasl(&self) -> Result<Sasl, SourceError> {
+        let (mechanism, response, secret) = match &self.credentials {
+            Credentials::Password(plain) => ("PLAIN", plain.encode(), plain.password.clone()),
+            Credentials::Token(tokens) => {
+                let token = tokens
+                    .token()
+                    .await
+                    .map_err(|error| match error.is_temporary() {
+                        true => SourceError::Broken(error.to_string()),
+                        false => SourceError::Refused(error.to_string()),
+                    })?;
+                ("XOAUTH2", xoauth2(&self.user, &token), token)
+            }
+        };
+        Ok(Sasl {
+            mechanism,
+            response,
+            secret,
         })
     }
 }
@@ -61,7 +112,7 @@ impl Login {
 pub(super) fn parse(
     file: &[u8],
     accounts: &BTreeSet<String>,
-    master: Option<&Master>,
+    fallback: Option<&Fallback>,
 ) -> Vec<Result<Login, String>> {
     let text = file.strip_prefix(b"\xef\xbb\xbf").unwrap_or(file);
     let mut seen = BTreeSet::new();
@@ -76,7 +127,7 @@ pub(super) fn parse(
             .from_reader(line);
         let login = match reader.records().next() {
             Some(Ok(record)) if record[0].trim().eq_ignore_ascii_case("address") => continue,
-            Some(Ok(record)) => login(&record, accounts, master),
+            Some(Ok(record)) => login(&record, accounts, fallback),
             _ => Err("not CSV in UTF-8"),
         };
         let login = login.and_then(|login| match seen.insert(login.address.clone()) {
@@ -91,7 +142,7 @@ pub(super) fn parse(
 fn login(
     record: &csv::StringRecord,
     accounts: &BTreeSet<String>,
-    master: Option<&Master>,
+    fallback: Option<&Fallback>,
 ) -> Result<Login, &'static str> {
     if record.len() > 3 {
         return Err("more than three fields; quote a password that contains a comma");
@@ -104,17 +155,25 @@ fn login(
     }
     let user = record.get(2).map(str::trim).filter(|user| !user.is_empty());
     let password = record.get(1).unwrap_or_default();
-    Login::new(address.folded(), user.unwrap_or(written), password, master)
+    Login::new(
+        address.folded(),
+        user.unwrap_or(written),
+        password,
+        fallback,
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn parsed(file: &str, master: Option<&Master>) -> Vec<String> {
+    fn parsed(file: &str, fallback: Option<&Fallback>) -> Vec<String> {
         let accounts = ["a@example.org", "b@example.org"].map(str::to_owned).into();
-        let logins = parse(file.as_bytes(), &accounts, master).into_iter();
-        let shown = |login: Login| login.credentials.encode().expose().replace('\0', "|");
+        let logins = parse(file.as_bytes(), &accounts, fallback).into_iter();
+        let shown = |login: Login| match login.credentials {
+            Credentials::Password(plain) => plain.encode().expose().replace('\0', "|"),
+            Credentials::Token(_) => "token".to_owned(),
+        };
         logins
             .map(|login| login.map_or_else(|why| why, shown))
             .collect()
@@ -129,7 +188,7 @@ mod tests {
             "|a@example.org| p,w",
             "line 5: Postino has no such account; create it first",
             "line 6: the first field is not an address",
-            "line 7: no password, and no --master-user",
+            "line 7: no password, and neither --master-user nor OAuth",
             "|bob|pw",
             "line 9: an earlier line names the same account",
         ];
@@ -144,7 +203,10 @@ mod tests {
                 password: Secret::new("m"),
                 separator: separator.map(str::to_owned),
             };
-            let logins = parsed("a@example.org,,ann\nb@example.org,pw", Some(&master));
+            let logins = parsed(
+                "a@example.org,,ann\nb@example.org,pw",
+                Some(&Fallback::Master(master)),
+            );
             assert_eq!(logins, [expected, "|b@example.org|pw"]);
         }
     }

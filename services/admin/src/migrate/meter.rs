@@ -1,6 +1,7 @@
 //! One progress bar for all accounts.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use super::report::AccountReport;
 use crate::output::harmless;
@@ -44,12 +45,18 @@ impl Meter {
         let count = format!("{done}/{} accounts", self.accounts);
         let outcome = match account.is_complete() {
             true => "done",
+            false if account.paused => "paused",
             false => "incomplete",
         };
         let address = harmless(&account.address);
         self.progress
             .line(&format!("{address}: {outcome} ({count})"));
         self.progress.now(&count);
+    }
+
+    pub(super) fn paused(&self, address: &str, pause: Duration, why: &str) {
+        let line = format!("{address}: pausing for {} s: {why}", pause.as_secs());
+        self.progress.line(&harmless(&line));
     }
 
     pub(super) fn end(&self) {

@@ -13,12 +13,14 @@ mod folders;
 mod logins;
 mod meter;
 mod namespace;
+mod oauth;
 mod plan;
 mod report;
 mod scripts;
 mod server;
 mod source;
 mod state;
+mod throttle;
 mod transfer;
 
 use std::collections::BTreeSet;
@@ -38,7 +40,7 @@ use crate::pages;
 use crate::target::Target;
 pub use arguments::{ImapArgs, MigrateAction};
 use folders::Virtual;
-use logins::{Login, Master};
+use logins::{Fallback, Login, Master};
 use meter::Meter;
 use report::AccountReport;
 use server::{Encryption, Server};
@@ -74,7 +76,7 @@ struct Migration {
 pub async fn run(action: MigrateAction, target: Target) -> Result<(), AdminError> {
     let MigrateAction::Imap(arguments) = action;
     let server = server(&arguments)?;
-    let (logins, rejected) = select(&arguments, &addresses(&target).await?)?;
+    let (logins, rejected) = select(&arguments, &server, &addresses(&target).await?)?;
     // A wrong host or certificate is reported once, not for every account.
     server.connect().await.map_err(|error| AdminError::Known {
         error: Box::new(AdminError::Unreachable(format!(
@@ -129,6 +131,7 @@ async fn copy(migration: Arc<Migration>, login: Login) -> AccountReport {
         address,
         folders: Vec::new(),
         scripts: Vec::new(),
+        paused: false,
         error: Some(error.to_string()),
     });
     migration.meter.finished(&report);
@@ -150,6 +153,7 @@ fn server(arguments: &ImapArgs) -> Result<Server, AdminError> {
         encryption: arguments.tls,
         tls: tls.map_err(|error| AdminError::Input(error.to_string()))?,
         timeout,
+        max_pause: Duration::from_secs(arguments.max_pause),
     })
 }
 
@@ -163,13 +167,15 @@ async fn addresses(target: &Target) -> Result<BTreeSet<String>, AdminError> {
 /// The accounts to copy, and why others that were named cannot be copied.
 fn select(
     arguments: &ImapArgs,
+    server: &Server,
     accounts: &BTreeSet<String>,
 ) -> Result<(Vec<Login>, Vec<String>), AdminError> {
-    let master = master(arguments)?;
+    let tokens = arguments.oauth.tokens(&server.tls).map(Fallback::OAuth);
+    let fallback = tokens.or(master(arguments)?.map(Fallback::Master));
     let (mut logins, mut rejected) = (Vec::new(), Vec::new());
     if let Some(file) = &arguments.accounts {
         let text = fs::read(file).map_err(|error| at(file, &error))?;
-        for line in logins::parse(&text, accounts, master.as_ref()) {
+        for line in logins::parse(&text, accounts, fallback.as_ref()) {
             match line {
                 Ok(login) => logins.push(login),
                 Err(why) => rejected.push(format!("{}, {why}", file.display())),
@@ -177,7 +183,7 @@ fn select(
         }
     } else {
         for address in accounts {
-            match Login::new(address.clone(), address, "", master.as_ref()) {
+            match Login::new(address.clone(), address, "", fallback.as_ref()) {
                 Ok(login) => logins.push(login),
                 Err(why) => rejected.push(format!("{address}: {why}")),
             }

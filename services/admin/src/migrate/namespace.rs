@@ -5,7 +5,9 @@
 pub(super) struct Namespaces {
     /// The prefix of the first personal namespace, such as `INBOX.`.
     pub(super) personal: String,
-    /// The prefixes of other users' and public folders.
+    /// The prefixes of the other personal namespaces.
+    pub(super) more_personal: Vec<String>,
+    /// The prefixes of other users' and public folders. Cyrus's public folders have an empty one.
     pub(super) shared: Vec<String>,
 }
 
@@ -23,8 +25,9 @@ impl Namespaces {
         while let (Some(next), true) = (rest.chars().next(), class < 3) {
             if let Some((text, after)) = string(rest) {
                 match (is_prefix, class) {
-                    (true, 0) => personal = personal.or(Some(text)),
-                    (true, _) if !text.is_empty() => found.shared.push(text),
+                    (true, 0) if personal.is_none() => personal = Some(text),
+                    (true, 0) => found.more_personal.push(text),
+                    (true, _) => found.shared.push(text),
                     _ => {}
                 }
                 (rest, is_prefix) = (after, false);
@@ -42,6 +45,17 @@ impl Namespaces {
         }
         found.personal = personal.unwrap_or_default();
         found
+    }
+
+    /// Whether a folder is another user's or public. The longest prefix decides, and a tie goes to the user.
+    pub(super) fn is_shared(&self, name: &str, separator: Option<char>) -> bool {
+        let length = |prefix: &String| {
+            let top = prefix.strip_suffix(|last: char| Some(last) == separator);
+            (name.starts_with(prefix) || top == Some(name)).then_some(prefix.len())
+        };
+        let own = self.more_personal.iter().chain([&self.personal]);
+        let own = own.filter_map(length).max();
+        !name.eq_ignore_ascii_case("INBOX") && self.shared.iter().filter_map(length).max() > own
     }
 }
 
@@ -89,7 +103,7 @@ mod tests {
             (
                 r##"(("" "/")("#mh/" "/" "X" ("a" "b"))) (("Other (all)/" "/")) (("#p." ".")("" NIL))"##,
                 "",
-                &["Other (all)/", "#p."],
+                &["Other (all)/", "#p.", ""],
             ),
             (r#"NIL NIL (("a\\" "\\"))"#, "", &["a\\"]),
             ("(({2}\r\nm/ \"/\")) NIL NIL", "m/", &[]),
@@ -100,6 +114,31 @@ mod tests {
             let found = Namespaces::parse(&format!("* OK hello\r\n* NAMESPACE {response}\r\n"));
             assert_eq!(found.personal, personal, "{response}");
             assert_eq!(found.shared, shared, "{response}");
+        }
+    }
+
+    #[test]
+    fn the_longest_prefix_decides_whose_a_folder_is() {
+        let cyrus = r#"(("INBOX." ".")("mine." ".")) (("user." ".")) (("" "."))"#;
+        let flat = r#"(("" ".")) (("user." ".")) (("" "."))"#;
+        let names = [
+            "INBOX",
+            "INBOX.user",
+            "mine.a",
+            "user",
+            "user.bob",
+            "users",
+            "news.a",
+        ];
+        for (response, expected) in [
+            (cyrus, &["user", "user.bob", "users", "news.a"][..]),
+            (flat, &["user", "user.bob"]),
+        ] {
+            let spaces = Namespaces::parse(&format!("* NAMESPACE {response}\r\n"));
+            let shared = names
+                .into_iter()
+                .filter(|name| spaces.is_shared(name, Some('.')));
+            assert_eq!(shared.collect::<Vec<_>>(), expected);
         }
     }
 

@@ -9,6 +9,8 @@ use crate::sieve::copy::{Outcome, ScriptReport};
 
 /// How many skipped messages and notes are listed per folder. All skipped messages are counted.
 const LISTED: usize = 100;
+const RESUME: &str =
+    "repeat the command later, or raise --max-pause; the copy resumes in UID order";
 
 #[derive(Debug, Default, Serialize)]
 pub(super) struct FolderReport {
@@ -74,6 +76,8 @@ pub(super) struct AccountReport {
     pub(super) address: String,
     pub(super) folders: Vec<FolderReport>,
     pub(super) scripts: Vec<ScriptReport>,
+    /// Whether the source's limit stopped the copy. `error` has the source's text.
+    pub(super) paused: bool,
     pub(super) error: Option<String>,
 }
 
@@ -193,12 +197,10 @@ fn details(report: &Report) {
                 Outcome::Known => None,
             });
         }
-        lines.extend(
-            account
-                .error
-                .iter()
-                .map(|why| format!("failed: {address}: {why}")),
-        );
+        lines.extend(account.error.iter().map(|why| match account.paused {
+            true => format!("paused: {address}: {why}; {RESUME}"),
+            false => format!("failed: {address}: {why}"),
+        }));
     }
     lines.extend(report.rejected.iter().map(|why| format!("failed: {why}")));
     lines.extend(report.notes.iter().map(|note| format!("note: {note}")));

@@ -9,7 +9,6 @@ use base64::engine::general_purpose::STANDARD;
 use postino_managesieve::{Reader, WireError, Word, string};
 use postino_net::{Connection, Verification, Wire};
 use postino_proto::sieve::MAX_SCRIPT_BYTES;
-use postino_types::sasl::Plain;
 use tokio::net::TcpStream;
 
 use super::account::Failure;
@@ -43,7 +42,7 @@ pub(super) async fn copy(
     port: u16,
     login: &Login,
 ) -> Result<Vec<ScriptReport>, Failure> {
-    let found = download(&migration.server, port, &login.credentials).await?;
+    let found = download(&migration.server, port, login).await?;
     let directory = migration.state.join("sieve");
     let path = directory.join(blake3::hash(login.address.as_bytes()).to_hex().as_str());
     let last: Baseline = match std::fs::read(&path) {
@@ -80,16 +79,21 @@ fn save(directory: &Path, path: &Path, baseline: &Baseline) -> io::Result<()> {
     Ok(())
 }
 
-async fn download(server: &Server, port: u16, login: &Plain) -> Result<Found, SourceError> {
+async fn download(server: &Server, port: u16, login: &Login) -> Result<Found, SourceError> {
     let mut session = server.timed(Session::open(server, port)).await?;
-    let response = STANDARD.encode(login.encode().expose());
-    let command = format!("AUTHENTICATE \"PLAIN\" {}", argument(&response));
+    let sasl = login.sasl().await?;
+    let response = STANDARD.encode(sasl.response.expose());
+    let command = format!(
+        "AUTHENTICATE \"{}\" {}",
+        sasl.mechanism,
+        argument(&response)
+    );
     server.timed(session.ask(&command)).await.map_err(|error| {
         // The server's text may repeat the password.
         let text = error
             .to_string()
             .replace(&response, "***")
-            .replace(login.password.expose(), "***");
+            .replace(sasl.secret.expose(), "***");
         SourceError::Refused(format!("the login failed: {text}"))
     })?;
     let mut found = Found::default();

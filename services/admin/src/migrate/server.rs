@@ -7,11 +7,14 @@ use std::time::Duration;
 
 use async_imap::{Authenticator, Client};
 use postino_net::{ClientTls, ClientTlsError, Connection, Verification};
+use postino_oauth::xoauth2_error;
 use postino_types::Secret;
-use postino_types::sasl::Plain;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+
+use super::logins::{Credentials, Login, Sasl};
+use super::throttle::is_throttled;
 
 /// The most bytes read in answer to one command outside async-imap.
 const MAX_ANSWER: usize = 64 << 10;
@@ -41,6 +44,9 @@ pub(super) enum SourceError {
     /// The selected folder is no longer the one that was listed.
     #[error("the folder was replaced on the source during the copy")]
     Replaced,
+    /// The source limits this account. Later requests would fail too, until it has rested.
+    #[error("the source is throttling the account: {0}")]
+    Throttled(String),
     /// No session can be opened for this account.
     #[error("{0}")]
     NoSession(String),
@@ -86,6 +92,8 @@ pub(super) struct Server {
     pub(super) tls: ClientTls,
     /// Limits a connection attempt, a login, and the wait for each response.
     pub(super) timeout: Duration,
+    /// Limits the pauses of a throttled account between two successful commands.
+    pub(super) max_pause: Duration,
 }
 
 impl Server {
@@ -132,14 +140,31 @@ impl Server {
         encrypted.map_err(|error: ClientTlsError| SourceError::Broken(error.to_string()))
     }
 
-    /// Opens a session. Errors never contain the password, even if the server repeats it.
-    pub(super) async fn log_in(&self, login: &Plain) -> Result<Session, SourceError> {
-        let connection = self.connect().await?;
-        let session = self.timed(authenticate(connection, login)).await;
+    /// Opens a session. Errors never contain the password or token, even if the server repeats it.
+    pub(super) async fn log_in(&self, login: &Login) -> Result<Session, SourceError> {
+        let sasl = login.sasl().await?;
+        let mut connection = self.connect().await?;
+        let offered = self.timed(ask(&mut connection, "CAPABILITY")).await?;
+        let session = authenticate(connection, &offered, &login.credentials, &sasl);
+        let session = self.timed(session).await;
+        // Microsoft 365 still offers PLAIN, but refuses every password.
+        let advice = match (&login.credentials, &session) {
+            (Credentials::Token(tokens), Err(SourceError::Refused(_))) => {
+                tokens.rejected(&sasl.secret).await;
+                "; check the token's scope and expiry, and its access to this mailbox"
+            }
+            (Credentials::Password(_), _) if has_capability(&offered, "AUTH=XOAUTH2") => {
+                "; the source offers XOAUTH2: see --oauth-token-url and --oauth-token-file"
+            }
+            _ => "",
+        };
         session.map_err(|error| match error {
             SourceError::Refused(text) => {
-                let text = text.replace(login.password.expose(), "***");
-                let why = format!("the source refused the login: {text}");
+                let text = text.replace(sasl.secret.expose(), "***");
+                if is_throttled(&text) {
+                    return SourceError::Throttled(text);
+                }
+                let why = format!("the source refused the login: {text}{advice}");
                 // RFC 5530 section 3
                 match text.contains("[UNAVAILABLE]") {
                     true => SourceError::Broken(why),
@@ -151,38 +176,70 @@ impl Server {
     }
 }
 
-async fn authenticate(mut connection: Connection, login: &Plain) -> Result<Session, SourceError> {
-    let capabilities = ask(&mut connection, "CAPABILITY").await?;
-    let offers = |name: &str| {
-        let mut words = capabilities.split_ascii_whitespace();
-        words.any(|word| word.eq_ignore_ascii_case(name))
-    };
-    let client = Client::new(connection);
-    let session = if offers("AUTH=PLAIN") {
-        let response = PlainResponse(Some(login.encode()));
-        client.authenticate("PLAIN", response).await
-    } else if offers("LOGINDISABLED") {
-        let why = "it accepts no password on this connection; use --tls implicit or starttls";
-        return Err(SourceError::Refused(why.to_owned()));
-    } else if login.authorization.is_some() {
-        let why = "it does not offer AUTH=PLAIN; try --master-separator";
-        return Err(SourceError::Refused(why.to_owned()));
-    } else {
-        let password = login.password.expose();
-        client.login(&*login.authentication, password).await
-    };
-    session.map_err(|(error, _)| error.into())
+fn has_capability(capabilities: &str, name: &str) -> bool {
+    let mut words = capabilities.split_ascii_whitespace();
+    words.any(|word| word.eq_ignore_ascii_case(name))
 }
 
-/// SASL PLAIN has one response (RFC 4616 section 2).
-struct PlainResponse(Option<Secret>);
+async fn authenticate(
+    connection: Connection,
+    capabilities: &str,
+    credentials: &Credentials,
+    sasl: &Sasl,
+) -> Result<Session, SourceError> {
+    let offers = |name: &str| has_capability(capabilities, name);
+    let refused = |why: &str| Err(SourceError::Refused(why.to_owned()));
+    let client = Client::new(connection);
+    let mut exchange = OneResponse {
+        response: Some(&sasl.response),
+        error: None,
+    };
+    let session = match credentials {
+        _ if offers(&format!("AUTH={}", sasl.mechanism)) => {
+            client.authenticate(sasl.mechanism, &mut exchange).await
+        }
+        Credentials::Token(_) => {
+            return refused("it does not offer AUTH=XOAUTH2 on this connection");
+        }
+        _ if offers("LOGINDISABLED") && offers("AUTH=XOAUTH2") => {
+            return refused("it accepts no password on this connection");
+        }
+        _ if offers("LOGINDISABLED") => {
+            return refused(
+                "it accepts no password on this connection; use --tls implicit or starttls",
+            );
+        }
+        Credentials::Password(login) if login.authorization.is_some() => {
+            return refused("it does not offer AUTH=PLAIN; try --master-separator");
+        }
+        Credentials::Password(login) => {
+            let password = login.password.expose();
+            client.login(&*login.authentication, password).await
+        }
+    };
+    session.map_err(|(error, _)| match (error.into(), exchange.error) {
+        (SourceError::Refused(text), Some(error)) => {
+            SourceError::Refused(format!("{text} {error}"))
+        }
+        (error, _) => error,
+    })
+}
 
-impl Authenticator for PlainResponse {
+/// PLAIN and XOAUTH2 have one response (RFC 4616 section 2). A further challenge describes an error.
+struct OneResponse<'a> {
+    response: Option<&'a Secret>,
+    error: Option<String>,
+}
+
+impl Authenticator for &mut OneResponse<'_> {
     type Response = Vec<u8>;
 
-    fn process(&mut self, _challenge: &[u8]) -> Vec<u8> {
-        let response = self.0.take();
-        response.map_or_else(Vec::new, |secret| secret.expose().into())
+    fn process(&mut self, challenge: &[u8]) -> Vec<u8> {
+        let Some(response) = self.response.take() else {
+            self.error = Some(xoauth2_error(challenge));
+            return Vec::new();
+        };
+        response.expose().into()
     }
 }
 

@@ -6,16 +6,18 @@ use std::time::Duration;
 use async_imap::imap_proto::{
     AttributeValue, MailboxDatum, NameAttribute, Response, ResponseCode, Status,
 };
-use postino_types::sasl::Plain;
 
 use super::fetched::{Fetched, Items, uid_set};
+use super::logins::Login;
+use super::meter::Meter;
 use super::namespace::{Namespaces, escape, unescape};
 use super::server::{Server, Session, SourceError, ask, closed};
+use super::throttle::{self, is_throttled};
 
 /// How often a command is sent before its failure counts.
 const TRIES: u32 = 3;
-/// Seconds before each attempt to open a session.
-const PAUSES: [u64; 5] = [0, 1, 2, 4, 8];
+/// Seconds between the attempts to open a session.
+const PAUSES: [u64; 4] = [1, 2, 4, 8];
 
 /// A line of LIST or LSUB.
 #[derive(Debug, Clone)]
@@ -40,20 +42,28 @@ pub(super) type Answers = BTreeMap<u32, Result<Fetched, String>>;
 
 pub(super) struct Source<'a> {
     server: &'a Server,
-    login: &'a Plain,
+    login: &'a Login,
+    meter: &'a Meter,
     session: Option<Session>,
     /// The folder that a new session must select, and its UIDVALIDITY.
     selected: Option<(String, u32)>,
+    /// The last message of that folder whose content the source has sent.
+    readable: Option<u32>,
+    /// The pauses since the last successful command.
+    waited: Duration,
 }
 
 impl<'a> Source<'a> {
     /// Connects at the first request.
-    pub(super) fn new(server: &'a Server, login: &'a Plain) -> Self {
+    pub(super) fn new(server: &'a Server, login: &'a Login, meter: &'a Meter) -> Self {
         Self {
             server,
             login,
+            meter,
             session: None,
             selected: None,
+            readable: None,
+            waited: Duration::ZERO,
         }
     }
 
@@ -62,9 +72,14 @@ impl<'a> Source<'a> {
         loop {
             let mut session = self.session().await?;
             let answer = self.server.timed(ask(session.get_mut(), "NAMESPACE")).await;
-            tries -= 1;
+            tries = tries.saturating_sub(1);
             let responses = match answer {
                 Ok(responses) => responses,
+                Err(SourceError::Refused(text)) if is_throttled(&text) => {
+                    drop(session);
+                    self.pause(text).await?;
+                    continue;
+                }
                 // The extension is optional.
                 Err(SourceError::Refused(_)) => String::new(),
                 Err(_) if tries > 0 => continue,
@@ -94,7 +109,7 @@ impl<'a> Source<'a> {
 
     /// Selects a folder read-only, so that no flag changes on the source.
     pub(super) async fn examine(&mut self, name: &str) -> Result<Selected, SourceError> {
-        self.selected = None;
+        (self.selected, self.readable) = (None, None);
         let facts = self.run(&examine(name)?, TRIES, fact).await?;
         let selected = selected(&facts);
         self.selected = Some((name.to_owned(), selected.uid_validity));
@@ -144,8 +159,11 @@ impl<'a> Source<'a> {
                 let asked = part.binary_search(&fetched.uid).is_ok();
                 (asked && fetched.has(items)).then_some(fetched)
             };
-            let why = match self.run(&command, tries, wanted).await {
+            let why = match self.run_for(part.len(), &command, tries, wanted).await {
                 Ok(fetched) => {
+                    if let Some(last) = fetched.last().filter(|last| last.body.is_some()) {
+                        self.readable = Some(last.uid);
+                    }
                     answers.extend(fetched.into_iter().map(|one| (one.uid, Ok(one))));
                     "the source sent no data".to_owned()
                 }
@@ -154,7 +172,12 @@ impl<'a> Source<'a> {
                     parts.extend([second, first]);
                     continue;
                 }
-                Err(SourceError::Refused(why) | SourceError::Broken(why)) => why,
+                Err(SourceError::Refused(why) | SourceError::Broken(why)) => {
+                    if self.is_blocked().await? {
+                        return Err(SourceError::Throttled(why));
+                    }
+                    why
+                }
                 Err(error) => return Err(error),
             };
             for uid in part {
@@ -164,6 +187,20 @@ impl<'a> Source<'a> {
             }
         }
         Ok(answers)
+    }
+
+    /// Whether the source now refuses a message that it has sent before. This reveals a limit whose text
+    /// is not known; skipping message after message would cost their UIDs.
+    async fn is_blocked(&mut self) -> Result<bool, SourceError> {
+        let Some(uid) = self.readable else {
+            return Ok(false);
+        };
+        let command = format!("UID FETCH {uid} (UID BODY.PEEK[]<0.1>)");
+        match self.run(&command, TRIES, |_| None::<()>).await {
+            Ok(_) => Ok(false),
+            Err(SourceError::Refused(_) | SourceError::Broken(_)) => self.exists(uid).await,
+            Err(error) => Err(error),
+        }
     }
 
     async fn exists(&mut self, uid: u32) -> Result<bool, SourceError> {
@@ -186,21 +223,49 @@ impl<'a> Source<'a> {
     async fn run<T>(
         &mut self,
         command: &str,
+        tries: u32,
+        pick: impl Fn(&Response<'_>) -> Option<T>,
+    ) -> Result<Vec<T>, SourceError> {
+        self.run_for(0, command, tries, pick).await
+    }
+
+    /// Like [`run`](Self::run), for a command with `expected` results.
+    async fn run_for<T>(
+        &mut self,
+        expected: usize,
+        command: &str,
         mut tries: u32,
         pick: impl Fn(&Response<'_>) -> Option<T>,
     ) -> Result<Vec<T>, SourceError> {
         loop {
             let mut session = self.session().await?;
-            tries -= 1;
-            match exchange(self.server, &mut session, command, &pick).await {
-                Err(SourceError::Broken(_)) if tries > 0 => {}
+            match exchange(self.server, &mut session, command, expected, &pick).await {
+                Err(SourceError::Throttled(text)) => {
+                    drop(session);
+                    self.pause(text).await?;
+                }
+                Err(SourceError::Broken(_)) if tries > 1 => tries -= 1,
                 Err(error @ SourceError::Broken(_)) => return Err(error),
                 outcome => {
-                    self.session = Some(session);
+                    (self.session, self.waited) = (Some(session), Duration::ZERO);
                     return outcome;
                 }
             }
         }
+    }
+
+    /// Waits after a response that throttles the account. Fails if that would take too long.
+    async fn pause(&mut self, text: String) -> Result<(), SourceError> {
+        let pause = throttle::pause(&text, self.waited, self.server.max_pause);
+        let throttled = SourceError::Throttled(text);
+        let Some(pause) = pause else {
+            return Err(throttled);
+        };
+        self.meter
+            .paused(&self.login.address, pause, &throttled.to_string());
+        self.waited += pause;
+        tokio::time::sleep(pause).await;
+        Ok(())
     }
 
     /// Takes the session, or opens one. The caller puts it back if it is still usable.
@@ -208,22 +273,26 @@ impl<'a> Source<'a> {
         if let Some(session) = self.session.take() {
             return Ok(session);
         }
-        let mut last = String::new();
-        for pause in PAUSES {
-            tokio::time::sleep(Duration::from_secs(pause)).await;
+        let mut pauses = PAUSES.into_iter();
+        loop {
             match self.open().await {
-                Err(SourceError::Broken(why)) => last = why,
+                Err(SourceError::Throttled(text)) => self.pause(text).await?,
+                // A greeting can refuse the connection.
+                Err(SourceError::Broken(text)) if is_throttled(&text) => self.pause(text).await?,
+                Err(SourceError::Broken(why)) => match pauses.next() {
+                    Some(pause) => tokio::time::sleep(Duration::from_secs(pause)).await,
+                    None => return Err(SourceError::NoSession(why)),
+                },
                 Err(SourceError::Refused(why)) => return Err(SourceError::NoSession(why)),
                 outcome => return outcome,
             }
         }
-        Err(SourceError::NoSession(last))
     }
 
     async fn open(&self) -> Result<Session, SourceError> {
         let mut session = self.server.log_in(self.login).await?;
         if let Some((name, uid_validity)) = &self.selected {
-            match exchange(self.server, &mut session, &examine(name)?, &fact).await {
+            match exchange(self.server, &mut session, &examine(name)?, 0, &fact).await {
                 Ok(facts) if selected(&facts).uid_validity == *uid_validity => {}
                 Ok(_) | Err(SourceError::Refused(_)) => return Err(SourceError::Replaced),
                 Err(error) => return Err(error),
@@ -238,6 +307,7 @@ async fn exchange<T>(
     server: &Server,
     session: &mut Session,
     command: &str,
+    expected: usize,
     pick: &impl Fn(&Response<'_>) -> Option<T>,
 ) -> Result<Vec<T>, SourceError> {
     let sent = server.timed(session.run_command(command)).await?;
@@ -253,7 +323,13 @@ async fn exchange<T>(
             } if *tag == sent => {
                 let text = outcome.information.as_deref().unwrap_or_default();
                 return match status {
-                    Status::Ok => Ok(picked),
+                    // Gmail also appends `[THROTTLED]` to complete answers that it has merely delayed.
+                    Status::Ok if picked.len() >= expected || !is_throttled(text) => Ok(picked),
+                    _ if is_throttled(text) => Err(SourceError::Throttled(format!("{text:.200}"))),
+                    // Microsoft 365 ends a session with its token. A new login gets a new one.
+                    _ if text.contains("AccessTokenExpired") => Err(SourceError::Broken(format!(
+                        "the source refused: {text:.200}"
+                    ))),
                     _ => Err(SourceError::Refused(format!(
                         "the source refused: {text:.200}"
                     ))),
@@ -264,6 +340,9 @@ async fn exchange<T>(
                 outcome,
             } => {
                 let text = outcome.information.as_deref().unwrap_or_default();
+                if is_throttled(text) {
+                    return Err(SourceError::Throttled(format!("{text:.200}")));
+                }
                 let why = format!("the source closed the connection: {text:.200}");
                 return Err(SourceError::Broken(why));
             }

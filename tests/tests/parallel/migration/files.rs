@@ -9,6 +9,28 @@ use serde_json::{Value, json};
 
 const FROM: &str = "From a@example.net Mon Mar  2 10:00:00 2020\n";
 
+/// Every new message was compared with every stored one of its size and date.
+#[tokio::test]
+async fn messages_of_one_size_and_date_are_told_apart() -> Result<()> {
+    // Each run has its own file, so only the content can match.
+    let postino = Postino::start().await?;
+    let directory = tempfile::tempdir()?;
+    let shuffled = (500..1500).rev().chain([500]).collect();
+    let runs: [(Vec<u32>, _); 2] = [((0..1000).collect(), [1000, 0]), (shuffled, [501, 500])];
+    for (run, (numbers, expected)) in runs.into_iter().enumerate() {
+        let message = |number| format!("{FROM}Subject: {number:04}\n\ntext\n\n");
+        let path = directory.path().join(run.to_string());
+        fs::write(&path, numbers.into_iter().map(message).collect::<String>())?;
+        let arguments = ["import", BOB, &path.to_string_lossy(), "--json"];
+        let summary: Value = serde_json::from_str(&postino.done(&arguments).await?)?;
+        assert_eq!(
+            json!([summary["messages"], summary["known"]]),
+            json!(expected)
+        );
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_mixed_tree_is_imported_and_what_is_left_behind_is_reported() -> Result<()> {
     let postino = Postino::start().await?;

@@ -1,8 +1,12 @@
 //! Migration from other servers: accounts, mail files and live IMAP servers.
 
 mod accounts;
+mod cyrus;
 pub(crate) mod dovecot;
 mod files;
 mod from_dovecot;
 mod live;
+mod oauth;
+mod roles;
+mod throttled;
 mod uids;

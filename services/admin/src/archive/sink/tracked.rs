@@ -2,8 +2,8 @@
 
 use futures::StreamExt;
 use postino_proto::convert;
-use postino_proto::store::v1::{self as proto, ReadMessageRequest};
-use postino_types::{MailboxName, SpecialUse};
+use postino_proto::store::v1::ReadMessageRequest;
+use postino_types::MailboxName;
 
 use super::{Folder, Sink, SourceUids, Stored, Subscription};
 use crate::AdminError;
@@ -15,15 +15,13 @@ pub(crate) type Placement = (String, Result<u32, String>);
 
 impl Sink {
     /// Like [`open`](Self::open), but messages are not compared with those in the mailbox, and their
-    /// outcomes go to [`Folder::take_outcomes`] instead of the report. A new mailbox gets `special_use`.
+    /// outcomes go to [`Folder::take_outcomes`] instead of the report.
     pub(crate) async fn track(
         &self,
         name: &MailboxName,
-        special_use: Option<SpecialUse>,
         source: Option<SourceUids>,
     ) -> Result<Folder<'_>, AdminError> {
-        let special_use = special_use.map(proto::SpecialUse::from).unwrap_or_default();
-        let mut folder = self.open_as(name, special_use, source).await?;
+        let mut folder = self.open(name, source).await?;
         folder.held = Held::default();
         folder.outcomes = Some(Vec::new());
         Ok(folder)
