@@ -22,6 +22,8 @@ const SECRET: &[&str] = &[
     ".postino.store.v1.Totp",
     ".postino.store.v1.TotpEnrolment",
     ".postino.console.v1.NewPassword",
+    ".postino.console.v1.ImportAccountsRequest",
+    ".postino.console.v1.ImportedAccount",
     ".postino.account.v1.Proof",
     ".postino.account.v1.SetPasswordRequest",
     ".postino.account.v1.AddAppPasswordResponse",

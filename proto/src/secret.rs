@@ -62,6 +62,8 @@ opaque!(
     account::RecoveryCodes,
     admin::CreateAdminTokenResponse,
     console::NewPassword,
+    console::ImportAccountsRequest,
+    console::ImportedAccount,
     store::Totp,
     store::TotpEnrolment
 );

@@ -423,6 +423,7 @@ const TABLE: &[Row] = &[
         "postino.console.v1.Provisioning",
         &[
             "DescribeAccount",
+            "ImportAccounts",
             "ResetTotp",
             "AddAppPassword",
             "RevokeAppPassword",

@@ -24,8 +24,8 @@ use super::{IdentityService, app_passwords};
 pub struct OwnAccounts {
     pub(crate) context: IdentityService,
     pub(crate) authenticator: Authenticator,
-    params: Params,
-    shortest_password: usize,
+    pub(crate) params: Params,
+    pub(crate) shortest_password: usize,
 }
 
 /// The status for a proof that was not accepted.

@@ -6,6 +6,7 @@
 pub mod account;
 pub mod administrators;
 pub mod app_passwords;
+mod imported;
 mod last_login;
 mod logins;
 pub mod rehash;

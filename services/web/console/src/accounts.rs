@@ -44,8 +44,8 @@ enum AccountState {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Amount {
-    bytes: u64,
-    messages: u64,
+    pub(crate) bytes: u64,
+    pub(crate) messages: u64,
 }
 
 #[derive(Deserialize, ToSchema)]

@@ -5,7 +5,7 @@ use axum::routing::{delete, get, post, put};
 
 use crate::{
     Console, account_details, accounts, administrators, aliases, audit, cluster, domain_aliases,
-    domains, flow, logins, messages, moves, openapi, queue, reports, scripts,
+    domains, flow, import, logins, messages, moves, openapi, queue, reports, scripts,
 };
 
 macro_rules! routes {
@@ -54,6 +54,7 @@ routes! {
     put "/api/admin/domains/{domain}/scripts/{stage}" => scripts::set_domain_script;
     get "/api/admin/accounts" => accounts::list_accounts;
     post "/api/admin/accounts" => accounts::add_account;
+    post "/api/admin/accounts/import" => import::import_accounts;
     get "/api/admin/accounts/{address}" => accounts::get_account;
     delete "/api/admin/accounts/{address}" => accounts::remove_account;
     put "/api/admin/accounts/{address}/password" => accounts::set_password;

@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import { expect, logIn, test } from "./harness";
 import { act, fill, go, inspect, openConsole, row } from "./operator";
 import { totp } from "./totp";
@@ -68,4 +69,38 @@ test("a domain becomes an alias, and stops being one", async ({ page, server, al
   await page.getByRole("button", { name: "End the alias" }).click();
   await fill(page, {}, "End the alias");
   await expect(page.getByRole("button", { name: "Make it an alias" })).toBeVisible();
+});
+
+test("accounts are imported after a preview", async ({ page, server, alice }) => {
+  await server.command(["domain", "add", "import.test"]);
+  await openConsole(page, server, alice, "#/accounts");
+  await page.getByRole("button", { name: "Import accounts" }).click();
+  const rows = ["email;name;Quota (MB);Status", "nora@import.test;Nora Müller;500;Active"];
+  rows.push("=otto@import.test;Otto;;Suspended", `${alice.address};Alice;;Active`, "nameless;;;Active");
+  // As Excel saves "Unicode text".
+  const buffer = Buffer.from(`\ufeff${rows.join("\r\n")}`, "utf16le");
+  await page.getByLabel("File", { exact: true }).setInputFiles({ name: "users.csv", mimeType: "text/csv", buffer });
+  const button = (name: string) => page.getByRole("button", { name, exact: true });
+  await button("Preview").click();
+  await expect(page.getByRole("alert")).toContainText("See the option “Generate missing passwords”.");
+  await page.getByLabel("Generate missing passwords").check();
+  await button("Preview").click();
+  await expect(row(page, "nora@import.test")).toContainText(/Generated.*500 MiB.*Active/);
+  await expect(row(page, "otto@import.test")).toContainText("Disabled");
+  await expect(page.getByRole("table", { name: "Skipped rows" })).toContainText(/exists already.*has no domain/);
+  expect(await server.command(["account", "list"])).not.toContain("import.test");
+  await inspect(page, "import-preview");
+
+  // A changed option needs a new preview.
+  await page.getByLabel("Domain of names without one").fill("import.test");
+  await expect(button("Import")).toBeHidden();
+  await button("Preview").click();
+  await button("Import").click();
+  await expect(page.getByRole("heading", { name: "Accounts added: 3." })).toBeVisible();
+  await inspect(page, "import-done");
+  const [download] = await Promise.all([page.waitForEvent("download"), button("Download passwords").click()]);
+  const list = await readFile(await download.path(), "utf8");
+  expect(list).toContain('\n" =otto@import.test",');
+  const password = /^"nora@import.test",(.+)$/m.exec(list)?.[1] ?? "";
+  await server.jmap({ address: "nora@import.test", password }, "Mailbox/get");
 });

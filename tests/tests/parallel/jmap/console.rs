@@ -3,6 +3,7 @@
 mod account;
 mod commands;
 mod global;
+mod import;
 mod scope;
 
 use std::net::SocketAddr;

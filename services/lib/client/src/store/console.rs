@@ -95,6 +95,7 @@ impl ConsoleClient {
 
     calls! { ProvisioningClient:
         describe_account(console::Name) -> console::AccountDetails;
+        import_accounts(console::ImportAccountsRequest) -> console::ImportReport;
         reset_totp(admin::ResetTotpRequest) -> console::Empty;
         add_app_password(admin::AddAppPasswordRequest) -> admin::AddAppPasswordResponse;
         revoke_app_password(admin::RevokeAppPasswordRequest) -> console::Empty;

@@ -10,6 +10,7 @@ mod actions;
 mod backups;
 mod changes;
 mod history;
+mod import;
 mod lists;
 mod lockout;
 mod provisioning;
@@ -195,6 +196,7 @@ calls! { Console:
 calls! { Provisioning:
     scoped {
         describe_account(Name) -> AccountDetails;
+        import_accounts(ImportAccountsRequest) -> ImportReport;
         reset_totp(admin::ResetTotpRequest) -> Empty;
         add_app_password(admin::AddAppPasswordRequest) -> admin::AddAppPasswordResponse;
         revoke_app_password(admin::RevokeAppPasswordRequest) -> Empty;

@@ -45,6 +45,7 @@ import { Backups } from "./pages/Backups";
 import { Cluster } from "./pages/Cluster";
 import { Domain } from "./pages/Domain";
 import { Domains } from "./pages/Domains";
+import { Import } from "./pages/Import";
 import { Message } from "./pages/Message";
 import { Messages } from "./pages/Messages";
 import { Overview } from "./pages/Overview";
@@ -137,7 +138,7 @@ export function Console(): JSX.Element {
     {
       messages: <Message key={id} id={id} />,
       domains: <Domain key={id} name={id} />,
-      accounts: <Account key={id} address={id} />,
+      accounts: id === "import" ? <Import /> : <Account key={id} address={id} />,
     }[current as string];
   return (
     <div class="console">

@@ -31,6 +31,25 @@ export interface components {
             /** @description `aliases` or `lists` has more than its 200 entries. */
             truncated: boolean;
         };
+        AccountImport: {
+            /**
+             * Format: int64
+             * @description `next` of the previous answer.
+             */
+            after?: number | null;
+            /** @description What columns hold, each as `HEADING=FIELD` or `NUMBER=FIELD`. */
+            columns?: string[];
+            /** @description The scheme of passwords without a `{SCHEME}` prefix. */
+            defaultScheme?: string;
+            /** @description The domain of user names that have none. */
+            domain?: string;
+            /** @description Report on the whole file, and change nothing. */
+            dryRun?: boolean;
+            /** @description A CSV file, a Dovecot passwd-file or postfix-accounts.cf, in base64. At most 1 MiB and 10,000 rows. */
+            file: string;
+            /** @description Rows without a password get a random one. */
+            generatePasswords?: boolean;
+        };
         AccountLogins: {
             appPasswords: components["schemas"]["AppPassword"][];
             /**
@@ -297,6 +316,39 @@ export interface components {
          * @enum {string}
          */
         Health: "healthy" | "degraded" | "unavailable";
+        ImportNote: {
+            /**
+             * Format: int64
+             * @description From 1; null if no line is at fault.
+             */
+            line?: number | null;
+            reason: string;
+            remedy?: components["schemas"]["ImportRemedy"] | null;
+        };
+        /** @enum {string} */
+        ImportRemedy: "domain" | "defaultScheme" | "generatePasswords" | "columns";
+        ImportReport: {
+            /** @description Those that were added; in a dry run, those that would be. */
+            accounts: components["schemas"]["ImportedAccount"][];
+            /**
+             * Format: int64
+             * @description `after` for the next call; null at the end of the file.
+             */
+            next?: number | null;
+            refusal?: components["schemas"]["ImportNote"] | null;
+            skipped: components["schemas"]["ImportNote"][];
+            warnings: components["schemas"]["ImportNote"][];
+        };
+        ImportedAccount: {
+            address: string;
+            disabled: boolean;
+            /** @description It cannot be shown again. Null in a dry run. */
+            generatedPassword?: string | null;
+            /** Format: int64 */
+            line: number;
+            password: components["schemas"]["PasswordSource"];
+            quota?: components["schemas"]["Amount"] | null;
+        };
         IssuedPassword: {
             /** @description It cannot be shown again. */
             password: string;
@@ -557,6 +609,8 @@ export interface components {
             password: string;
             revokeAppPasswords?: boolean;
         };
+        /** @enum {string} */
+        PasswordSource: "plain" | "hash" | "generated";
         /** @description RFC 7807. `detail` is a text for people. */
         Problem: {
             detail: string;

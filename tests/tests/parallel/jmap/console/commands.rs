@@ -26,7 +26,7 @@ account app-password revoke: DELETE /accounts/{address}/app-passwords/{name}
 account forward set: PUT /accounts/{address}/forwarding
 account forward show: GET /accounts/{address}/details
 account forward clear: PUT /accounts/{address}/forwarding
-account import: POST /accounts
+account import: POST /accounts/import
 account move: PUT /moves/{address}, DELETE /moves/{address}
 account moves: GET /moves
 admin grant: PUT /administrators/{address}

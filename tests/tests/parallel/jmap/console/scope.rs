@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use postino_proto::console::v1::Empty;
 use postino_proto::console::v1::console_client::ConsoleClient;
 use postino_tests::{ALICE, BOB, PASSWORD};
@@ -31,6 +32,7 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
     let (none, named) = (Value::Null, json!({"queueIds": [queue_id]}));
     let password = json!({"password": "another password"});
     let account = json!({"address": "new@example.org", "password": PASSWORD});
+    let file = "email\nimported@example.org";
     let mut all = vec![
         ("POST /queue/retry", named.clone(), 404),
         ("POST /queue/hold", named.clone(), 404),
@@ -44,6 +46,11 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
             403,
         ),
         ("POST /accounts", account, 403),
+        (
+            "POST /accounts/import",
+            json!({"file": BASE64_STANDARD.encode(file), "generatePasswords": true}),
+            200,
+        ),
         ("PUT /accounts/{address}/password", password, 403),
         (
             "PUT /accounts/{address}/quota",

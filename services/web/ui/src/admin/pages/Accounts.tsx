@@ -1,4 +1,4 @@
-import { Plus } from "lucide-preact";
+import { Plus, Upload } from "lucide-preact";
 import type { JSX } from "preact";
 import { Button } from "../../shared/Button";
 import { count, size } from "../../shared/format";
@@ -7,7 +7,7 @@ import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { common } from "../../shared/messages";
 import { ask, toast, toastError } from "../../shared/overlays";
-import { href } from "../../shared/router";
+import { href, navigate } from "../../shared/router";
 import { url, usePaged } from "../api";
 import { Filters, filters } from "../Filters";
 import { Checkbox, Input } from "../Input";
@@ -128,13 +128,18 @@ export function Accounts(): JSX.Element {
           list.reload,
         ),
     });
-  const button = (
-    <Button variant="primary" icon={Plus} onClick={add}>
-      {own.add}
-    </Button>
+  const buttons = (
+    <>
+      <Button icon={Upload} onClick={() => navigate(href(["accounts", "import"]))}>
+        {text.importAccounts}
+      </Button>
+      <Button variant="primary" icon={Plus} onClick={add}>
+        {own.add}
+      </Button>
+    </>
   );
   return (
-    <Page title={text.accounts} actions={button} source={list}>
+    <Page title={text.accounts} actions={buttons} source={list}>
       <Filters fields={{ q: text.address }} />
       <PagedTable
         label={text.accounts}
