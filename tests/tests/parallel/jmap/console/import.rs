@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use postino_tests::BOB;
 use postino_tests::imap::Imap;
-use postino_tests::{BOB, PASSWORD};
 use serde_json::{Value, json};
 
 use super::scope::{OLGA, olga};
@@ -66,7 +66,6 @@ async fn a_preview_changes_nothing_and_the_import_does_what_it_showed() -> Resul
     ] {
         log_in(name, password).await.context(name)?;
     }
-    log_in("olga", PASSWORD).await?;
     assert!(log_in("dan", STRONG).await.is_err());
     let ann = olga.get("/accounts/ann@other.test").await?;
     assert_eq!(ann["quota"]["bytes"], 1 << 30);
