@@ -4,12 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Seek};
 
+use futures::future::try_join_all;
 use futures::{Stream, StreamExt};
 use postino_proto::store::v1::{BodyChunk, MailboxState};
 use tonic::Status;
 
 use super::account::{MailAccount, unless_gone};
 use crate::AdminError;
+
+/// How many stored messages are read at once.
+const READS: usize = 32;
 
 type Digest = [u8; blake3::OUT_LEN];
 
@@ -88,27 +92,44 @@ impl Held {
             return Ok(false);
         }
         let wanted = (size, arrived_ms, *hasher.finalize().as_bytes());
-        if let Some(&(_, uid)) = self.digested.range((wanted, 0)..=(wanted, u32::MAX)).next() {
-            return Ok(self.take_uid(arrived_ms, size, uid));
-        }
-        while let Some(&message @ (_, _, uid)) = self.messages.range(alike.clone()).next() {
-            self.messages.remove(&message);
-            if size == 0 {
-                return Ok(true);
+        loop {
+            if let Some(&(_, uid)) = self.digested.range((wanted, 0)..=(wanted, u32::MAX)).next() {
+                return Ok(self.take_uid(arrived_ms, size, uid));
             }
-            let Some(chunks) = account.read(self.mailbox, uid).await? else {
-                continue;
-            };
-            match digest(chunks).await? {
-                Some(digest) if digest == wanted.2 => return Ok(true),
-                Some(digest) => {
+            let unread = self.messages.range(alike.clone()).take(READS).copied();
+            let unread: Vec<_> = unread.collect();
+            if unread.is_empty() {
+                return Ok(false);
+            }
+            let reads = unread
+                .iter()
+                .map(|it| read(account, self.mailbox, it.2, size));
+            let digests = try_join_all(reads).await?;
+            for (message, digest) in unread.into_iter().zip(digests) {
+                self.messages.remove(&message);
+                if let Some(digest) = digest {
                     self.digests.insert(message, digest);
-                    self.digested.insert(((size, arrived_ms, digest), uid));
+                    self.digested
+                        .insert(((size, arrived_ms, digest), message.2));
                 }
-                None => {}
             }
         }
-        Ok(false)
+    }
+}
+
+/// The digest of a stored message, unless it has gone.
+async fn read(
+    account: &MailAccount,
+    mailbox: u64,
+    uid: u32,
+    size: u64,
+) -> Result<Option<Digest>, AdminError> {
+    if size == 0 {
+        return Ok(Some(blake3::hash(b"").into()));
+    }
+    match account.read(mailbox, uid).await? {
+        Some(chunks) => digest(chunks).await,
+        None => Ok(None),
     }
 }
 
