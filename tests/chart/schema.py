@@ -18,10 +18,11 @@ OWNED = {
 }
 
 
-# Settings whose defaults are empty, and so do not show their shape. The binary checks the rest.
+# Settings whose shape is not derived from their defaults. The binary checks the rest.
 SHAPES = {
     "outbound.smart_hosts": {"type": "object", "additionalProperties": {"type": "object", "required": ["host"]}},
     "outbound.tls_policy": {"type": "object", "additionalProperties": {"type": "string"}},
+    "quota.warn_at": {"type": "array", "items": {"type": "integer", "minimum": 10, "maximum": 100}},
     "ingress.milters": {"type": "array", "items": {"type": "object", "required": ["address"]}},
 }
 

@@ -22,7 +22,7 @@ use postino_ingress::{IngressConfig, RelayConfig};
 use postino_net::NetConfig;
 use postino_queue::QueueConfig;
 use postino_routing::RoutingConfig;
-use postino_store::StoreConfig;
+use postino_store::{QuotaConfig, StoreConfig};
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
 use postino_web::WebConfig;
@@ -49,6 +49,7 @@ pub(crate) struct Config {
     pub(crate) data: PathBuf,
     pub(crate) listen: ListenConfig,
     pub(crate) store: StoreConfig,
+    pub(crate) quota: QuotaConfig,
     pub(crate) store_client: StoreClientConfig,
     pub(crate) routing: RoutingConfig,
     pub(crate) routing_client: RoutingClientConfig,
@@ -141,6 +142,7 @@ impl Config {
     fn check(&self) -> Result<()> {
         self.name()?;
         self.store.check()?;
+        self.quota.check()?;
         self.store_client.check()?;
         self.routing.check()?;
         self.routing_client.check()?;

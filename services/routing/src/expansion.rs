@@ -18,6 +18,8 @@ use self::reach::Reach;
 
 /// What the directory is asked for the oldest account.
 const OLDEST: &str = "@";
+/// Dead targets that are reported for one recipient.
+const DEAD_TARGETS: usize = 100;
 
 /// What the expansion needs to know beside the directory.
 #[derive(Debug, Clone)]
@@ -94,6 +96,7 @@ pub struct Expansion<'a> {
     /// Accounts that keep no copy. Each gets the message if its forwarding reaches nobody.
     bypassed: Vec<(EmailAddress, LocalTarget)>,
     reach: Reach,
+    dead_targets: Vec<String>,
 }
 
 impl<'a> Expansion<'a> {
@@ -114,6 +117,7 @@ impl<'a> Expansion<'a> {
             follows_forwarding: true,
             bypassed: Vec::new(),
             reach: Reach::default(),
+            dead_targets: Vec::new(),
         };
         match rules.starting_point(recipient) {
             Some(address) => expansion.push(address, 0),
@@ -152,6 +156,11 @@ impl<'a> Expansion<'a> {
             [only] if self.limited && !self.is_for_postmaster() => only.local,
             _ => None,
         }
+    }
+
+    /// The targets of aliases and forwarding that do not exist.
+    pub(crate) fn into_dead_targets(self) -> Vec<String> {
+        self.dead_targets
     }
 
     /// Takes what the directory holds for the address that [`step`](Self::step) named.
@@ -262,8 +271,8 @@ impl<'a> Expansion<'a> {
         }
         // A target that is gone costs the other targets of its alias nothing; an expansion that
         // reaches nobody at all is refused by `step`.
-        if open.depth > 0 {
-            tracing::debug!("an alias leads to an address that does not exist");
+        if open.depth > 0 && self.dead_targets.len() < DEAD_TARGETS {
+            self.dead_targets.push(open.address.to_string());
         }
     }
 

@@ -36,6 +36,14 @@ pub struct RoutingService<R, D> {
     relay_domains: Option<RelayDomains>,
 }
 
+/// What an expansion has found beside its targets.
+#[derive(Default)]
+struct Findings {
+    /// The mailbox whose quota matters.
+    limited: Option<LocalTarget>,
+    dead_targets: Vec<String>,
+}
+
 impl<R: Directory, D: Dns> RoutingService<R, D> {
     /// Puts the service together.
     pub fn new(directory: R, planner: Planner<D>, rules: Rules, metrics: Metrics) -> Self {
@@ -77,19 +85,29 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         relay: Relay,
         announced: Option<u64>,
     ) -> Step {
-        let (step, limited) = match self.expand_or_reverse(recipient, relay).await {
+        self.resolve_fully(recipient, relay, announced).await.0
+    }
+
+    /// The same, with the dead targets.
+    async fn resolve_fully(
+        &self,
+        recipient: &Recipient,
+        relay: Relay,
+        announced: Option<u64>,
+    ) -> (Step, Vec<String>) {
+        let (step, found) = match self.expand_or_reverse(recipient, relay).await {
             Ok(expanded) => expanded,
             Err(error) => {
                 tracing::warn!(%error, "a recipient cannot be resolved");
-                return Step::Refused(unavailable());
+                return (Step::Refused(unavailable()), Vec::new());
             }
         };
-        if let (Step::Targets(_), Some(mailbox), Some(octets)) = (&step, limited, announced)
+        if let (Step::Targets(_), Some(mailbox), Some(octets)) = (&step, found.limited, announced)
             && !self.directory.has_room(mailbox, octets).await
         {
-            return Step::Refused(full());
+            return (Step::Refused(full()), Vec::new());
         }
-        step
+        (step, found.dead_targets)
     }
 
     /// Whether an account may send from an address: its own, also with a `+tag`, or an alias that
@@ -117,16 +135,16 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         &self,
         recipient: &Recipient,
         relay: Relay,
-    ) -> Result<(Step, Option<LocalTarget>), DirectoryUnavailable> {
+    ) -> Result<(Step, Findings), DirectoryUnavailable> {
         let reversed = match (&self.forwarding, recipient) {
             (Some(forwarding), Recipient::Address(address)) => forwarding.reverse(address).await,
             _ => Ok(None),
         };
         match reversed.map_err(|error| DirectoryUnavailable(error.to_string()))? {
             None => self.expand_or_relay(recipient, relay).await,
-            Some(Err(refusal)) => Ok((Step::Refused(refusal), None)),
+            Some(Err(refusal)) => Ok((Step::Refused(refusal), Findings::default())),
             Some(Ok(sender)) => {
-                let (mut step, limited) = self
+                let (mut step, found) = self
                     .expand(&Recipient::Address(sender), Relay::Allowed)
                     .await?;
                 if let Step::Targets(targets) = &mut step {
@@ -134,17 +152,17 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                         target.original = recipient.to_string();
                     }
                 }
-                Ok((step, limited))
+                Ok((step, found))
             }
         }
     }
 
-    /// Where the expansion of a recipient ends, and the mailbox whose quota matters.
+    /// Where the expansion of a recipient ends.
     async fn expand(
         &self,
         recipient: &Recipient,
         relay: Relay,
-    ) -> Result<(Step, Option<LocalTarget>), DirectoryUnavailable> {
+    ) -> Result<(Step, Findings), DirectoryUnavailable> {
         self.finish(Expansion::new(&self.rules, recipient, relay))
             .await
     }
@@ -152,11 +170,17 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
     async fn finish(
         &self,
         mut expansion: Expansion<'_>,
-    ) -> Result<(Step, Option<LocalTarget>), DirectoryUnavailable> {
+    ) -> Result<(Step, Findings), DirectoryUnavailable> {
         loop {
             match expansion.step() {
                 Step::Lookup(address) => expansion.answer(self.directory.lookup(&address).await?),
-                end => return Ok((end, expansion.limited())),
+                end => {
+                    let found = Findings {
+                        limited: expansion.limited(),
+                        dead_targets: expansion.into_dead_targets(),
+                    };
+                    return Ok((end, found));
+                }
             }
         }
     }
@@ -179,14 +203,14 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
         };
         let span = Span::current();
         mark::addresses(&span, "mail.recipient", [&recipient]);
-        let step = match recipient.parse::<Recipient>() {
+        let (step, dead_targets) = match recipient.parse::<Recipient>() {
             Ok(recipient) => {
                 if let Recipient::Address(address) = &recipient {
                     span.record("mail.recipient_domain", address.domain().as_str());
                 }
-                self.resolve_recipient(&recipient, relay, announced).await
+                self.resolve_fully(&recipient, relay, announced).await
             }
-            Err(error) => Step::Refused(bad_address(&error.to_string())),
+            Err(error) => (Step::Refused(bad_address(&error.to_string())), Vec::new()),
         };
         self.metrics.resolved(&step);
         record(&span, &step);
@@ -197,6 +221,7 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
         };
         Ok(Response::new(ResolveResponse {
             verdict: Some(verdict),
+            dead_targets,
         }))
     }
 

@@ -15,6 +15,7 @@ mod census;
 mod exported;
 mod lead;
 mod metrics;
+mod quota_warning;
 mod reaper;
 mod scrub;
 mod service;
@@ -30,6 +31,7 @@ pub use postino_store_cluster::config::{
 };
 pub use postino_store_db::identity;
 pub use postino_store_state::levels::Levels;
+pub use quota_warning::QuotaConfig;
 pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.

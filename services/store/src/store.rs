@@ -41,7 +41,7 @@ use tonic::service::interceptor::InterceptedService;
 use crate::admin::console::AdminConsole;
 use crate::exported::{OwnAccounts, Rehasher, SameCluster};
 use crate::service::Services;
-use crate::{lead, metrics};
+use crate::{QuotaConfig, lead, metrics, quota_warning};
 
 /// How long a lead that comes to a node which stops may take to go again.
 const SHUN: Duration = Duration::from_secs(1);
@@ -222,6 +222,13 @@ impl Store {
     /// octets of one message, each way.
     pub fn routes(&self, auth: &AuthConfig, max_message: usize) -> Routes {
         self.services.routes(auth, max_message)
+    }
+
+    /// Starts to warn users who are near their quota, on the shards that this node leads.
+    pub fn warn_of_quotas(&self, config: QuotaConfig) {
+        let interval = self.services.jobs.config.census_interval.get();
+        let job = quota_warning::run(self.shards().clone(), config, interval);
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(job));
     }
 
     /// The store as clients in this process may read it: see [`Channels::read_locally`].

@@ -302,6 +302,9 @@ async fn users_change_their_password_and_have_one_for_each_program() -> Result<(
     let short = ["new=horse", "again=horse", "action=set-password"];
     let (status, told) = page(&postino, &[&[address, main][..], &short].concat()).await?;
     assert!(status == 400 && told.contains("8 characters"), "{told}");
+    let weak = ["new=iloveyou1", "again=iloveyou1", "action=set-password"];
+    let (status, told) = page(&postino, &[&[address, main][..], &weak].concat()).await?;
+    assert!(status == 400 && told.contains("too common"), "{told}");
     let (status, told) = page(&postino, &[&[address, main][..], &new].concat()).await?;
     assert_eq!(status, 200, "{told}");
     assert!(!opens(PASSWORD).await?, "it was void when the page said so");

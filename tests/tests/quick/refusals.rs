@@ -61,7 +61,10 @@ async fn unknown_users_and_postmaster() -> Result<()> {
 
 #[tokio::test]
 async fn a_full_mailbox_takes_no_new_mail_until_there_is_room() -> Result<()> {
-    let postino = Postino::start().await?;
+    let postino = Postino::builder()
+        .set("quota.warn_at", "[]")
+        .start()
+        .await?;
     // Once the shards have risen to the level that knows it.
     let limit = ["account", "quota", BOB, "4KiB"];
     until("a quota", seconds(30), async || {

@@ -59,6 +59,9 @@ impl Session {
             options,
             answer,
         } = resolved;
+        if let Ok(answer) = &answer {
+            self.track_dead_targets(&recipient, &answer.dead_targets);
+        }
         let limit = self.server.config.max_targets;
         let (Some(transaction), Some(checks)) = (&mut self.transaction, &mut self.checks) else {
             return;

@@ -103,6 +103,21 @@ impl Session {
         tracker.record_filtered(event, id.shard(), targets, mailbox, filtered);
     }
 
+    /// Records the targets of a recipient that do not exist. The client does not learn of them.
+    pub(super) fn track_dead_targets(&self, recipient: &str, dead: &[String]) {
+        let (Some(tracked), false) = (&self.tracked, dead.is_empty()) else {
+            return;
+        };
+        let event = TrackingEvent {
+            stage: "rcpt".to_owned(),
+            recipients: dead.to_vec(),
+            original_recipient: recipient.to_owned(),
+            reason: "dead alias target: no such account or alias".to_owned(),
+            ..self.event(TrackingKind::Refused)
+        };
+        tracked.span.in_scope(|| self.server.tracker.record(event));
+    }
+
     pub(super) fn track_discarded(&self, id: QueueId) {
         self.server.tracker.record(TrackingEvent {
             queue_id: id.to_string(),

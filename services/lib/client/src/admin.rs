@@ -1,6 +1,7 @@
 //! The client of the administration service, which every store node serves.
 
 mod administrators;
+mod aliases;
 mod call;
 mod dkim;
 mod forwards;
@@ -8,6 +9,7 @@ mod queue_control;
 mod reports;
 mod sieve;
 mod tracking;
+mod usage;
 mod web;
 
 use std::time::Duration;

@@ -83,7 +83,7 @@ pub struct AuthConfig {
     pub cache_ttl: Duration,
     /// Maximum cached correct passwords. The same limit applies separately to wrong ones.
     pub cache_entries: u64,
-    /// Minimum length in characters of a password that a user chooses. It does not apply to admins.
+    /// Minimum length in characters of a password that is set in the console, by the API or by its user.
     pub shortest_password: u32,
     /// Brute-force protection.
     pub throttle: ThrottleConfig,

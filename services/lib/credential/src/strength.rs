@@ -41,6 +41,8 @@ const REPETITION: usize = 30;
 const RUN: usize = 60;
 const YEAR: usize = 60;
 const WORD: usize = 80;
+/// Of each letter, and once more for the length, in what reads like a word of some language.
+const WORD_LETTER: usize = 22;
 
 /// Why a password is refused. The text is for the user, and does not quote the password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -52,8 +54,10 @@ pub enum Weakness {
     /// It is little more than a part of the account's address.
     #[error("the password is too close to the account's name or domain; use unrelated words")]
     OwnName,
-    /// It is little more than a common password.
-    #[error("the password is too common; use several unrelated words")]
+    /// It is little more than a common password or a single word.
+    #[error(
+        "the password is too common, or little more than one word; use several unrelated words"
+    )]
     Common,
     /// It consists of sequences, repetitions or a few digits.
     #[error(
@@ -123,6 +127,14 @@ fn cheapest_split(password: &[char], names: &[String]) -> Split {
             let has_word = true;
             offer(length, WORD, Split { has_word, ..before });
         }
+        for length in SHORTEST_PART + 1..=pronounceable_length(rest) {
+            let has_word = true;
+            offer(
+                length,
+                (length + 1) * WORD_LETTER,
+                Split { has_word, ..before },
+            );
+        }
         for length in SHORTEST_PART..=run_length(rest) {
             offer(length, RUN, before);
         }
@@ -166,6 +178,14 @@ fn spelled(text: &[char], word: &str) -> Option<usize> {
     is_spelled.then_some(length)
 }
 
+/// How many Latin letters start `text` before four consonants meet.
+fn pronounceable_length(text: &[char]) -> usize {
+    let letters = text.iter().take_while(|it| it.is_ascii_lowercase()).count();
+    let is_cluster = |four: &[char]| !four.iter().any(|it| "aeiouy".contains(*it));
+    let cluster = text[..letters].windows(4).position(is_cluster);
+    cluster.map_or(letters, |at| at + 3)
+}
+
 /// The length of the longest run at the start of `text`.
 fn run_length(text: &[char]) -> usize {
     let follows = |line: &mut dyn Iterator<Item = char>| {
@@ -202,7 +222,7 @@ mod tests {
             (
                 Weakness::Common,
                 "password|Password123!|P@ssw0rd|iloveyou|Summer2026!|letmein123|drowssap|\
-                 postino-dev|passwordpassword|ｐａｓｓｗｏｒｄ|Welcome1|changeme|Passwort1",
+                 postino-dev|passwordpassword|ｐａｓｓｗｏｒｄ|Welcome1|changeme|Passwort1|Lighthouse|elephants7",
             ),
             (
                 Weakness::OwnName,
@@ -226,6 +246,7 @@ mod tests {
         for password in [
             "plum tractor velvet",
             "xkqzvmwp",
+            "plumtractorvelvet",
             "nora rows to the lighthouse",
             "7305918264471",
             "зимний трамвай",

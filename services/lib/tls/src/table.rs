@@ -253,6 +253,12 @@ const TABLE: &[Row] = &[
         &[ADMIN, STORE],
     ),
     (
+        "postino.admin.v1.Aliases",
+        &["ChangeAlias", "CheckAlias"],
+        &[ADMIN, STORE],
+    ),
+    ("postino.admin.v1.Usage", &["ListUsage"], &[ADMIN, STORE]),
+    (
         "postino.admin.v1.Forwards",
         &[
             "SetForward",

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 /// Where the structs are that make up [`super::Config`].
-const SOURCES: [&str; 25] = [
+const SOURCES: &[&str] = &[
     include_str!("../config.rs"),
     include_str!("../listen.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
+    include_str!("../../../store/src/quota_warning/config.rs"),
     include_str!("../../../routing/src/config.rs"),
     include_str!("../../../queue/src/config.rs"),
     include_str!("../../../ingress/src/config.rs"),

@@ -1,12 +1,11 @@
 //! Recipients in relay domains.
 
 use postino_config::outbound::OutboundConfig;
-use postino_proto::mail::v1::LocalTarget;
 use postino_proto::mail::v1::TlsOption;
 use postino_telemetry::Registry;
 use postino_types::Recipient;
 
-use super::RoutingService;
+use super::{Findings, RoutingService};
 use crate::config::RoutingConfig;
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
@@ -31,7 +30,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         &self,
         recipient: &Recipient,
         relay: Relay,
-    ) -> Result<(Step, Option<LocalTarget>), DirectoryUnavailable> {
+    ) -> Result<(Step, Findings), DirectoryUnavailable> {
         let (domains, address) = match (&self.relay_domains, recipient, relay) {
             (Some(domains), Recipient::Address(address), Relay::Denied)
                 if domains.covers(address) =>
@@ -40,13 +39,13 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             }
             _ => return self.expand(recipient, relay).await,
         };
-        let (step, limited) = self.expand(recipient, Relay::Allowed).await?;
+        let (step, found) = self.expand(recipient, Relay::Allowed).await?;
         if matches!(&step, Step::Targets(targets) if targets.iter().any(|t| t.is_relayed())) {
             let route = self.route(address.domain(), None, TlsOption::Unspecified);
             if let Some(reply) = Box::pin(domains.refusal(address, route)).await {
-                return Ok((Step::Refused(reply), None));
+                return Ok((Step::Refused(reply), Findings::default()));
             }
         }
-        Ok((step, limited))
+        Ok((step, found))
     }
 }

@@ -86,7 +86,7 @@ pub struct StoreConfig {
     pub zone: String,
     /// Maximum replica lag, in log entries, at which the node still counts as ready.
     pub ready_lag: u64,
-    /// Minimum interval between counts of the queued messages for /metrics.
+    /// Minimum interval between counts of the queued messages for /metrics, and between checks of quotas.
     pub census_interval: Duration,
     /// The period in which the replicas of all shards are read in full and compared, one shard at a
     /// time, at `raft.snapshot_rate`. A replica that differs from the majority is copied again. 0s:

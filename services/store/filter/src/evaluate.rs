@@ -141,10 +141,7 @@ impl Delivery {
         };
         let (top, original) = (self.top(job), self.content.header(snapshot, space)?);
         let header = [&top[..], &original[..]].concat();
-        let named = self
-            .envelope
-            .recipient(job.recipient)
-            .map(|to| to.original.as_str());
+        let named = self.envelope.recipient(job.recipient).map(envelope_to);
         let message = Message {
             header: &header,
             whole: None,
@@ -193,6 +190,16 @@ impl Delivery {
         let path = format!("Return-Path: <{}>\r\n", self.envelope.reverse_path);
         let destination = self.envelope.destination(job.recipient).unwrap_or_default();
         [path.as_bytes(), &destination.fields[..]].concat()
+    }
+}
+
+/// The envelope recipient that scripts see: the address in RCPT, unless an alias led to an address
+/// with a tag. The tag is there to be filtered on (RFC 5233).
+fn envelope_to(recipient: &postino_proto::mail::v1::Recipient) -> &str {
+    let target = recipient.address.parse::<postino_types::EmailAddress>();
+    match target.is_ok_and(|target| target.without_tag().is_some()) {
+        true => &recipient.address,
+        false => &recipient.original,
     }
 }
 

@@ -3,7 +3,9 @@
 
 use std::net::IpAddr;
 
-use postino_client::credential::{AuthError, Authenticator, CredentialError, Params};
+use postino_client::credential::{
+    AuthError, Authenticator, CredentialError, Params, check_strength,
+};
 use postino_config::AuthConfig;
 use postino_proto::account::v1::account_server::Account;
 use postino_proto::account::v1::*;
@@ -50,6 +52,11 @@ impl OwnAccounts {
 
     /// Whose account it is, if the proof is good.
     async fn owner(&self, proof: Option<Proof>) -> Result<Owner, Status> {
+        Ok(self.named_owner(proof).await?.0)
+    }
+
+    /// The same, with the account's address.
+    async fn named_owner(&self, proof: Option<Proof>) -> Result<(Owner, String), Status> {
         let proof = required(proof, "the proof")?;
         let client: IpAddr = proof
             .client_address
@@ -59,16 +66,27 @@ impl OwnAccounts {
         let checked = self
             .authenticator
             .authenticate_owner(&proof.address, &password, client);
-        match checked.await {
-            Ok(user) => Ok(Owner {
-                account: user.account,
-                shard: user.shard,
-            }),
-            Err(error) => Err(refusal(&error)),
-        }
+        let user = checked.await.map_err(|error| refusal(&error))?;
+        let owner = Owner {
+            account: user.account,
+            shard: user.shard,
+        };
+        Ok((owner, user.address.to_string()))
     }
 
-    /// The credential of a password that a user has chosen.
+    /// The credential of a new password for the account `address`. A weak password is refused.
+    #[postino_boxed::boxed]
+    pub async fn credential_for(
+        &self,
+        address: &str,
+        password: Secret,
+    ) -> Result<Credential, Status> {
+        check_strength(&password, address, self.shortest_password)
+            .map_err(|weakness| Status::invalid_argument(weakness.to_string()))?;
+        self.credential(password).await
+    }
+
+    /// The credential of a password, of which only the length is checked.
     #[postino_boxed::boxed]
     pub async fn credential(&self, password: Secret) -> Result<Credential, Status> {
         if password.expose().chars().count() < self.shortest_password {
@@ -94,8 +112,9 @@ impl Account for OwnAccounts {
         request: Request<SetPasswordRequest>,
     ) -> Result<Response<SetPasswordResponse>, Status> {
         let request = request.into_inner();
-        let owner = self.owner(request.proof).await?;
-        let credential = self.credential(Secret::new(request.new_password)).await?;
+        let (owner, address) = self.named_owner(request.proof).await?;
+        let password = Secret::new(request.new_password);
+        let credential = self.credential_for(&address, password).await?;
         let command = SetCredentialCommand {
             account: owner.account.get(),
             credential: Some(credential),

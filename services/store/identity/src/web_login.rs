@@ -180,8 +180,9 @@ impl WebLogin for OwnAccounts {
         let request = request.into_inner();
         let proof = required(request.session, "the session")?;
         let session = self.session_with_password(&proof).await?;
+        let (address, new) = (&session.stored.entry.address, request.new_password);
         let password = NewPassword {
-            credential: self.credential(Secret::new(request.new_password)).await?,
+            credential: self.credential_for(address, Secret::new(new)).await?,
             revoke_app_passwords: request.revoke_app_passwords,
         };
         let change = |_: &Stored, logins: &mut WebLogins| {

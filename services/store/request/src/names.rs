@@ -36,7 +36,7 @@ pub fn address(text: &str) -> Result<Folded, Status> {
     })
 }
 
-/// An address of an account: without a tag, which would never be looked up.
+/// An address of an account: without a tag.
 pub fn account_address(text: &str) -> Result<Folded, Status> {
     let parsed = text.parse::<EmailAddress>();
     if parsed.is_ok_and(|address| address.without_tag().is_some()) {
@@ -47,7 +47,7 @@ pub fn account_address(text: &str) -> Result<Folded, Status> {
     address(text)
 }
 
-/// An address, or a whole domain as `@domain`.
+/// An address, which may have a tag, or a whole domain as `@domain`.
 pub fn alias_address(text: &str) -> Result<Folded, Status> {
     match text.strip_prefix('@') {
         Some(rest) => {
@@ -58,6 +58,6 @@ pub fn alias_address(text: &str) -> Result<Folded, Status> {
                 local_part: String::new(),
             })
         }
-        None => account_address(text),
+        None => address(text),
     }
 }

@@ -14,6 +14,7 @@ mod records;
 use postino_proto::admin::v1::accounts_server::Accounts;
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::administrators_server::Administrators;
+use postino_proto::admin::v1::aliases_server::Aliases;
 use postino_proto::admin::v1::audit_server::Audit;
 use postino_proto::admin::v1::backup_server::Backup;
 use postino_proto::admin::v1::dkim_server::Dkim;
@@ -233,6 +234,18 @@ audited! {
         polls {}
         others {
             list_keys(ListDkimKeysRequest) -> DkimKeyList;
+        }
+    }
+}
+
+audited! {
+    Aliases by directory {
+        acts {
+            change_alias(ChangeAliasRequest) -> ChangeAliasResponse;
+        }
+        polls {}
+        others {
+            check_alias(CheckAliasRequest) -> CheckAliasResponse;
         }
     }
 }

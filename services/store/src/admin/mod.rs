@@ -1,6 +1,7 @@
 //! The services for operators, and the audit log of their actions.
 
 mod admin_queue;
+mod aliases;
 mod archive;
 mod audit;
 mod backup;
@@ -19,6 +20,7 @@ mod service;
 mod suspensions;
 mod trace;
 mod tracking;
+mod usage;
 mod web;
 
 use std::sync::Arc;
@@ -29,6 +31,7 @@ use postino_proto::admin::v1::CredentialCost;
 use postino_proto::admin::v1::accounts_server::AccountsServer;
 use postino_proto::admin::v1::admin_server::AdminServer;
 use postino_proto::admin::v1::administrators_server::AdministratorsServer;
+use postino_proto::admin::v1::aliases_server::AliasesServer;
 use postino_proto::admin::v1::audit_server::AuditServer;
 use postino_proto::admin::v1::backup_server::BackupServer;
 use postino_proto::admin::v1::dkim_server::DkimServer;
@@ -41,6 +44,7 @@ use postino_proto::admin::v1::queue_control_server::QueueControlServer;
 use postino_proto::admin::v1::reports_server::ReportsServer;
 use postino_proto::admin::v1::sieve_server::SieveServer;
 use postino_proto::admin::v1::tracking_server::TrackingServer;
+use postino_proto::admin::v1::usage_server::UsageServer;
 use postino_proto::admin::v1::web_server::WebServer;
 use postino_proto::cluster::v1::placement_server::PlacementServer;
 use postino_proto::store::v1::checksums_server::ChecksumsServer;
@@ -157,11 +161,11 @@ impl AdminServices {
             scram_iterations: scram.unwrap_or(0),
         };
         add_routes!(router, audited => AdminServer, AccountsServer, AdministratorsServer);
-        add_routes!(router, audited => DkimServer, ForwardsServer, SieveServer);
+        add_routes!(router, audited => AliasesServer, DkimServer, ForwardsServer, SieveServer);
         add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
         add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
         add_routes!(router, self.mail => MailboxesServer, ImportsServer);
-        add_routes!(router, self.directory => DomainsServer, WebServer);
+        add_routes!(router, self.directory => DomainsServer, UsageServer, WebServer);
         add_routes!(router, self.reports => ReportsServer);
         add_routes!(router, reports::Intake::new(self.reports.clone()) => ReportIntakeServer);
         add_routes!(router, self.nodes.comparer => ChecksumsServer);

@@ -28,7 +28,7 @@ use postino_store_state::model::{Flow, Rows, decode};
 use tonic::{Code, Request, Response, Status};
 
 use super::admin_queue::{self, QueueAdmin};
-use super::{removal, trace};
+use super::{aliases, removal, trace};
 
 /// Domains, accounts or aliases in one answer.
 const PAGE: usize = 1_000;
@@ -395,27 +395,22 @@ impl Admin for DirectoryAdmin {
         if request.targets.is_empty() {
             return Err(Status::invalid_argument("an alias needs a target"));
         }
-        let mut targets = Vec::with_capacity(request.targets.len());
-        for target in &request.targets {
-            targets.push(address(target)?.address);
-        }
-        let (domain, local_part) = (folded.domain.clone(), folded.local_part.clone());
-        let replaces = self.shards.read(&group, move |snapshot, space| {
-            let row = rows::find_address(snapshot, space, &domain, &local_part).map_err(broken)?;
-            Ok(row.is_some())
-        });
-        let replaces = replaces.await?;
+        let targets = aliases::canonical(&request.targets)?;
+        let old = self.address_row(&group, &folded).await?;
         let command = SetAliasCommand {
             domain: folded.domain,
             local_part: folded.local_part,
             address: folded.address,
-            targets,
+            targets: targets.clone(),
+            if_targets: Vec::new(),
         };
         self.control(&group, Kind::SetAlias(command)).await?;
-        if replaces {
-            in_force().await;
-        }
-        Ok(Response::new(AddAliasResponse {}))
+        let Some(old) = old else {
+            return Ok(Response::new(AddAliasResponse::default()));
+        };
+        in_force().await;
+        let dropped = aliases::without(&old.targets, &targets);
+        Ok(Response::new(AddAliasResponse { dropped }))
     }
 
     async fn list_aliases(

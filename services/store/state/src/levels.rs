@@ -18,7 +18,7 @@
 //! build does not know. A replica whose shard is beyond its build does not start, or halts.
 
 use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{Credential, ImportRowsCommand};
+use postino_proto::store::v1::{Credential, DocumentKind, DocumentWrite, ImportRowsCommand};
 use postino_store_db::{Db, DbError, Family, Space};
 use postino_types::ShardId;
 
@@ -105,6 +105,10 @@ pub const CATALOG: u32 = 8;
 pub(crate) const PACKED_RUNS: u32 = 8;
 /// The level that brings metadata entries.
 pub(crate) const METADATA: u32 = 8;
+/// The level at which `SetAlias` can depend on the alias's current targets.
+const ALIAS_MEMBERS: u32 = 9;
+/// The level that brings the document of quota warnings.
+pub const QUOTA_WARNINGS: u32 = 9;
 /// The level that brings Sieve scripts.
 pub const SIEVE: u32 = 8;
 
@@ -194,6 +198,8 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::SetQuota(_) | Kind::RecordQuota(_) => QUOTAS,
         Kind::InitAccount(init) if init.uid_validity_floor > 0 => UID_VALIDITY_FLOORS,
         Kind::ForgetAccount(forget) if forget.last_uid_validity > 0 => UID_VALIDITY_FLOORS,
+        Kind::SetAlias(set) if !set.if_targets.is_empty() => ALIAS_MEMBERS,
+        Kind::WriteDocuments(write) if write.writes.iter().any(is_quota_warning) => QUOTA_WARNINGS,
         Kind::SetForward(_) | Kind::SetDomainAlias(_) => FORWARDS,
         Kind::SetWebLogins(_) | Kind::SetGrant(_) => WEB_LOGINS,
         Kind::RecordAct(_) => AUDIT,
@@ -260,6 +266,10 @@ fn has_catalog_rows(import: &ImportRowsCommand) -> bool {
 fn has_last_login(command: &postino_proto::store::v1::WriteDocumentsCommand) -> bool {
     let login = postino_proto::store::v1::DocumentKind::Login;
     command.writes.iter().any(|write| write.kind() == login)
+}
+
+fn is_quota_warning(write: &DocumentWrite) -> bool {
+    write.kind() == DocumentKind::QuotaWarning
 }
 
 /// Older builds refuse such a mailbox name when they apply a command.

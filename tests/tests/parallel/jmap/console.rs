@@ -30,6 +30,14 @@ struct Api {
     credential: (&'static str, String),
 }
 
+/// The API refuses the password of the demo accounts as too common.
+fn password_of(address: &str) -> &'static str {
+    match address {
+        ALICE | BOB => PASSWORD,
+        _ => "heron cable tundra",
+    }
+}
+
 impl Api {
     fn bearer(server: SocketAddr, token: &str) -> Self {
         let credential = ("Authorization", format!("Bearer {}", token.trim()));
@@ -37,7 +45,7 @@ impl Api {
     }
 
     async fn log_in(server: SocketAddr, address: &str) -> Result<Self> {
-        let body = json!({"address": address, "password": PASSWORD}).to_string();
+        let body = json!({"address": address, "password": password_of(address)}).to_string();
         let headers = [
             ("Content-Type", "application/json"),
             ("Sec-Fetch-Site", "same-origin"),
@@ -103,7 +111,7 @@ impl Api {
     }
 
     async fn add_account(&self, address: &str) -> Result<Value> {
-        let body = json!({"address": address, "password": PASSWORD});
+        let body = json!({"address": address, "password": password_of(address)});
         self.call("POST /accounts", body).await
     }
 }
@@ -140,7 +148,7 @@ impl Bench {
     async fn submit(&self, from: &str, to: &[&str]) -> Result<String> {
         let (_, message) = named_letter(from, to[0], 500);
         let server = self.postino.address("submission");
-        submit(server, from, PASSWORD, to, &message).await
+        submit(server, from, password_of(from), to, &message).await
     }
 
     /// Stores a DMARC and a TLS report of the last hour, each with `passed` successes and one failure.

@@ -180,7 +180,10 @@ async fn assert_uids(postino: &Postino, search: &str, uids: &str) -> Result<()> 
 
 #[tokio::test]
 async fn a_repeat_after_a_quota_refusal_keeps_all_uids() -> Result<()> {
-    let postino = Postino::start().await?;
+    let postino = Postino::builder()
+        .set("quota.warn_at", "[]")
+        .start()
+        .await?;
     postino.until_risen().await?;
     let directory = tempfile::tempdir()?;
     let maildir = directory.path();

@@ -135,7 +135,7 @@ async fn a_redirect_uses_srs_and_stops_at_a_loop_or_the_limit() -> Result<()> {
 
 #[tokio::test]
 async fn accounts_that_redirect_to_each_other_keep_one_copy() -> Result<()> {
-    let server = Server::start(Postino::builder()).await?;
+    let server = Server::start(Postino::builder().set("quota.warn_at", "[]")).await?;
     server
         .activate(ALICE, &format!("redirect \"{BOB}\";"))
         .await?;

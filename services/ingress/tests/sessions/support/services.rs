@@ -75,6 +75,7 @@ impl Routing for Node {
         };
         Ok(Response::new(ResolveResponse {
             verdict: Some(verdict),
+            dead_targets: Vec::new(),
         }))
     }
 

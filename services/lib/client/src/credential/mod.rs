@@ -7,5 +7,6 @@ mod last_login;
 
 pub use postino_credential::{
     AuthError, Authenticated, Authenticator, CredentialError, DEMO_PASSWORD, GivenPassword,
-    HashError, Hashing, ImportedHash, Params, is_demo_password, make, make_app_password, sasl,
+    HashError, Hashing, ImportedHash, Params, Weakness, check_strength, is_demo_password, make,
+    make_app_password, sasl,
 };

@@ -53,6 +53,7 @@ arguments! {
     MoveAccountRequest { address, shard };
     CallOffAccountMoveRequest { address };
     AddAliasRequest { address, targets };
+    ChangeAliasRequest { address, add, remove };
     SetForwardRequest { address, targets, no_copy };
     AddDomainAliasRequest { domain, target };
     RemoveDomainAliasRequest { domain };

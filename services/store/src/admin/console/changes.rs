@@ -60,9 +60,10 @@ impl Session {
         let work = async {
             self.own_domain(&address(&request.address)?.domain)?;
             let password = Secret::new(request.password.clone());
+            let credential = self.passwords.credential_for(&request.address, password);
             let add = AddAccountRequest {
                 address: request.address.clone(),
-                credential: Some(self.passwords.credential(password).await?),
+                credential: Some(credential.await?),
             };
             Admin::add_account(&self.context.directory, local(add)).await
         };
@@ -78,9 +79,10 @@ impl Session {
         let work = async {
             self.check_account(&request.address).await?;
             let password = Secret::new(request.password.clone());
+            let credential = self.passwords.credential_for(&request.address, password);
             let set = SetPasswordRequest {
                 address: request.address.clone(),
-                credential: Some(self.passwords.credential(password).await?),
+                credential: Some(credential.await?),
                 revoke_app_passwords: request.revoke_app_passwords,
             };
             Admin::set_password(&self.context.directory, local(set)).await

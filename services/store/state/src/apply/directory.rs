@@ -307,7 +307,13 @@ pub(super) fn record_disabled(commit: &mut Commit<'_>, command: &SetDisabledComm
 /// Adds an alias, or changes where one leads.
 pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Outcome {
     commit.domain(&command.domain)?;
-    match commit.address(&command.domain, &command.local_part)? {
+    let old = commit.address(&command.domain, &command.local_part)?;
+    let expected = &command.if_targets;
+    if !expected.is_empty() && old.as_ref().is_none_or(|old| old.targets != *expected) {
+        let message = "the alias was changed at the same time; try again";
+        return Err(refuse(RefusalKind::FailedPrecondition, message));
+    }
+    match old {
         Some(taken) if taken.account != 0 => {
             let message = "the address is an account; remove that first";
             return Err(refuse(RefusalKind::AlreadyExists, message));

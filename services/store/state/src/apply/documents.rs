@@ -29,6 +29,7 @@ fn limit(kind: DocumentKind) -> (usize, Overflow) {
     match kind {
         DocumentKind::Unspecified => (0, Overflow::Refuse),
         DocumentKind::Login => (1, Overflow::Refuse),
+        DocumentKind::QuotaWarning => (1, Overflow::Refuse),
         DocumentKind::Identity => (200, Overflow::Refuse),
         DocumentKind::Submission => (1000, Overflow::Evict),
         DocumentKind::Receipt => (2000, Overflow::Evict),

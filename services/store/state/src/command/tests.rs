@@ -556,8 +556,16 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 local_part: "a".into(),
                 address: "A@b".into(),
                 targets: vec!["c@d".into()],
+                if_targets: Vec::new(),
             }),
             "01b203100a01621201611a034140622203634064",
+        ),
+        (
+            Kind::SetAlias(proto::SetAliasCommand {
+                if_targets: vec!["c@d".into()],
+                ..proto::SetAliasCommand::default()
+            }),
+            "01b203052a03634064",
         ),
         (
             Kind::RemoveAlias(proto::RemoveAliasCommand {

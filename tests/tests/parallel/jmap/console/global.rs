@@ -106,13 +106,30 @@ async fn messages_are_found_counted_held_retried_and_removed() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn accounts_aliases_and_grants_are_changed_and_audited() -> Result<()> {
     const CAROL: &str = "carol@example.org";
-    const NEW: &str = "a new password";
+    const NEW: &str = "plum tractor velvet";
     let bench = Bench::start().await?;
     let api = &bench.alice;
     assert_eq!(api.get("/me").await?["global"], true);
     api.add_account(CAROL).await?;
     let short = json!({"address": "dave@example.org", "password": "x"});
     assert_eq!(api.send("POST /accounts", &short).await?.status, 400);
+    for (route, password, cause) in [
+        ("POST /accounts", "Password123!", "too common"),
+        ("POST /accounts", "Dave1985", "account's name"),
+        (
+            "PUT /accounts/carol@example.org/password",
+            "Carol2026!",
+            "account's name",
+        ),
+    ] {
+        let mut weak = json!({"password": password});
+        if route.starts_with("POST") {
+            weak["address"] = json!("dave@example.org");
+        }
+        let refused = api.send(route, &weak).await?;
+        let why = refused.json().to_string();
+        assert!(refused.status == 400 && why.contains(cause), "{why}");
+    }
     assert_eq!(
         api.column("/accounts", "address").await?,
         [ALICE, BOB, CAROL]

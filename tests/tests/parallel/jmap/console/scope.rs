@@ -31,8 +31,8 @@ pub(super) async fn olga(bench: &Bench) -> Result<Api> {
 fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
     let (none, named) = (Value::Null, json!({"queueIds": [queue_id]}));
     let password = json!({"password": "another password"});
-    let account = json!({"address": "new@example.org", "password": PASSWORD});
     let file = "email\nimported@example.org";
+    let account = json!({"address": "new@example.org", "password": "heron cable tundra"});
     let mut all = vec![
         ("POST /queue/retry", named.clone(), 404),
         ("POST /queue/hold", named.clone(), 404),

@@ -69,6 +69,8 @@ async fn a_new_password_disabling_and_removal_end_logins() -> Result<()> {
     assert_eq!(problem(&wrong), "403 invalid-credentials");
     let short = bob.post("password", change(PASSWORD, "x")).await?;
     assert_eq!((short.status, other.status(JMAP).await?), (400, 200));
+    let own = bob.post("password", change(PASSWORD, "Bob-2026")).await?;
+    assert!(own.status == 400 && own.json().to_string().contains("account's name"));
     assert_eq!(
         bob.post("password", change(PASSWORD, new)).await?.status,
         204

@@ -50,6 +50,7 @@ fn alias(local_part: &str) -> Kind {
         local_part: local_part.into(),
         address: format!("{local_part}@example.org"),
         targets: vec!["a@example.org".into()],
+        if_targets: Vec::new(),
     })
 }
 
@@ -178,6 +179,26 @@ fn an_address_is_account_or_alias() {
     assert_eq!(bench.refused(remove("a")), RefusalKind::NotFound);
     bench.done(remove("list"));
     bench.done(create("list"));
+}
+
+#[test]
+fn a_conditional_alias_change_needs_the_current_targets() {
+    let mut bench = bench();
+    let change = |from: &str| {
+        Kind::SetAlias(SetAliasCommand {
+            domain: "example.org".into(),
+            local_part: "list".into(),
+            address: "list@example.org".into(),
+            targets: vec!["b@example.org".into()],
+            if_targets: vec![from.into()],
+        })
+    };
+    let stale = RefusalKind::FailedPrecondition;
+    assert_eq!(bench.refused(change("a@example.org")), stale);
+    bench.done(alias("list"));
+    bench.done(change("a@example.org"));
+    assert_eq!(bench.refused(change("a@example.org")), stale);
+    assert_eq!(crate::levels::needed(&change("a@example.org")), 9);
 }
 
 #[test]
