@@ -6,7 +6,7 @@ use postino_client::AdminClient;
 use postino_client::credential::Params;
 use postino_config::{ByteSize, ByteSizeError};
 use postino_proto::admin::v1::{
-    AddAccountRequest, RemoveAccountRequest, ResetTotpRequest, SetDisabledRequest,
+    AccountUsage, AddAccountRequest, RemoveAccountRequest, ResetTotpRequest, SetDisabledRequest,
     SetPasswordRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::{AccountEntry, AccountState};
@@ -21,7 +21,7 @@ use super::next_step::{ACCOUNTS, ADDRESSES, APP_PASSWORDS, DOMAINS};
 use super::pages;
 use super::provision::{self, AccountImportArgs};
 use super::target::Target;
-use super::{AdminError, account_move, app_password, output, password};
+use super::{AdminError, account_move, alias_members, app_password, output, password, usage};
 
 /// The subcommands of `postino account`.
 #[derive(Debug, Subcommand)]
@@ -36,7 +36,7 @@ pub enum AccountAction {
         #[arg(long)]
         password_stdin: bool,
     },
-    /// List the accounts.
+    /// List the accounts, with their quotas and usage.
     List {
         /// List only the accounts of this domain.
         #[arg(long, value_parser = NonEmptyStringValueParser::new())]
@@ -146,6 +146,11 @@ struct Row {
     quota_size: Option<ByteSize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     quota_messages: Option<u64>,
+    /// Rounded. This and the next fields are `None` if the account's shard did not answer.
+    used_size: Option<String>,
+    used_bytes: Option<u64>,
+    used_messages: Option<u64>,
+    used_percent: Option<u64>,
 }
 
 /// Runs `postino account`.
@@ -178,7 +183,9 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
             password_stdin,
         } => {
             let password = password::read(password_stdin)?;
+            let weakness = password::weakness(&password, &address);
             add(admin, &address, password, &password::params(admin).await?).await?;
+            output::warnings(weakness.as_slice());
             told(json, &format!("added {address}"), &address);
         }
         AccountAction::List { domain } => show(admin, domain.unwrap_or_default(), json).await?,
@@ -191,6 +198,7 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
             };
             admin.remove_account(request).await?;
             told(json, &format!("removed {address}"), &address);
+            output::warnings(&alias_members::problems_without(admin, &address).await);
         }
         AccountAction::Disable { address } => {
             admin.set_disabled(set_disabled(&address, true)).await?;
@@ -206,7 +214,9 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
             revoke_app_passwords,
         } => {
             let password = password::read(password_stdin)?;
+            let weakness = password::weakness(&password, &address);
             set_password(admin, &address, password, revoke_app_passwords).await?;
+            output::warnings(weakness.as_slice());
             told(json, &format!("{address} has a new password"), &address);
         }
         AccountAction::ResetTotp { address } => {
@@ -258,6 +268,9 @@ async fn show(admin: &AdminClient, domain: String, json: bool) -> Result<(), Adm
         "state",
         "quota_size",
         "quota_messages",
+        "used_size",
+        "used_messages",
+        "used_percent",
     ];
     output::rows(json, &columns, &rows);
     Ok(())
@@ -319,10 +332,14 @@ pub async fn add(
 
 async fn list(admin: &AdminClient, domain: String) -> Result<Vec<Row>, AdminError> {
     let entries = pages::accounts(admin, &domain).await?;
-    Ok(entries.into_iter().map(row).collect())
+    let mut usage = usage::of(admin, &entries).await;
+    let rows = entries
+        .into_iter()
+        .map(|it| row(usage.remove(&it.account), it));
+    Ok(rows.collect())
 }
 
-fn row(entry: AccountEntry) -> Row {
+fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
     let state = match entry.state() {
         _ if entry.moving.is_some() => "moving",
         AccountState::Active if entry.disabled => "disabled",
@@ -331,6 +348,10 @@ fn row(entry: AccountEntry) -> Row {
         AccountState::Removing => "removing",
     };
     Row {
+        used_size: usage.map(|it| usage::rounded(it.octets)),
+        used_bytes: usage.map(|it| it.octets),
+        used_messages: usage.map(|it| it.messages),
+        used_percent: usage.and_then(|it| usage::percent(&it, &entry)),
         address: entry.address,
         account: entry.account,
         shard: entry.shard,

@@ -6,18 +6,35 @@ use postino_proto::admin::v1::{AddAliasRequest, RemoveAliasRequest};
 use postino_proto::store::v1::AliasEntry;
 use postino_types::EmailAddress;
 use serde::Serialize;
+use serde_json::json;
+use tonic::Code;
 
+pub use super::alias_members::MemberAction;
 use super::next_step::{ACCOUNTS, ALIASES, DOMAINS};
 use super::pages;
 use super::provision::{self, AliasImportArgs};
 use super::target::Target;
-use super::{AdminError, is_new, output};
+use super::{AdminError, alias_members, output};
 
 /// The subcommands of `postino alias`.
 #[derive(Debug, Subcommand)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
+pub enum AliasCommand {
+    #[command(flatten)]
+    Whole(AliasAction),
+    /// Add or remove single targets of an alias.
+    Member {
+        #[command(subcommand)]
+        action: MemberAction,
+    },
+}
+
+/// The subcommands of `postino alias` that act on whole aliases.
+#[derive(Debug, Subcommand)]
 #[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
 pub enum AliasAction {
-    /// Add an alias for one or more addresses. "@DOMAIN" is the catch-all of a domain.
+    /// Add an alias for one or more addresses, or replace its targets. "@DOMAIN" is the catch-all of a domain.
     Add {
         address: String,
         #[arg(required = true)]
@@ -27,7 +44,7 @@ pub enum AliasAction {
     List,
     /// Remove an alias.
     Remove { address: String },
-    /// Add aliases, forwarding and domain aliases from a Postfix virtual or aliases file.
+    /// Add aliases, forwarding and domain aliases from a Postfix virtual or aliases file, or from CSV.
     Import(AliasImportArgs),
 }
 
@@ -38,6 +55,18 @@ struct Row {
 }
 
 /// Runs `postino alias`.
+#[postino_boxed::boxed(local)]
+pub async fn run_command(command: AliasCommand, target: Target) -> Result<(), AdminError> {
+    match command {
+        AliasCommand::Whole(action) => run(action, target).await,
+        AliasCommand::Member { action } => {
+            let done = alias_members::run(&target.admin()?, action, target.json).await;
+            done.map_err(|error| error.or_see(ALIASES, ALIASES))
+        }
+    }
+}
+
+/// Runs a subcommand that acts on whole aliases.
 #[postino_boxed::boxed(local)]
 pub async fn run(action: AliasAction, target: Target) -> Result<(), AdminError> {
     // An alias needs its domain, and an address that no account has.
@@ -53,16 +82,7 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
     let admin = target.admin()?;
     match action {
         AliasAction::Add { address, targets } => {
-            let row = Row {
-                address: address.clone(),
-                targets: targets.clone(),
-            };
-            let added = admin.add_alias(AddAliasRequest { address, targets }).await;
-            if !is_new(added)? {
-                return Err(is_an_account(&row));
-            }
-            let sentence = format!("{} is an alias for {}", row.address, row.targets.join(", "));
-            output::done(target.json, &sentence, &row);
+            add(&admin, Row { address, targets }, target.json).await?
         }
         AliasAction::Import(arguments) => {
             provision::import_aliases(&admin, arguments, target.json).await?
@@ -78,13 +98,37 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
                 })
                 .await?;
             let sentence = format!("removed {address}");
-            output::done(
-                target.json,
-                &sentence,
-                &serde_json::json!({ "address": address }),
-            );
+            output::done(target.json, &sentence, &json!({ "address": address }));
+            output::warnings(&alias_members::problems_without(&admin, &address).await);
         }
     }
+    Ok(())
+}
+
+async fn add(admin: &AdminClient, alias: Row, json: bool) -> Result<(), AdminError> {
+    let Row { address, targets } = &alias;
+    let request = AddAliasRequest {
+        address: address.clone(),
+        targets: targets.clone(),
+    };
+    let dropped = match admin.add_alias(request).await.map_err(AdminError::from) {
+        Err(error) if error.code() == Some(Code::AlreadyExists) => {
+            return Err(is_an_account(&alias));
+        }
+        added => added?.dropped,
+    };
+    let mut warnings = alias_members::problems(admin, address).await;
+    if !dropped.is_empty() {
+        warnings.push(format!(
+            "{address} no longer leads to {}; postino alias member add keeps the other targets",
+            dropped.join(", ")
+        ));
+    }
+    let sentence = format!("{address} is an alias for {}", targets.join(", "));
+    let result =
+        json!({ "address": address, "targets": targets, "dropped": dropped, "warnings": warnings });
+    output::done(json, &sentence, &result);
+    output::warnings(&warnings);
     Ok(())
 }
 

@@ -61,11 +61,15 @@ pub(crate) async fn account(target: &Target, address: &str) -> Result<(), AdminE
 }
 
 /// The aliases that have the account as a target, with or without a +tag.
-async fn aliases(admin: &AdminClient, account: &EmailAddress) -> Result<Vec<String>, AdminError> {
+pub(crate) async fn aliases(
+    admin: &AdminClient,
+    account: &EmailAddress,
+) -> Result<Vec<String>, AdminError> {
     let is_account = |target: &String| {
         let target = target.parse::<EmailAddress>();
-        target
-            .is_ok_and(|target| target.without_tag().unwrap_or(target).folded() == account.folded())
+        target.is_ok_and(|target| {
+            target == *account || target.without_tag().as_ref() == Some(account)
+        })
     };
     let all = pages::aliases(admin).await?.into_iter();
     let pointing = all.filter(|alias| alias.targets.iter().any(is_account));

@@ -5,7 +5,7 @@ use postino_client::AdminClient;
 use postino_proto::admin::v1::{GetForwardRequest, SetForwardRequest};
 use serde::Serialize;
 
-use super::{AdminError, output};
+use super::{AdminError, alias_members, output};
 
 /// The subcommands of `postino account forward`.
 #[derive(Debug, Subcommand)]
@@ -72,5 +72,8 @@ pub(super) async fn run(
         keeps_copy: !forward.no_copy,
     };
     output::done(json, &sentence, &row);
+    if !row.targets.is_empty() {
+        output::warnings(&alias_members::problems(admin, &row.address).await);
+    }
     Ok(())
 }

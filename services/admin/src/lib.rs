@@ -4,6 +4,7 @@ pub mod account;
 mod account_move;
 pub mod administrator;
 pub mod alias;
+mod alias_members;
 pub mod app_password;
 pub mod archive;
 pub mod audit;
@@ -39,6 +40,7 @@ pub mod sieve;
 pub mod target;
 pub mod trace;
 pub mod upgrade;
+mod usage;
 
 use postino_client::CallError;
 use postino_client::credential::CredentialError;

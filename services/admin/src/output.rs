@@ -43,6 +43,13 @@ pub fn aside(text: &dyn Display) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
+/// Prints warnings to standard error.
+pub(crate) fn warnings(warnings: &[String]) {
+    for warning in warnings {
+        aside(&format_args!("postino: warning: {}", harmless(warning)));
+    }
+}
+
 /// Prints a text for whoever reads it. A server goes on if nobody does.
 pub fn if_read(text: &dyn Display) {
     if let Err(error) = writeln!(std::io::stdout(), "{text}") {

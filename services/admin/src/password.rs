@@ -3,7 +3,7 @@
 use std::io::{self, BufRead as _, IsTerminal as _};
 
 use postino_client::AdminClient;
-use postino_client::credential::{Params, make};
+use postino_client::credential::{Params, check_strength, make};
 use postino_proto::admin::v1::GetCredentialCostRequest;
 use postino_proto::store::v1::Credential;
 use postino_types::Secret;
@@ -24,6 +24,13 @@ pub(crate) fn read(stdin: bool) -> Result<Secret, AdminError> {
         true => Err(AdminError::Input("the password is empty".into())),
         false => Ok(Secret::new(password)),
     }
+}
+
+/// A warning if the console would refuse the password. Scripts rely on commands to accept it.
+pub(crate) fn weakness(password: &Secret, address: &str) -> Option<String> {
+    let shortest = postino_config::AuthConfig::default().shortest_password;
+    let weakness = check_strength(password, address, shortest as usize).err()?;
+    Some(format!("{address} gets a weak password: {weakness}"))
 }
 
 fn first_line() -> io::Result<String> {

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use clap::{Args, Parser, Subcommand};
 use postino_admin::account::AccountAction;
 use postino_admin::administrator::AdministratorAction;
-use postino_admin::alias::AliasAction;
+use postino_admin::alias::AliasCommand;
 use postino_admin::archive::{ExportArgs, ImportArgs};
 use postino_admin::audit::AuditAction;
 use postino_admin::backup::{BackupAction, RestoreArgs};
@@ -92,7 +92,7 @@ pub(crate) enum Command {
     /// Manage aliases.
     Alias {
         #[command(subcommand)]
-        action: AliasAction,
+        action: AliasCommand,
         #[command(flatten)]
         target: Target,
     },

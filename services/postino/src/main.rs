@@ -78,7 +78,9 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Admin { action, target } => {
             (target.json, admin::administrator::run(action, target).await)
         }
-        Command::Alias { action, target } => (target.json, admin::alias::run(action, target).await),
+        Command::Alias { action, target } => {
+            (target.json, admin::alias::run_command(action, target).await)
+        }
         Command::Apply(arguments) => (
             arguments.target.json,
             admin::provision::apply(arguments).await,

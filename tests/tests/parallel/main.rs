@@ -4,6 +4,7 @@ mod archive;
 mod audit;
 mod authentication;
 mod certificates;
+mod directory;
 mod dkim;
 mod exporter;
 mod extensions;

@@ -1,13 +1,13 @@
-//! Turns the entries of a Postfix table into aliases, forwarding and domain aliases.
+//! Turns the entries of an alias file into aliases, forwarding and domain aliases.
 
 use std::collections::{HashMap, HashSet};
 
 use postino_proto::store::v1::Forward;
+use postino_roster::{AliasEntry as Entry, alias_address, unsupported_target};
 use postino_types::{Domain, EmailAddress};
 
-use super::alias_file::{Entry, unsupported};
 use super::change::{Change, Step};
-use super::inventory::{Inventory, alias_address, key, same_targets};
+use super::inventory::{Inventory, key, same_targets};
 use super::report::{Outcome, Report};
 
 /// An address or catch-all with its valid targets.
@@ -113,6 +113,12 @@ fn qualified(name: &str, domain: Option<&Domain>) -> Option<String> {
     }
 }
 
+/// Whether the domain names the old server itself, as in Postfix's default `mydestination`.
+pub(super) fn is_localhost(domain: &Domain) -> bool {
+    domain.as_str().split('.').next() == Some("localhost")
+        || domain.literal_address().is_some_and(|it| it.is_loopback())
+}
+
 impl Planner<'_> {
     /// Handles `DOMAIN anything`. Only its use tells such a domain from a name with a dot.
     fn domain_declaration(&mut self, entry: &Entry, used: &HashSet<Domain>) -> bool {
@@ -177,16 +183,21 @@ impl Planner<'_> {
         if entry.targets.is_empty() {
             return Err("the entry has no target".to_owned());
         }
-        let (line, mut targets) = (entry.line, Vec::new());
+        let (line, mut targets, mut seen) = (entry.line, Vec::new(), HashSet::new());
         for text in &entry.targets {
             match self.target(text, &name, &domain) {
-                Ok(target) if targets.contains(&target) => {}
+                Ok(target) if !seen.insert(target.clone()) => {}
                 Ok(target) => {
                     if !text.contains('@') && self.default_domain.is_none() {
                         report.warn(
                             line,
                             format!("{text} is read as {target}; --domain sets another domain"),
                         );
+                    }
+                    let other = target.domain().as_str();
+                    if !other.contains(['.', '[']) && !self.domains.contains(other) {
+                        let why = format!("{other} is not hosted, so the mail is sent out");
+                        report.warn(line, format!("{name}: target {target}: {why}"));
                     }
                     targets.push(target);
                 }
@@ -201,7 +212,7 @@ impl Planner<'_> {
     }
 
     fn target(&self, text: &str, name: &str, domain: &Domain) -> Result<EmailAddress, String> {
-        if let Some(kind) = unsupported(text) {
+        if let Some(kind) = unsupported_target(text) {
             return Err(format!("{kind} is not supported"));
         }
         let address = match name.rsplit_once('@') {
@@ -210,9 +221,14 @@ impl Planner<'_> {
             _ if text.contains('@') => text.to_owned(),
             _ => format!("{text}@{}", self.default_domain.unwrap_or(domain)),
         };
-        address
-            .parse::<EmailAddress>()
-            .map_err(|error| error.to_string())
+        let address = address.parse::<EmailAddress>();
+        let address = address.map_err(|error| error.to_string())?;
+        if !is_localhost(address.domain()) || self.domains.contains(address.domain().as_str()) {
+            return Ok(address);
+        }
+        let domain = self.default_domain;
+        let domain = domain.ok_or("this is a user of the old server; pass --domain")?;
+        Ok(EmailAddress::new(address.local().clone(), domain.clone()))
     }
 
     /// Repeats until nothing is added, since an alias may lead to a later one. A loop is never added.
@@ -241,14 +257,10 @@ impl Planner<'_> {
     }
 
     fn exists(&self, address: &EmailAddress) -> bool {
-        let local = address
-            .without_tag()
-            .unwrap_or_else(|| address.clone())
-            .local()
-            .folded();
+        let local = address.local().split_tag().0.to_ascii_lowercase();
         let is_known = |domain: &str| {
-            self.deliverable
-                .contains(&key(&format!("{local}@{domain}")))
+            let has = |local: &str| self.deliverable.contains(&format!("{local}@{domain}"));
+            has(&local) || has(&address.local().folded())
         };
         !self.domains.contains(address.domain().as_str())
             || local == "postmaster"
@@ -270,7 +282,11 @@ impl Planner<'_> {
         let is_account = self.inventory.accounts.contains_key(&own);
         let (mut targets, mut keeps_copy) = (Vec::new(), false);
         for target in &given {
-            if target.folded() == own {
+            let untagged = target.without_tag().filter(|_| target.folded() == own);
+            if let Some(base) = untagged.filter(|base| self.exists(base)) {
+                // In Postfix, an alias that names itself also delivers to the address's own mailbox.
+                targets.push(base.to_string());
+            } else if target.folded() == own {
                 keeps_copy = true;
                 if !is_account {
                     report.skip(

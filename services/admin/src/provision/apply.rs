@@ -6,14 +6,15 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use postino_client::AdminClient;
 use postino_client::credential::GivenPassword;
+use postino_roster::{Notes, Quota, account_address, alias_address};
 use postino_types::{Domain, EmailAddress};
 use toml::Spanned;
 
-use super::change::{self, Change, Quota, Step};
-use super::inventory::{Inventory, alias_address, key, own_address};
-use super::manifest::{Account, Alias, Manifest, line_at};
+use super::alias_plan::is_localhost;
+use super::change::{self, Change, Step};
+use super::inventory::{Inventory, key};
+use super::manifest::{Account, Alias, Manifest};
 use super::report::{Outcome, Report};
-use super::text;
 use crate::AdminError;
 use crate::target::Target;
 
@@ -39,7 +40,10 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
         target,
     } = arguments;
     let mut report = Report::new("entries", dry_run);
-    let text = text::read(&file, &mut report)?;
+    let mut notes = Notes::default();
+    let text = postino_roster::decode(&super::read(&file)?, &mut notes);
+    let text = text.map_err(|problem| super::unreadable(&file, &problem))?;
+    report.add_notes(&notes);
     let invalid = |why: String| AdminError::Input(format!("{}: {why}", file.display()));
     let manifest = Manifest::parse(&text).map_err(invalid)?;
     let admin = target.admin()?;
@@ -49,7 +53,9 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
         directory: file.parent().unwrap_or(Path::new("")),
         declared: HashSet::new(),
     };
-    let line = |value: &Spanned<String>| line_at(&text, value.span().start);
+    let ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
+    let line =
+        |value: &Spanned<String>| ends.partition_point(|end| *end < value.span().start) as u64 + 1;
     let mut planned = Vec::new();
     for domain in &manifest.domains {
         planned.push((line(domain), planner.domain(line(domain), domain.get_ref())));
@@ -114,7 +120,7 @@ impl Planner<'_> {
     }
 
     fn account(&mut self, line: u64, account: &Account) -> Result<Step, String> {
-        let address = own_address(account.address.get_ref())?;
+        let address = account_address(account.address.get_ref())?;
         let name = address.to_string();
         self.require_domain(address.domain())?;
         self.declare(&name)?;
@@ -189,21 +195,22 @@ impl Planner<'_> {
             .iter()
             .filter_map(|text| text.parse::<EmailAddress>().ok())
         {
-            let key = target
-                .without_tag()
-                .unwrap_or_else(|| target.clone())
-                .folded();
             let Inventory {
                 accounts,
                 aliases,
                 domain_aliases,
                 ..
             } = self.inventory;
-            let is_known = self.declared.contains(&key)
-                || accounts.contains_key(&key)
-                || aliases.contains_key(&key)
+            let exists = |key: String| {
+                self.declared.contains(&key)
+                    || accounts.contains_key(&key)
+                    || aliases.contains_key(&key)
+            };
+            let is_known = exists(target.folded())
+                || target.without_tag().is_some_and(|it| exists(it.folded()))
                 || domain_aliases.contains_key(target.domain().as_str());
-            if !is_known && self.require_domain(target.domain()).is_ok() {
+            let is_hosted = self.require_domain(target.domain()).is_ok();
+            if !is_known && (is_hosted || is_localhost(target.domain())) {
                 report.warn(
                     step.line,
                     format!("target {target}: no such account or alias"),

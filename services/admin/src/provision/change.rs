@@ -8,24 +8,18 @@ use postino_proto::admin::v1::{
     SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::Credential;
+use postino_roster::Quota;
 use tokio::sync::Semaphore;
 
 use super::inventory::{Inventory, key, same_targets};
 use super::report::{Outcome, Report};
 use crate::progress::{Progress, Unit};
-use crate::{AdminError, is_new, output, password};
+use crate::{AdminError, is_new, password};
 
 /// Steps in flight. Many calls spend a second waiting for caches to expire.
 const STEPS_AT_ONCE: usize = 64;
 /// Passwords that are hashed and stored at once: a hash takes a core.
 const HASHES_AT_ONCE: usize = 8;
-
-/// Limits of an account; 0 is no limit.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Quota {
-    pub(crate) bytes: u64,
-    pub(crate) messages: u64,
-}
 
 /// A change of one domain or address.
 #[derive(Debug)]
@@ -149,19 +143,6 @@ impl Step {
     }
 }
 
-impl std::fmt::Display for Quota {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let size = postino_config::ByteSize::bytes(self.bytes);
-        let messages = output::counted(self.messages, "message", "messages");
-        match (self.bytes, self.messages) {
-            (0, 0) => write!(f, "no quota"),
-            (_, 0) => write!(f, "quota {size}"),
-            (0, _) => write!(f, "quota {messages}"),
-            _ => write!(f, "quota {size} and {messages}"),
-        }
-    }
-}
-
 /// Carries out the steps, unless it is a dry run, and records their results.
 pub(super) async fn carry_out(
     admin: &AdminClient,
@@ -169,6 +150,19 @@ pub(super) async fn carry_out(
     steps: Vec<Step>,
     report: &mut Report,
 ) -> Result<(), AdminError> {
+    let usual = postino_routing::RoutingConfig::default().alias_targets;
+    for step in &steps {
+        if let Change::Alias { targets } = &step.change
+            && targets.len() > usual
+        {
+            let (name, count) = (&step.name, targets.len());
+            let why = format!(
+                "{name} has {count} targets; its mail is refused unless routing.alias_targets \
+                 (default {usual}) is at least that"
+            );
+            report.warn(step.line, why);
+        }
+    }
     let dry_run = report.dry_run;
     let is_due = |step: &Step| !dry_run && step.outcome != Outcome::Unchanged;
     let (due, others): (Vec<Step>, Vec<Step>) = steps.into_iter().partition(is_due);

@@ -78,26 +78,3 @@ pub(super) fn same_targets(one: &[String], other: &[String]) -> bool {
     let keys = |list: &[String]| -> HashSet<String> { list.iter().map(|one| key(one)).collect() };
     keys(one) == keys(other)
 }
-
-/// The address of an alias or `@DOMAIN`, as it is stored, with its domain.
-pub(super) fn alias_address(text: &str) -> Result<(String, Domain), String> {
-    if let Some(domain) = text.strip_prefix('@') {
-        let domain = domain
-            .parse::<Domain>()
-            .map_err(|error| error.to_string())?;
-        return Ok((format!("@{domain}"), domain));
-    }
-    let address = own_address(text)?;
-    Ok((address.to_string(), address.domain().clone()))
-}
-
-/// The address of an account or alias. The error does not quote the text.
-pub(super) fn own_address(text: &str) -> Result<EmailAddress, String> {
-    let address = text
-        .parse::<EmailAddress>()
-        .map_err(|error| format!("invalid address: {error}"))?;
-    match address.without_tag() {
-        Some(_) => Err("the address of an account or alias cannot have a +tag".to_owned()),
-        None => Ok(address),
-    }
-}

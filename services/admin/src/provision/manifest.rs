@@ -41,13 +41,18 @@ impl Manifest {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         toml::from_str(text).map_err(|error: toml::de::Error| {
             let line = line_at(text, error.span().map_or(0, |span| span.start));
-            format!("line {line}: {}", error.message())
+            let source = text.lines().nth(line as usize - 1).unwrap_or_default();
+            let cause = match source.contains(['\u{a0}', '“', '”']) {
+                true => "; the line has a no-break space or a typographic quote",
+                false => "",
+            };
+            format!("line {line}: {}{cause}", error.message())
         })
     }
 }
 
 /// The number of the line that has this byte offset.
-pub(super) fn line_at(text: &str, offset: usize) -> u64 {
+fn line_at(text: &str, offset: usize) -> u64 {
     text.bytes()
         .take(offset)
         .filter(|byte| *byte == b'\n')
@@ -143,6 +148,12 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn an_error_names_a_no_break_space() {
+        let error = Manifest::parse("domains\u{a0}= []").err().unwrap();
+        assert!(error.contains("no-break space"), "{error}");
     }
 
     #[test]

@@ -3,29 +3,26 @@
 //! Each command compares its file with an inventory of the system and plans steps. The steps are
 //! then carried out, unless it is a dry run, and one report is printed.
 
-mod account_csv;
 mod account_file;
-mod account_passwd;
-mod alias_file;
 mod alias_plan;
 mod apply;
 mod change;
 mod inventory;
 mod manifest;
 mod report;
-mod text;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use postino_client::AdminClient;
 use postino_proto::admin::v1::GetForwardRequest;
+use postino_roster::{AccountOptions, Mapping, Problem};
 use postino_types::Domain;
 
 use crate::AdminError;
 pub use apply::{ApplyArgs, apply};
-pub(crate) use change::Quota;
 use inventory::Inventory;
+pub(crate) use postino_roster::Quota;
 use report::Report;
 
 /// The arguments of `postino account import`.
@@ -40,6 +37,14 @@ pub struct AccountImportArgs {
     /// in a CSV file, plaintext].
     #[arg(long, value_name = "SCHEME")]
     default_scheme: Option<String>,
+    /// Say what a CSV column holds, by its heading or number: address, password, hash, scheme, domain,
+    /// quota, active, disabled, status, deleted or ignore. Can be repeated.
+    #[arg(long = "column", value_name = "HEADING=FIELD")]
+    columns: Vec<Mapping>,
+    /// Generate a password for each account that has none, and write them to this new file, which only
+    /// its owner can read.
+    #[arg(long, value_name = "FILE")]
+    generate_passwords: Option<PathBuf>,
     /// Print the report and change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -48,14 +53,31 @@ pub struct AccountImportArgs {
 /// The arguments of `postino alias import`.
 #[derive(Debug, Args)]
 pub struct AliasImportArgs {
-    /// A Postfix virtual table or an aliases file; detected by content.
+    /// A Postfix virtual table, an aliases file or a CSV file; detected by content.
     file: PathBuf,
-    /// The domain of names that have none (myorigin in Postfix).
+    /// The domain of names that have none (myorigin in Postfix), and of addresses at localhost.
     #[arg(long)]
     domain: Option<Domain>,
+    /// Say what a CSV column holds, by its heading or number: alias, target, domain, active, disabled,
+    /// status, deleted or ignore. Can be repeated.
+    #[arg(long = "column", value_name = "HEADING=FIELD")]
+    columns: Vec<Mapping>,
     /// Print the report and change nothing.
     #[arg(long)]
     dry_run: bool,
+}
+
+fn read(file: &Path) -> Result<Vec<u8>, AdminError> {
+    std::fs::read(file).map_err(|error| AdminError::Input(format!("{}: {error}", file.display())))
+}
+
+/// The error for a problem of the whole file.
+fn unreadable(file: &Path, problem: &Problem) -> AdminError {
+    let (file, why) = (file.display(), problem.for_command_line());
+    AdminError::Input(match problem.line {
+        0 => format!("{file}: {why}"),
+        line => format!("{file}: line {line}: {why}"),
+    })
 }
 
 /// Runs `postino account import`.
@@ -65,14 +87,25 @@ pub(crate) async fn import_accounts(
     json: bool,
 ) -> Result<(), AdminError> {
     let mut report = Report::new("accounts", arguments.dry_run);
-    let text = text::read(&arguments.file, &mut report)?;
+    let bytes = read(&arguments.file)?;
     let inventory = Inventory::load(admin).await?;
-    let defaults = account_file::Defaults {
-        domain: arguments.domain,
-        scheme: arguments.default_scheme,
-    };
-    let steps = account_file::plan(&text, &defaults, &inventory, &mut report);
-    change::carry_out(admin, &inventory, steps, &mut report).await?;
+    let mut options = AccountOptions::default();
+    options.domain = arguments.domain;
+    options.scheme = arguments.default_scheme;
+    options.columns = arguments.columns;
+    options.generate_passwords = arguments.generate_passwords.is_some();
+    options.unlabelled_passwords = !options.generate_passwords;
+    let file = postino_roster::read_accounts(&bytes, &options, &|domain| inventory.hosts(domain));
+    let file = file.map_err(|problem| unreadable(&arguments.file, &problem))?;
+    report.add_notes(&file.notes);
+    let plan = account_file::plan(file.accounts, &inventory, &mut report)?;
+    let is_needed = !arguments.dry_run && !plan.generated.is_empty();
+    if let Some(path) = arguments.generate_passwords.filter(|_| is_needed) {
+        // First, so that no account gets a password that is then lost.
+        account_file::save_passwords(&path, &plan.generated)?;
+        report.password_file = Some(path);
+    }
+    change::carry_out(admin, &inventory, plan.steps, &mut report).await?;
     report.print(json)
 }
 
@@ -83,9 +116,10 @@ pub(crate) async fn import_aliases(
     json: bool,
 ) -> Result<(), AdminError> {
     let mut report = Report::new("entries", arguments.dry_run);
-    let text = text::read(&arguments.file, &mut report)?;
-    let mut inventory = Inventory::load(admin).await?;
-    let entries = alias_file::read(&text, &mut report);
+    let file = postino_roster::read_aliases(&read(&arguments.file)?, &arguments.columns);
+    let file = file.map_err(|problem| unreadable(&arguments.file, &problem))?;
+    report.add_notes(&file.notes);
+    let (entries, mut inventory) = (file.entries, Inventory::load(admin).await?);
     let domain = arguments.domain.as_ref();
     for address in alias_plan::forwarding_accounts(&entries, domain, &inventory) {
         let request = GetForwardRequest {

@@ -1,5 +1,8 @@
 //! The result of an import or of `apply`, as text or JSON.
 
+use std::path::PathBuf;
+
+use postino_roster::Notes;
 use serde::Serialize;
 use serde_json::json;
 
@@ -44,6 +47,8 @@ pub(super) struct Report {
     pub(super) warnings: Vec<Note>,
     /// Steps without a result, because the system became unreachable.
     pub(super) unfinished: usize,
+    /// Where generated passwords were written.
+    pub(super) password_file: Option<PathBuf>,
 }
 
 impl Report {
@@ -55,6 +60,7 @@ impl Report {
             skipped: Vec::new(),
             warnings: Vec::new(),
             unfinished: 0,
+            password_file: None,
         }
     }
 
@@ -75,6 +81,15 @@ impl Report {
     pub(super) fn warn(&mut self, line: u64, reason: impl Into<String>) {
         let reason = reason.into();
         self.warnings.push(Note { line, reason });
+    }
+
+    pub(super) fn add_notes(&mut self, notes: &Notes) {
+        for problem in &notes.skipped {
+            self.skip(problem.line, problem.for_command_line());
+        }
+        for problem in &notes.warnings {
+            self.warn(problem.line, problem.for_command_line());
+        }
     }
 
     fn count(&self, outcome: Outcome) -> usize {
@@ -135,6 +150,10 @@ impl Report {
             "skipped": self.skipped,
             "warnings": self.warnings,
         });
+        let password_file = self.password_file.as_ref().map(|it| it.to_string_lossy());
+        if let Some(file) = &password_file {
+            result["password_file"] = json!(file);
+        }
         if has_failed {
             result["error"] = json!(self.summary());
             result["next"] = json!(next);
@@ -150,6 +169,11 @@ impl Report {
             }
         }
         output::done(json, &self.summary(), &result);
+        if let Some(file) = password_file.filter(|_| !json) {
+            output::line(&format_args!(
+                "the generated passwords are in {file}; hand them out, then delete the file"
+            ));
+        }
         if let Some(next) = next {
             output::aside(&format_args!("      -> {next}"));
         }

@@ -50,6 +50,12 @@ pub(crate) fn size(text: &str, bare_unit: Option<u64>) -> Result<u64, &'static s
     if let Some((_, bytes)) = exact {
         return bytes.replace([',', '.'], "").parse().or(Err(MALFORMED));
     }
+    // Spreadsheets write a large number as "5.36871E+09".
+    if let (true, Some(unit)) = (text.contains("e+"), bare_unit) {
+        let bytes = text.replace(',', ".").parse::<f64>().or(Err(MALFORMED))? * unit as f64;
+        let is_size = (0.0..u64::MAX as f64).contains(&bytes);
+        return is_size.then_some(bytes.round() as u64).ok_or(MALFORMED);
+    }
     let is_numeric = |one: char| one.is_ascii_digit() || matches!(one, '.' | ',');
     let (number, name) = text.split_at(text.find(|one| !is_numeric(one)).unwrap_or(text.len()));
     let unit = if name.is_empty() {
@@ -78,6 +84,7 @@ mod tests {
         for (text, bytes) in [
             ("500", 500 << 20),
             ("500.0", 500 << 20),
+            ("2.5E+02", 250 << 20),
             ("1\u{a0}024", 1 << 30),
             ("1,5 GB", 3 << 29),
             ("0.125G", 1 << 27),

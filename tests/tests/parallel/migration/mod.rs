@@ -3,6 +3,7 @@
 mod accounts;
 mod cyrus;
 pub(crate) mod dovecot;
+mod exports;
 mod files;
 mod from_dovecot;
 mod live;

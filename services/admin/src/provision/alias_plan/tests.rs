@@ -1,10 +1,11 @@
-use super::super::alias_file;
 use super::*;
 
 /// The steps and the report, with `example.org` left out.
 fn read(text: &str, domain: Option<&str>) -> Vec<String> {
     let mut report = Report::new("entries", true);
-    let entries = alias_file::read(text, &mut report);
+    let file = postino_roster::read_aliases(text.as_bytes(), &[]).unwrap();
+    report.add_notes(&file.notes);
+    let entries = file.entries;
     let domain: Option<Domain> = domain.map(|domain| domain.parse().unwrap());
     let inventory = Inventory::with_accounts(&["ann", "ben"]);
     let steps = plan(&entries, domain.as_ref(), &inventory, &mut report);
@@ -121,6 +122,32 @@ fn guesses_and_duplicates_are_named() {
         "skipped 2: A@ is already in line 1",
         "warning 1: nan is read as nan@; --domain sets another domain",
         "warning 1: a@: target nan@: only the catch-all takes this address",
+    ];
+    assert_eq!(read(text, None), expected);
+}
+
+#[test]
+fn a_target_at_localhost_is_mapped_or_reported() {
+    let text =
+        "a@example.org ann@localhost, ben@localhost.localdomain\nann@example.org ann@localhost";
+    assert_eq!(read(text, Some("example.org")), ["alias a@ -> ann@, ben@"]);
+    let reported = read(text, None);
+    assert_eq!(reported.len(), 3);
+    assert!(reported.iter().all(|line| line.ends_with("pass --domain")));
+    let other = read("a@example.org ann@mailhost", None);
+    assert!(other[1].ends_with("mailhost is not hosted, so the mail is sent out"));
+}
+
+#[test]
+fn an_alias_may_have_a_tag() {
+    let text = "\
+a@example.org shop+orders@example.org
+shop+orders@example.org ben@example.org
+ann+bills@example.org ann+bills@example.org, ben@example.org";
+    let expected = [
+        "alias a@ -> shop+orders@",
+        "alias shop+orders@ -> ben@",
+        "alias ann+bills@ -> ann@, ben@",
     ];
     assert_eq!(read(text, None), expected);
 }

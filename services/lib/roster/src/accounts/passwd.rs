@@ -23,10 +23,16 @@ fn rows(text: &str, separator: char, count: usize, notes: &mut Notes) -> Vec<Row
     let mut rows = Vec::new();
     for (line, text) in significant_lines(text) {
         let fields: Vec<&str> = text.splitn(count, separator).collect();
+        if fields.iter().all(|field| field.trim().is_empty()) {
+            continue;
+        }
         let [name, password, ..] = fields[..] else {
             notes.skip(line, format!("expected user{separator}password"));
             continue;
         };
+        // A spreadsheet quotes every field. Quotes around the password alone are part of it.
+        let both = unquoted(name).zip(unquoted(password));
+        let (name, password) = both.unwrap_or((name, password));
         let mut row = Row {
             line,
             layout: Layout::Hashes,
@@ -49,6 +55,10 @@ fn rows(text: &str, separator: char, count: usize, notes: &mut Notes) -> Vec<Row
         }
     }
     rows
+}
+
+fn unquoted(field: &str) -> Option<&str> {
+    field.strip_prefix('"')?.strip_suffix('"')
 }
 
 /// Applies one `key=value`. `None` if it is a quota that cannot be read.

@@ -91,6 +91,7 @@ fn passwd_files_bring_hashes_and_quotas() {
             ", quota 5 MiB, disabled",
         ),
         ("a@example.org|HASH", ""),
+        ("\"a@example.org\"|\"HASH\"\n|\n", ""),
         ("a@example.org|$1$4gJaw/y/$32qNG18eyf.DP75H3a2Dt.", ""),
     ] {
         assert_eq!(

@@ -1,0 +1,84 @@
+//! `account import` and `alias import` with the exports of other systems.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use anyhow::{Context, Result};
+use postino_tests::Postino;
+use postino_tests::imap::Imap;
+use serde_json::{Value, json};
+
+const EXPORT: &str = "\
+Display name,Block credential,Proxy addresses,Quota (MB),User principal name
+Nora Example,False,SMTP:nora@example.org+smtp:sales@example.org,500,nora@example.org
+Omar Example,True,,500,omar@example.org
+";
+
+#[tokio::test]
+async fn an_export_without_passwords_gets_generated_ones_in_a_private_file() -> Result<()> {
+    let builder = Postino::builder()
+        .set("auth.argon2.memory", "64KiB")
+        .set("access.imap.login_failure_delay", "0s");
+    let postino = builder.start().await?;
+    postino.until_risen().await?;
+    let directory = tempfile::tempdir()?;
+    let path = |name: &str| directory.path().join(name).to_string_lossy().into_owned();
+    let (export, list, taken) = (path("users.csv"), path("passwords.csv"), path("taken"));
+    std::fs::write(&export, EXPORT)?;
+    std::fs::write(&taken, "earlier passwords")?;
+
+    let import = async |more: &[&str]| {
+        let command = [&["account", "import", &export], more].concat();
+        postino.command(&command).await
+    };
+    for (more, cause) in [
+        (&[][..], "no password column"),
+        (&["--generate-passwords", &taken], "the file exists"),
+    ] {
+        let refused = import(more).await?;
+        let is_named = refused.code == 1 && refused.stderr.contains(cause);
+        assert!(is_named, "{refused:?}");
+    }
+    assert_eq!(std::fs::read_to_string(&taken)?, "earlier passwords");
+    let dry_run = import(&["--generate-passwords", &list, "--dry-run"]).await?;
+    assert!(dry_run.success()?.contains("would add 2 accounts"));
+    assert!(!std::fs::exists(&list)?);
+
+    let imported = import(&["--generate-passwords", &list]).await?;
+    assert_eq!(imported.code, 0, "{imported:?}");
+    let mode = std::fs::metadata(&list)?.permissions().mode();
+    assert_eq!(mode & 0o777, 0o600);
+    let passwords = std::fs::read_to_string(&list)?;
+    for (user, is_enabled) in [("nora@example.org", true), ("omar@example.org", false)] {
+        let mut rows = passwords.lines().filter_map(|line| line.split_once(','));
+        let (_, password) = rows.find(|row| row.0 == user).context("a password")?;
+        let login = Imap::login(postino.imap(), user, password).await;
+        assert_eq!(login.is_ok(), is_enabled, "{user}");
+        for shown in [&imported.text(), &imported.stderr, &postino.output()] {
+            assert!(!shown.contains(password));
+        }
+    }
+    let accounts = postino.done(&["account", "list"]).await?;
+    assert_eq!(accounts.matches("500 MiB").count(), 2, "{accounts}");
+
+    postino.done(&["alias", "import", &export]).await?;
+    let aliases = postino.done(&["alias", "list", "--json"]).await?;
+    let aliases: Vec<Value> = serde_json::from_str(&aliases)?;
+    let sales = json!({"address": "sales@example.org", "targets": ["nora@example.org"]});
+    assert!(aliases.contains(&sales), "{aliases:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_command_line_warns_of_a_weak_password_and_sets_it() -> Result<()> {
+    let postino = Postino::start().await?;
+    let file = postino.data().with_file_name("weak.csv");
+    std::fs::write(&file, "email,password\nnora@example.org,nora2026\n")?;
+    let import = ["account", "import", &file.to_string_lossy()];
+    let imported = postino.command(&import).await?;
+    let is_warned = imported
+        .stderr
+        .contains("line 2: nora@example.org gets a weak password");
+    assert!(imported.code == 0 && is_warned, "{imported:?}");
+    Imap::login(postino.imap(), "nora@example.org", "nora2026").await?;
+    Ok(())
+}
