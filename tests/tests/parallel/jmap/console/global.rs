@@ -117,8 +117,8 @@ async fn accounts_aliases_and_grants_are_changed_and_audited() -> Result<()> {
         ("POST /accounts", "Password123!", "too common"),
         ("POST /accounts", "Dave1985", "account's name"),
         (
-            "PUT /accounts/carol@example.org/password",
-            "Carol2026!",
+            "PUT /accounts/bob@example.org/password",
+            "Bob-2026",
             "account's name",
         ),
     ] {
