@@ -12,7 +12,11 @@ use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
 
 #[tokio::test]
 async fn mail_clients_work_and_a_healthy_cluster_logs_no_error() -> Result<()> {
-    let cluster = Cluster::builder().stores(3).start().await?;
+    let cluster = Cluster::builder()
+        .stores(3)
+        .set("quota.warn_at", "[]")
+        .start()
+        .await?;
     cluster.add("access", 2).await?;
     one_session_sees_a_message_as_recent(&cluster).await?;
     a_redirected_message_keeps_an_outside_author(&cluster).await?;

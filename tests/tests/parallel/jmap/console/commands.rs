@@ -34,6 +34,8 @@ admin revoke: DELETE /administrators/{address}
 admin list: GET /administrators
 admin token: POST /administrators/{address}/tokens
 alias add: PUT /aliases/{address}
+alias member add: PUT /aliases/{address}
+alias member remove: PUT /aliases/{address}
 alias list: GET /aliases
 alias remove: DELETE /aliases/{address}
 alias import: PUT /aliases/{address}, PUT /accounts/{address}/forwarding, PUT /domains/{domain}/alias
