@@ -15,6 +15,7 @@ impl MailAccount {
             account: Some(self.account()),
             mailbox,
             needles,
+            ignore_accents: false,
         };
         Ok(self.store.find_text(request).await?.matches)
     }

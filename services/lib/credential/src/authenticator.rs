@@ -64,10 +64,20 @@ impl Authenticated {
         !credential.disabled && self.is_known_to(credential)
     }
 
-    fn is_known_to(&self, credential: &Credential) -> bool {
+    /// Identifies the password or app password of this login, and does not help to guess it.
+    pub fn fingerprint(&self) -> [u8; 32] {
+        *self.password.as_bytes()
+    }
+
+    /// Whether a credential has the password or app password with this [`Self::fingerprint`].
+    pub fn is_fingerprint_of(fingerprint: &[u8], credential: &Credential) -> bool {
         let app_passwords = credential.app_passwords.iter().map(|known| &*known.mac);
         let mut kept = once(main_password(credential)).chain(app_passwords);
-        kept.any(|kept| blake3::hash(kept) == self.password)
+        kept.any(|kept| blake3::hash(kept) == *fingerprint)
+    }
+
+    fn is_known_to(&self, credential: &Credential) -> bool {
+        Self::is_fingerprint_of(self.password.as_bytes(), credential)
     }
 }
 

@@ -224,6 +224,8 @@ const TABLE: &[Row] = &[
         &["WriteBlob", "ReadBlob"],
         &[ACCESS],
     ),
+    ("postino.store.v1.Snooze", &["SnoozeEmails"], &[ACCESS]),
+    ("postino.store.v1.Push", &["TakeChanges"], &[ACCESS]),
     // Sending through JMAP.
     (
         "postino.store.v1.Documents",

@@ -19,7 +19,7 @@ use super::account::{OwnAccounts, refusal};
 use super::app_passwords;
 use stored::NewPassword;
 pub(crate) use stored::Stored;
-pub use stored::without_secrets;
+pub use stored::{accepts_login, without_secrets};
 pub(crate) use token::{NewToken, is_session};
 
 type Answer<T> = Result<Response<T>, Status>;

@@ -67,6 +67,15 @@ impl Documents for MailboxService {
             let why = "a document needs a kind, and an id of 1 to 255 bytes";
             return Err(Status::invalid_argument(why));
         }
+        if request
+            .writes
+            .iter()
+            .any(|it| it.kind() == DocumentKind::Snooze)
+        {
+            return Err(Status::invalid_argument(
+                "only SnoozeEmails writes this kind",
+            ));
+        }
         let writes = request.writes;
         let command = Kind::WriteDocuments(WriteDocumentsCommand { account, writes });
         match self.shards.propose(&group, command, None).await?.answer {

@@ -1,7 +1,7 @@
 //! The store's mailbox services, for delivery, IMAP, POP3 and JMAP.
 //!
-//! `mailstore` serves delivery and IMAP's changes, `reads` IMAP's reads, and `catalog`, `blobs` and
-//! `documents` JMAP. `local` serves clients in the same process without gRPC.
+//! `mailstore` serves delivery and IMAP's changes, `reads` IMAP's reads, and `catalog`, `blobs`,
+//! `documents`, `snooze` and `push` JMAP. `local` serves clients in the same process without gRPC.
 
 mod append_all;
 mod blobs;
@@ -15,7 +15,9 @@ mod local;
 mod mailboxes;
 mod mailstore;
 mod messages;
+mod push;
 mod reads;
+mod snooze;
 mod steps;
 mod watch;
 
@@ -29,6 +31,8 @@ use postino_proto::store::v1::mail_import_server::MailImportServer;
 use postino_proto::store::v1::mail_store_server::MailStoreServer;
 use postino_proto::store::v1::mailbox_details_server::MailboxDetailsServer;
 use postino_proto::store::v1::mailbox_reads_server::MailboxReadsServer;
+use postino_proto::store::v1::push_server::PushServer;
+use postino_proto::store::v1::snooze_server::SnoozeServer;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
 use postino_store_filter::FilterService;
@@ -39,6 +43,7 @@ use postino_store_request::work::Work;
 use postino_store_state::notify::Notifier;
 use tokio::sync::{Notify, Semaphore};
 
+pub use snooze::wake_snoozed;
 use watch::Maildrops;
 
 /// The mailbox services of a node. Clones share their state.
@@ -49,6 +54,7 @@ pub struct MailboxService {
     notifier: Arc<Notifier>,
     reaper: Arc<Notify>,
     maildrops: Arc<Maildrops>,
+    push_terms: Arc<push::Terms>,
     /// One permit for each stream that follows an account.
     watches: Arc<Semaphore>,
     uploads: Uploads,
@@ -75,6 +81,7 @@ impl MailboxService {
             notifier,
             reaper,
             maildrops: Arc::default(),
+            push_terms: Arc::default(),
             watches,
             uploads,
             work,
@@ -87,5 +94,6 @@ impl MailboxService {
         add_routes!(router, *self => MailStoreServer, MailboxReadsServer, MailboxDetailsServer);
         add_routes!(router, *self => MailAppendServer, MailImportServer);
         add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer);
+        add_routes!(router, *self => SnoozeServer, PushServer);
     }
 }

@@ -37,7 +37,7 @@ const fn roles(kind: RecordKind, access: Access) -> &'static [Role] {
         (RecordKind::ReportCounts, Access::Write) => &[Role::Ingress, Role::Queue],
         (RecordKind::Dkim | RecordKind::Webhook, _) => &[Role::Queue],
         (RecordKind::Srs | RecordKind::MtaSts, _) => &[Role::Routing],
-        (RecordKind::Acme | RecordKind::Web, _) => &[Role::Access],
+        (RecordKind::Acme | RecordKind::Web | RecordKind::Push, _) => &[Role::Access],
         (RecordKind::Sasl, _) => &[Role::Ingress, Role::Access],
         (RecordKind::Report | RecordKind::Sieve, _) => &[],
     }

@@ -34,6 +34,7 @@ use files::Source;
 use indexer::Indexer;
 use plan::Plan;
 use query::Needle;
+use segment::Accents;
 
 const MAX_NEEDLES: usize = 256;
 
@@ -91,7 +92,11 @@ impl SearchIndex for SearchService {
                 "more than {MAX_NEEDLES} needles"
             )));
         }
-        let needles = request.needles.iter().map(Needle::parse);
+        let accents = match request.ignore_accents {
+            true => Accents::Ignored,
+            false => Accents::Exact,
+        };
+        let needles = request.needles.iter().map(|it| Needle::parse(it, accents));
         let needles = needles.collect::<Result<Vec<_>, _>>()?;
         let (group, account) = accounts::readable(&self.shards, request.account)?;
         let (cluster, mailbox) = (self.shards.node()?.identity().cluster, request.mailbox);

@@ -5,13 +5,13 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
-use postino_message::text::casemap;
+use postino_message::text::{casemap, remove_accents};
 use postino_proto::store::v1::{TextMatches, TextNeedle, TextScope};
 use roaring::RoaringBitmap;
 use tonic::Status;
 
 use super::files::{Files, Source};
-use super::segment::{BODY, HEADER, Segment, Verdict, field_section};
+use super::segment::{Accents, BODY, HEADER, Segment, Verdict, field_section};
 use super::words::words;
 
 /// The words of a needle that are looked up: the longest.
@@ -22,11 +22,15 @@ pub(super) struct Needle {
     words: Vec<Finder<'static>>,
     /// The most that the presence of all words proves.
     best: Verdict,
+    accents: Accents,
 }
 
 impl Needle {
-    pub(super) fn parse(needle: &TextNeedle) -> Result<Self, Status> {
-        let text = casemap(&needle.text);
+    pub(super) fn parse(needle: &TextNeedle, accents: Accents) -> Result<Self, Status> {
+        let mut text = casemap(&needle.text);
+        if accents == Accents::Ignored {
+            remove_accents(&mut text);
+        }
         let mut words: Vec<&[u8]> = words(&text).collect();
         let mut is_exact = words == [text.as_bytes()];
         let sections = match needle.scope() {
@@ -47,6 +51,7 @@ impl Needle {
         words.truncate(MAX_WORDS);
         Ok(Self {
             sections,
+            accents,
             words: words
                 .into_iter()
                 .map(|word| Finder::new(word).into_owned())
@@ -65,7 +70,7 @@ impl Needle {
         for word in &self.words {
             let mut verdicts = vec![Verdict::No; all.len()];
             for section in &segment.sections[self.sections.clone()] {
-                section.mark(word, &mut verdicts);
+                section.mark(word, self.accents, &mut verdicts);
             }
             for (all, verdict) in all.iter_mut().zip(verdicts) {
                 *all = verdict.min(*all);

@@ -7,6 +7,7 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use memchr::memmem;
+use postino_message::text::remove_accents;
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
 
@@ -57,6 +58,18 @@ pub(super) struct Section {
     posting_ends: Vec<u32>,
     #[prost(message, repeated, tag = "5")]
     filters: Vec<Filter>,
+    /// `dictionary` without accents, and where its words end. Empty if that is the same; not in the file.
+    #[prost(bytes = "vec", tag = "6")]
+    plain: Vec<u8>,
+    #[prost(uint32, repeated, tag = "7")]
+    plain_ends: Vec<u32>,
+}
+
+/// How a word is compared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Accents {
+    Exact,
+    Ignored,
 }
 
 /// The text of a message that is not in the dictionary.
@@ -85,8 +98,12 @@ impl Segment {
         accumulate(&mut segment.uids);
         for section in &mut segment.sections {
             accumulate(&mut section.posting_ends);
-            let ends = memchr::memchr_iter(b'\n', &section.dictionary);
-            section.word_ends = ends.map(|at| at as u32 + 1).collect();
+            section.word_ends = word_ends(&section.dictionary);
+            let plain = without_accents(&section.dictionary);
+            if plain != section.dictionary {
+                section.plain_ends = word_ends(&plain);
+                section.plain = plain;
+            }
         }
         match segment.sections.len() == SECTIONS && segment.sections.iter().all(Section::is_whole) {
             true => Ok(segment),
@@ -101,10 +118,23 @@ impl Segment {
             256 + section.dictionary.len()
                 + section.postings.len()
                 + 8 * section.word_ends.len()
+                + section.plain.len()
+                + 4 * section.plain_ends.len()
                 + filters
         };
         4 * self.uids.len() + self.sections.iter().map(section).sum::<usize>()
     }
+}
+
+fn word_ends(dictionary: &[u8]) -> Vec<u32> {
+    let ends = memchr::memchr_iter(b'\n', dictionary);
+    ends.map(|at| at as u32 + 1).collect()
+}
+
+fn without_accents(text: &[u8]) -> Vec<u8> {
+    let mut text = String::from_utf8_lossy(text).into_owned();
+    remove_accents(&mut text);
+    text.into_bytes()
 }
 
 fn accumulate(differences: &mut [u32]) {
@@ -124,7 +154,16 @@ impl Section {
     }
 
     /// Raises the verdict of each message whose text contains, or may contain, the word.
-    pub(super) fn mark(&self, word: &memmem::Finder<'_>, verdicts: &mut [Verdict]) {
+    pub(super) fn mark(
+        &self,
+        word: &memmem::Finder<'_>,
+        accents: Accents,
+        verdicts: &mut [Verdict],
+    ) {
+        let (dictionary, ends) = match accents {
+            Accents::Ignored if !self.plain.is_empty() => (&self.plain, &self.plain_ends),
+            Accents::Ignored | Accents::Exact => (&self.dictionary, &self.word_ends),
+        };
         for Filter { message, bits } in &self.filters {
             if let Some(verdict @ Verdict::No) = verdicts.get_mut(*message as usize)
                 && filter::may_contain(bits, word.needle())
@@ -133,11 +172,9 @@ impl Section {
             }
         }
         let mut from = 0;
-        while let Some(at) = word.find(&self.dictionary[from..]) {
-            let entry = self
-                .word_ends
-                .partition_point(|end| *end as usize <= from + at);
-            from = self.word_ends[entry] as usize;
+        while let Some(at) = word.find(&dictionary[from..]) {
+            let entry = ends.partition_point(|end| *end as usize <= from + at);
+            from = ends[entry] as usize;
             let start = entry
                 .checked_sub(1)
                 .map_or(0, |before| self.posting_ends[before]);
@@ -200,6 +237,9 @@ impl SegmentWriter {
         for word in words(text) {
             if is_long(word) {
                 section.long_words.extend_from_slice(word);
+                if !word.is_ascii() {
+                    section.long_words.extend(without_accents(word));
+                }
             } else if let Some(postings) = section.postings.get_mut(word) {
                 if postings.last != message {
                     encode_varint(

@@ -150,7 +150,7 @@ fn the_index_agrees_with_a_scan() {
                         .collect()
                 }
             };
-            let verdicts = Needle::parse(&needle(scope, field, &text))
+            let verdicts = Needle::parse(&needle(scope, field, &text), segment::Accents::Exact)
                 .unwrap()
                 .verdicts(&segment);
             let mapped = casemap(&text);
@@ -265,6 +265,7 @@ async fn find(search: &SearchService, text: &str) -> (Vec<u32>, Vec<u32>) {
         account: ACCOUNT,
         mailbox: mailbox::INBOX,
         needles: vec![needle(TextScope::Body, "", text)],
+        ignore_accents: false,
     };
     loop {
         let response = search.find_text(Request::new(request.clone())).await;
@@ -361,4 +362,27 @@ async fn the_index_follows_the_mailbox_and_survives_damage() {
     assert_eq!(indexer.files.size().files, 0);
     assert_eq!(find(&search, "needle").await, (vec![2, 3], vec![2]));
     store.shutdown(Duration::from_millis(100)).await;
+}
+
+#[test]
+fn accents_count_unless_they_are_ignored() {
+    use segment::Accents::{Exact, Ignored};
+    use segment::Verdict::{No, Possibly, Yes};
+    let mut writer = SegmentWriter::default();
+    let long = "é".repeat(60);
+    for (uid, text) in (1..).zip(["Zürich, Łódź", "Zurich", &long]) {
+        writer.add(BODY, &casemap(text));
+        writer.end_message(uid);
+    }
+    let segment = Segment::read(&writer.finish().unwrap()).unwrap();
+    let verdicts = |text, accents| {
+        let needle = Needle::parse(&needle(TextScope::Body, "", text), accents);
+        needle.unwrap().verdicts(&segment)
+    };
+    assert_eq!(verdicts("zurich", Exact)[..2], [No, Yes]);
+    assert_eq!(verdicts("zürich", Exact)[..2], [Yes, No]);
+    assert_eq!(verdicts("zurich", Ignored)[..2], [Yes, Yes]);
+    assert_eq!(verdicts("zürich", Ignored)[..2], [Yes, Yes]);
+    assert_eq!(verdicts("lodz", Ignored)[..2], [Yes, No]);
+    assert_eq!(verdicts("eeee", Ignored), [No, No, Possibly]);
 }

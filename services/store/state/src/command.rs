@@ -107,6 +107,8 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::StoreFlags(_)
         | Kind::Transfer(_)
         | Kind::UpdateEmails(_)
+        | Kind::SnoozeEmails(_)
+        | Kind::WakeEmails(_)
         | Kind::Expunge(_)
         | Kind::ClaimRecent(_)
         | Kind::DropAccount(_)
@@ -166,6 +168,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::StoreFlags(command) => Some(command.account),
         Kind::Transfer(command) => Some(command.account),
         Kind::UpdateEmails(command) => Some(command.account),
+        Kind::SnoozeEmails(command) => Some(command.account),
         Kind::EditMailbox(command) => Some(command.account),
         Kind::Expunge(command) => Some(command.account),
         Kind::ClaimRecent(command) => Some(command.account),
@@ -175,6 +178,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::ChangeScripts(command) => Some(command.account),
         Kind::Accept(_)
         | Kind::BackfillCatalog(_)
+        | Kind::WakeEmails(_)
         | Kind::Settle(_)
         | Kind::Retry(_)
         | Kind::AcquireLease(_)

@@ -23,7 +23,7 @@ use postino_store_db::{Db, DbError, Family, Space};
 use postino_types::ShardId;
 
 use crate::model::spool::{self, ShardRow};
-use crate::model::{RowKind, Rows};
+use crate::model::{RowKind, Rows, documents};
 
 /// The lowest level of a shard that this build can go on from.
 const LOWEST: u32 = 1;
@@ -67,6 +67,10 @@ pub(crate) const DOOM_PROGRESS: u32 = 6;
 const REMOVED_LETTERS: u32 = 7;
 /// The level at which operators can hold, reroute and suspend messages.
 const QUEUE_CONTROL: u32 = 8;
+/// The level that brings snoozed emails and push subscriptions.
+pub const SNOOZE_AND_PUSH: u32 = 9;
+/// The level at which threads ignore reply prefixes in any language.
+pub(crate) const REPLY_PREFIXES: u32 = 9;
 /// The level that brings scheduled messages.
 const SCHEDULES: u32 = 8;
 /// The level that brings the documents of accounts.
@@ -179,6 +183,11 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::WriteDocuments(command) if has_last_login(command) => LAST_LOGINS,
         Kind::SetMetadata(_) => METADATA,
         Kind::ChangeScripts(_) => SIEVE,
+        Kind::SnoozeEmails(_) | Kind::WakeEmails(_) => SNOOZE_AND_PUSH,
+        Kind::WriteDocuments(command) if command.writes.iter().any(|it| is_newer(it.kind)) => {
+            SNOOZE_AND_PUSH
+        }
+        Kind::ImportRows(import) if has_newer_documents(import) => SNOOZE_AND_PUSH,
         Kind::ImportRows(import) if has_catalog_rows(import) => CATALOG,
         Kind::OpenImport(_)
         | Kind::ImportEmail(_)
@@ -270,6 +279,17 @@ fn has_last_login(command: &postino_proto::store::v1::WriteDocumentsCommand) -> 
 
 fn is_quota_warning(write: &DocumentWrite) -> bool {
     write.kind() == DocumentKind::QuotaWarning
+}
+
+/// Whether a kind of document came after level 8.
+fn is_newer(kind: i32) -> bool {
+    kind > i32::from(DocumentKind::Preferences)
+}
+
+fn has_newer_documents(import: &ImportRowsCommand) -> bool {
+    let mut tags = import.rows.iter().filter_map(|row| row.key.get(8..10));
+    import.family == Family::Mailbox.name()
+        && tags.any(|tags| tags[0] == documents::DOCUMENT && is_newer(tags[1].into()))
 }
 
 /// Older builds refuse such a mailbox name when they apply a command.

@@ -19,7 +19,23 @@ pub(crate) struct News {
     pub filed: Vec<(u64, Bytes)>,
     /// Due time and queue-id of letters that were planned.
     pub due: Vec<(u64, String)>,
+    pub changes: Changes,
 }
+
+/// What push subscriptions distinguish.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Change {
+    /// Any change of the account.
+    Any,
+    /// An email was added.
+    Added,
+    /// An unread email arrived or woke in INBOX.
+    Inbox,
+}
+
+/// The mod-sequence and Unix milliseconds of the latest change, by account and kind.
+pub type Changes = BTreeMap<(u64, Change), (u64, u64)>;
 
 /// Letters that one follower of a shard is told of at once; it finds others in the due index.
 const MAX_LETTERS: usize = 10_000;
@@ -40,6 +56,8 @@ enum Topic {
 #[derive(Default)]
 pub struct Notifier {
     slots: Mutex<HashMap<Topic, Vec<Weak<Slot>>>>,
+    /// Also kept on followers, which may become the leader. At most three entries per account.
+    changes: Mutex<HashMap<ShardId, Changes>>,
 }
 
 #[derive(Default)]
@@ -93,11 +111,20 @@ impl Notifier {
         }
     }
 
+    /// Takes the changes of a shard's accounts since the last call.
+    pub fn take_changes(&self, shard: ShardId) -> Changes {
+        lock(&self.changes).remove(&shard).unwrap_or_default()
+    }
+
     /// Tells the followers of a shard and its accounts what has changed.
     pub(crate) fn tell(&self, shard: ShardId, news: News) {
         if news == News::default() {
             return;
         }
+        lock(&self.changes)
+            .entry(shard)
+            .or_default()
+            .extend(news.changes);
         let slots = lock(&self.slots);
         let followers = |topic| {
             slots
@@ -180,6 +207,7 @@ mod tests {
                     mailboxes: [(7, mailbox), (8, 9)].into(),
                     filed: vec![(7, Bytes::from_static(b"T")), (8, Bytes::from_static(b"U"))],
                     due: vec![(5, "x".into())],
+                    ..News::default()
                 },
             );
         }

@@ -6,6 +6,7 @@
 //!
 //! A change of the text makes stored indexes wrong: raise [`VERSION`] with it.
 
+mod accents;
 mod casemap;
 mod collation;
 mod header;
@@ -15,6 +16,7 @@ mod scanner;
 #[cfg(test)]
 mod tests;
 
+pub use accents::remove_accents;
 pub use casemap::{casemap, push_casemap};
 pub use collation::sort_key;
 pub use header::{MAX_HEADER, push_field_text};

@@ -3,7 +3,9 @@
 
 use memchr::memmem::Finder;
 
-use super::{Passage, PassageReader, Scope, casemap, push_casemap, push_field_text};
+use super::{
+    Passage, PassageReader, Scope, casemap, push_casemap, push_field_text, remove_accents,
+};
 use crate::fields;
 
 /// Where a needle is looked for.
@@ -80,6 +82,7 @@ pub struct TextScanner<'a> {
     found: Vec<Option<bool>>,
     /// The casemapped text that is being searched.
     text: String,
+    ignores_accents: bool,
 }
 
 /// Takes each needle with what an index already knows about it.
@@ -90,11 +93,19 @@ impl<'a> FromIterator<(&'a Needle, Option<bool>)> for TextScanner<'a> {
             needles,
             found,
             text: String::new(),
+            ignores_accents: false,
         }
     }
 }
 
 impl<'a> TextScanner<'a> {
+    /// Searches the text after [`remove_accents`]. The needles must have no accents either.
+    #[must_use]
+    pub fn ignoring_accents(mut self) -> Self {
+        self.ignores_accents = true;
+        self
+    }
+
     /// Whether the message contains each needle; `None` while that is undecided.
     pub fn found(&self) -> &[Option<bool>] {
         &self.found
@@ -169,6 +180,9 @@ impl<'a> TextScanner<'a> {
     }
 
     fn search(&mut self, is_here: impl Fn(&Place) -> bool) {
+        if self.ignores_accents {
+            remove_accents(&mut self.text);
+        }
         for (needle, found) in self.needles.iter().zip(&mut self.found) {
             if found.is_none() && needle.places.iter().any(&is_here) {
                 *found = needle.finder.find(self.text.as_bytes()).map(|_| true);

@@ -185,6 +185,7 @@ fn parts(family: Family, key: &[u8], value: &Bytes) -> Result<Vec<BodyPart>, DbE
         | RowKind::Suspensions
         | RowKind::Shard
         | RowKind::Doomed
+        | RowKind::Alarm
         | RowKind::Document
         | RowKind::DocumentState
         | RowKind::Entry

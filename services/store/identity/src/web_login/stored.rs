@@ -1,5 +1,6 @@
 //! Reading and changing an account's logins from any node, and what other roles see of them.
 
+use postino_client::credential::Authenticated;
 use postino_clock::now_ms;
 use postino_proto::login::INVALID_TOKEN;
 use postino_proto::store::v1::command::Kind;
@@ -64,6 +65,15 @@ pub fn without_secrets(mut credential: Credential) -> Credential {
         web: Some(Box::default()),
         ..Credential::default()
     }
+}
+
+/// Whether a stored credential still accepts the token, password or app password with this fingerprint.
+pub fn accepts_login(credential: &Credential, fingerprint: &[u8], now_ms: u64) -> bool {
+    let mut tokens = credential.web.iter().flat_map(|logins| &logins.tokens);
+    let is_token = tokens.any(|row| row.hash == fingerprint && token::is_live(row, now_ms));
+    let is_password =
+        || Authenticated::is_fingerprint_of(fingerprint, &without_secrets(credential.clone()));
+    !credential.disabled && (is_token || is_password())
 }
 
 impl IdentityService {

@@ -15,12 +15,13 @@ use super::filing::{Opened, read_messages};
 use crate::levels;
 use crate::model::account::{self, AccountRow, Standing};
 use crate::model::catalog::{
-    self, CatalogState, DeletedMailbox, EntryRow, LINK_SIZE, LinkRow, Location, Removal,
+    self, CatalogState, DeletedMailbox, EntryRow, LINK_SIZE, LinkRow, Links, Location, Removal,
     RemovalsRow,
 };
 use crate::model::mailbox::MailboxRow;
 use crate::model::message::{self, MessageRow};
 use crate::model::{RowKind, Rows, decode, email, fixed, last_u64, mailbox, spool};
+use crate::notify::Change;
 
 /// Locations that an entry holds itself. A change of this value, or the next, needs a feature level.
 const INLINE_LOCATIONS: usize = 8;
@@ -42,7 +43,7 @@ pub(super) struct Pending {
 
 struct Fresh {
     email: u64,
-    links: Bytes,
+    links: Links,
     accounts: BTreeSet<u64>,
 }
 
@@ -56,7 +57,7 @@ impl Commit<'_> {
         if self.has_catalog() {
             self.catalog.fresh = Some(Fresh {
                 email,
-                links: catalog::links(content.clone()),
+                links: catalog::links(content.clone(), self.shard.level()),
                 accounts: BTreeSet::new(),
             });
         }
@@ -210,12 +211,13 @@ impl Commit<'_> {
             is_first.then(|| fresh.links.clone())
         });
         let mut entry = match links {
-            Some(links) => self.new_entry(account, message, links)?,
+            Some(links) => self.new_entry(account, location, message, links)?,
             None => match catalog::find(&self.rows, space, account, email)? {
                 Some(entry) => entry,
                 None => {
                     let stored = email::find(&self.rows, space, email)?.unwrap_or_default();
-                    self.new_entry(account, message, catalog::links(stored.content))?
+                    let links = catalog::links(stored.content, self.shard.level());
+                    self.new_entry(account, location, message, links)?
                 }
             },
         };
@@ -258,16 +260,27 @@ impl Commit<'_> {
     fn new_entry(
         &mut self,
         account: u64,
+        location: Location,
         message: &MessageRow,
-        links: Bytes,
+        Links { own: links, older }: Links,
     ) -> Result<EntryRow, DbError> {
+        self.tell_change(account, Change::Added, message.mod_seq);
+        if location.mailbox == mailbox::INBOX && message.is_unseen() {
+            self.tell_change(account, Change::Inbox, message.mod_seq);
+        }
         let mut found = Vec::new();
         for link in links.chunks(LINK_SIZE) {
             let key = catalog::link(self.space(), account, link);
             let row: Option<LinkRow> = self.rows.row(Family::Mailbox, key.clone())?;
             found.push((key, row));
         }
-        let known = found.iter().find_map(|(_, row)| *row);
+        let mut known = found.iter().find_map(|(_, row)| *row);
+        for link in older.chunks(LINK_SIZE) {
+            if known.is_none() {
+                let key = catalog::link(self.space(), account, link);
+                known = self.rows.row(Family::Mailbox, key)?;
+            }
+        }
         let thread = known.map_or(message.email, |row| row.thread);
         for (key, row) in found {
             let mut row = row.unwrap_or(LinkRow { thread, emails: 0 });

@@ -17,7 +17,7 @@ use crate::model::email::BodyPart;
 use crate::model::mailbox::{self, MailboxRow};
 use crate::model::spool::{self, ShardRow};
 use crate::model::{Rows, encode};
-use crate::notify::News;
+use crate::notify::{Change, News};
 
 /// Milliseconds by which no two clocks differ that are in order.
 const FAR: u64 = 3_600_000;
@@ -80,6 +80,7 @@ pub(crate) struct Commit<'a> {
     touched: BTreeSet<(u64, u64)>,
     filed: Vec<(u64, Bytes)>,
     due: Vec<(u64, String)>,
+    changes: Vec<(u64, Change, u64)>,
 }
 
 /// The body that came with a command, and how much of it has found a place.
@@ -111,6 +112,7 @@ impl<'a> Commit<'a> {
             touched: BTreeSet::new(),
             filed: Vec::new(),
             due: Vec::new(),
+            changes: Vec::new(),
         })
     }
 
@@ -145,6 +147,11 @@ impl<'a> Commit<'a> {
         self.rows.keep();
         self.gone.append(&mut self.freed);
         self.number += 1;
+        let touched = self.touched.iter().map(|it| (it.0, Change::Any, 0));
+        for (account, change, mod_seq) in touched.chain(self.changes.drain(..)) {
+            let latest = (mod_seq, self.stamp_ms);
+            self.news.changes.insert((account, change), latest);
+        }
         self.news.mailboxes.append(&mut self.touched);
         self.news.filed.append(&mut self.filed);
         self.news.due.append(&mut self.due);
@@ -160,6 +167,7 @@ impl<'a> Commit<'a> {
         self.touched.clear();
         self.filed.clear();
         self.due.clear();
+        self.changes.clear();
         self.finish_command()
     }
 
@@ -266,6 +274,11 @@ impl<'a> Commit<'a> {
         if !trace.is_empty() {
             self.filed.push((account, trace.clone()));
         }
+    }
+
+    /// Notes a change for the account's push subscriptions.
+    pub(super) fn tell_change(&mut self, account: u64, change: Change, mod_seq: u64) {
+        self.changes.push((account, change, mod_seq));
     }
 
     /// Tells the queue that a letter is due.

@@ -34,6 +34,8 @@ fn limit(kind: DocumentKind) -> (usize, Overflow) {
         DocumentKind::Submission => (1000, Overflow::Evict),
         DocumentKind::Receipt => (2000, Overflow::Evict),
         DocumentKind::Preferences => (1, Overflow::Refuse),
+        DocumentKind::Snooze => (2000, Overflow::Refuse),
+        DocumentKind::PushSubscription => (50, Overflow::Evict),
     }
 }
 

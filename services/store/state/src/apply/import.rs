@@ -199,6 +199,7 @@ pub(super) fn finish(commit: &mut Commit<'_>, command: &FinishImportCommand) -> 
             return Err(refuse(RefusalKind::FailedPrecondition, why));
         }
         commit.put_account(id, &row);
+        super::snooze::set_alarm(commit, id)?;
     }
     let more = let_go(commit, id, command.limit)?;
     Ok(Answer::Imported(ImportAnswer {

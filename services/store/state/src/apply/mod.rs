@@ -43,6 +43,7 @@ mod runs;
 mod schedule;
 mod scripts;
 mod settle;
+mod snooze;
 mod source_uids;
 mod spool;
 mod story;
@@ -205,6 +206,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::StoreFlags(command) => flags::store(commit, &command),
         Kind::Transfer(command) => copy::transfer(commit, &command),
         Kind::UpdateEmails(command) => emails::update(commit, &command),
+        Kind::SnoozeEmails(command) => snooze::snooze(commit, &command),
+        Kind::WakeEmails(command) => snooze::wake(commit, command),
         Kind::EditMailbox(command) => mailbox_edit::edit(commit, &command),
         Kind::Expunge(command) => expunge::expunge(commit, &command),
         Kind::ClaimRecent(command) => mailbox::claim_recent(commit, &command),

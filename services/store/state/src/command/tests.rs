@@ -785,6 +785,24 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01ba0e12 0801 120e 0802 120161 1a0162 2000 2805 3001",
         ),
         (
+            Kind::SnoozeEmails(proto::SnoozeEmailsCommand {
+                account: 1,
+                emails: vec![proto::SnoozedEmail {
+                    email: 2,
+                    mailbox: 3,
+                    until_ms: 4,
+                }],
+            }),
+            "01820f0a 0801 1206 0802 1003 1804",
+        ),
+        (
+            Kind::WakeEmails(proto::WakeEmailsCommand {
+                account: 1,
+                due_ms: 2,
+            }),
+            "018a0f04 0801 1002",
+        ),
+        (
             Kind::WriteBlob(proto::WriteBlobCommand {
                 account: 1,
                 chunk: Some(proto::BlobChunk {

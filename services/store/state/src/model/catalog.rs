@@ -19,6 +19,7 @@ use prost::Message;
 use super::account::AccountRow;
 use super::message::{self, MessageRow};
 use super::{Flow, Range, Rows, decode, last_u32, last_u64};
+use crate::levels::REPLY_PREFIXES;
 
 pub(crate) const ENTRY: u8 = 9;
 pub(crate) const LINK: u8 = 10;
@@ -144,27 +145,69 @@ struct ThreadFields {
     subject_base: Bytes,
 }
 
-/// The links of an encoded `EmailContent`, concatenated: to its first reference, its parent and itself.
-/// A change of this function needs a feature level.
-pub(crate) fn links(content: Bytes) -> Bytes {
+/// The links of an email, concatenated: to its first reference, its parent and itself.
+#[derive(Clone)]
+pub(crate) struct Links {
+    pub(crate) own: Bytes,
+    /// Only looked up: the links of emails that were stored with a prefix, below feature level 9.
+    pub(crate) older: Bytes,
+}
+
+/// The links of an encoded `EmailContent`. A change of this function, or the next, needs a feature level.
+pub(crate) fn links(content: Bytes, level: u32) -> Links {
+    /// Subjects with prefixes that are looked up.
+    const OLDER: usize = 4;
     let fields = ThreadFields::decode(content).unwrap_or_default();
-    let mut subject = fields.subject_base.to_ascii_lowercase();
-    subject.retain(|octet| !octet.is_ascii_whitespace());
     let parent = match fields.references.last() {
         Some(last) if fields.in_reply_to.is_empty() => last,
         _ => &fields.in_reply_to,
     };
     let root = fields.references.first().unwrap_or(parent);
     let ids = [root, parent, &fields.message_id];
-    let mut links = Vec::with_capacity(ids.len() * LINK_SIZE);
-    for (place, id) in ids.iter().enumerate() {
-        if !id.is_empty() && !ids[..place].contains(id) {
-            // The subject has no space, so this one separates the two.
-            let hash = blake3::hash(&[&subject[..], b" ", &id[..]].concat());
-            links.extend_from_slice(&hash.as_bytes()[..LINK_SIZE]);
+    let with_subject = |subject: &[u8]| {
+        let mut subject = subject.to_ascii_lowercase();
+        subject.retain(|octet| !octet.is_ascii_whitespace());
+        let mut links = Vec::with_capacity(ids.len() * LINK_SIZE);
+        for (place, id) in ids.iter().enumerate() {
+            if !id.is_empty() && !ids[..place].contains(id) {
+                // The subject has no space, so this one separates the two.
+                let hash = blake3::hash(&[&subject[..], b" ", &id[..]].concat());
+                links.extend_from_slice(&hash.as_bytes()[..LINK_SIZE]);
+            }
         }
+        links
+    };
+    let (mut subject, mut older) = (&fields.subject_base[..], Vec::new());
+    while let Some(rest) = without_prefix(subject).filter(|_| level >= REPLY_PREFIXES) {
+        if older.len() < OLDER {
+            older.push(with_subject(subject));
+        }
+        subject = rest;
     }
-    links.into()
+    Links {
+        own: with_subject(subject).into(),
+        older: older.concat().into(),
+    }
+}
+
+/// The subject after a `[tag]`, or after one or two words and a colon: `AW:`, `Trả lời:`, `回复：`.
+/// A link also has a message id, so taking other words for a prefix joins only replies.
+fn without_prefix(subject: &[u8]) -> Option<&[u8]> {
+    if subject.starts_with(b"[") {
+        let end = subject.iter().position(|octet| *octet == b']')?;
+        return Some(subject[end + 1..].trim_ascii_start()).filter(|rest| !rest.is_empty());
+    }
+    let (prefix, rest) = (1..subject.len().min(64)).find_map(|at| {
+        let (prefix, rest) = subject.split_at(at);
+        Some((
+            prefix,
+            rest.strip_prefix(b":")
+                .or(rest.strip_prefix("：".as_bytes()))?,
+        ))
+    })?;
+    let is_time = prefix.last().is_some_and(u8::is_ascii_digit);
+    let words = prefix.trim_ascii().split(|octet| *octet == b' ').count();
+    (words <= 2 && !is_time).then(|| rest.trim_ascii_start())
 }
 
 impl AccountRow {

@@ -84,6 +84,7 @@ row_kinds! {
     Shard: Spool, spool::SHARD, Shard;
     Doomed: Spool, spool::DOOMED, Shard;
     Story: Spool, spool::STORY, Shard;
+    Alarm: Spool, super::snooze::ALARM, Shard;
     Entry: Mailbox, catalog::ENTRY, Catalog;
     Link: Mailbox, catalog::LINK, Catalog;
     Removals: Change, catalog::REMOVALS, Catalog;

@@ -18,6 +18,7 @@
 //! | `metadata`  | Mailbox             | metadata entries of accounts and mailboxes              |
 //! | `sieve`     | Mailbox             | scripts, vacation and duplicate records                 |
 //! | `documents` | Mailbox             | small values of an account, by kind and id              |
+//! | `snooze`    | Spool               | when each account's next snoozed email wakes            |
 //! | `blobs`     | Mailbox             | files that JMAP clients have uploaded                   |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
@@ -41,6 +42,7 @@ pub mod records;
 mod rows;
 pub(crate) mod runs;
 pub mod sieve;
+pub mod snooze;
 pub mod spool;
 pub mod tracking;
 pub mod uidl;

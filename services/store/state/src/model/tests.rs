@@ -432,8 +432,10 @@ fn rows_of_the_catalog_are_golden() {
         assert_eq!(key.as_slice(), SPACE.key().u64(7).bytes(tail).as_slice());
     }
     // Message id "m", subject "A b".
-    let links = catalog::links(Bytes::from_static(b"\x4a\x01m\x62\x03A b"));
+    let links = catalog::links(Bytes::from_static(b"\x4a\x01m\x62\x03A b"), 9).own;
     assert_eq!(links[..], blake3::hash(b"ab m").as_bytes()[..16]);
+    let alarm = b"\x3c\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x07";
+    assert_eq!(super::snooze::alarm(SPACE, 5, 7), SPACE.key().bytes(alarm));
 }
 
 #[test]

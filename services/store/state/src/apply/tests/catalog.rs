@@ -410,3 +410,29 @@ fn an_email_over_quota_moves_but_gets_no_further_mailbox() {
     update.remove_mailboxes = vec![INBOX];
     assert_eq!(bench.update_email(update), EmailOutcome::Done);
 }
+
+#[test]
+fn threads_ignore_reply_prefixes_from_level_9_and_stored_ones_go_on() {
+    let mut bench = unlimited();
+    bench.done(RAISE);
+    let offer = bench.thread_of("a", &[], "Offerta 77");
+    let stored = bench.thread_of("b", &["x"], "Bug: crash");
+    assert_ne!(bench.thread_of("c", &["a"], "AW: Offerta 77"), offer);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 9 }));
+    for prefix in [
+        "R: ",
+        "AW: [EXT] Re: ",
+        "SV[2]: ",
+        "TR : ",
+        "Trả lời: ",
+        "回复：",
+        "Ответ: ",
+    ] {
+        let subject = format!("{prefix}Offerta 77");
+        assert_eq!(bench.thread_of("d", &["a"], &subject), offer, "{prefix}");
+    }
+    assert_eq!(bench.thread_of("e", &["x"], "AW: Bug: crash"), stored);
+    assert_ne!(bench.thread_of("f", &["a"], "AW: Offerta 78"), offer);
+    assert_ne!(bench.thread_of("g", &[], "AW: Offerta 77"), offer);
+    bench.check_catalog();
+}
