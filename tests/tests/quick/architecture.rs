@@ -49,8 +49,9 @@ const STORE: [&str; 13] = [
     "postino-store",
 ];
 /// The crates of the web service, bottom first.
-const WEB: [&str; 5] = [
+const WEB: [&str; 6] = [
     "postino-web-login",
+    "postino-web-egress",
     "postino-web-jmap",
     "postino-web-console",
     "postino-web-ui",

@@ -1,0 +1,32 @@
+//! Section `[web_egress]`.
+
+use std::path::PathBuf;
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+/// Section `[web_egress]`: the HTTPS requests that access processes make for users, to push services
+/// and to the unsubscribe URLs of mailing lists.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct EgressConfig {
+    /// Whether push subscriptions and one-click unsubscribe are offered.
+    pub enabled: bool,
+    /// Private networks that these requests may reach, such as that of your own push service. Any user,
+    /// and any sender of mail, can cause a request to them.
+    pub allowed_networks: Vec<IpNet>,
+    /// PEM file with root certificates that are trusted beside the system's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_file: Option<PathBuf>,
+}
+
+impl Default for EgressConfig {
+    fn default() -> Self {
+        Self {
+            enabled: true,
+            allowed_networks: Vec::new(),
+            ca_file: None,
+        }
+    }
+}

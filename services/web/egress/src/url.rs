@@ -1,0 +1,86 @@
+//! The URLs that requests go to.
+
+use http::Uri;
+
+/// Bytes of a URL.
+const MAX_LENGTH: usize = 2048;
+
+/// An `https` URL without user name and password. Its path is often a secret, so it does not print.
+#[derive(Clone, PartialEq, Eq)]
+pub struct HttpsUrl {
+    /// In lower case, and without the brackets of an IPv6 address.
+    host: String,
+    pub(crate) port: u16,
+    /// Path and query.
+    pub(crate) target: String,
+}
+
+impl HttpsUrl {
+    /// `None` for any other text, and for more than 2048 bytes.
+    pub fn parse(text: &str) -> Option<Self> {
+        let uri: Uri = text.parse().ok().filter(|_| text.len() <= MAX_LENGTH)?;
+        let authority = uri
+            .authority()
+            .filter(|_| uri.scheme_str() == Some("https"))?;
+        let port = match authority.as_str().strip_prefix(authority.host())? {
+            "" => 443,
+            rest => rest.strip_prefix(':')?.parse().ok()?,
+        };
+        let host = authority
+            .host()
+            .trim_matches(['[', ']'])
+            .to_ascii_lowercase();
+        let query = uri.query().map(|query| format!("?{query}"));
+        let target = format!("{}{}", uri.path(), query.unwrap_or_default());
+        (!host.is_empty()).then_some(Self { host, port, target })
+    }
+
+    /// The host name or IP address.
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
+    /// As in a `Host` field and an origin (RFC 6454 section 6.2).
+    pub(crate) fn authority(&self) -> String {
+        let host = match self.host.contains(':') {
+            true => format!("[{}]", self.host),
+            false => self.host.clone(),
+        };
+        match self.port {
+            443 => host,
+            port => format!("{host}:{port}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_https_urls_without_a_user_are_taken() {
+        let parts = |text| HttpsUrl::parse(text).map(|it| it.authority() + " " + &it.target);
+        for (text, expected) in [
+            ("https://A.test", "a.test /"),
+            ("HTTPS://a.test:443?x=1#top", "a.test /?x=1"),
+            ("https://[::1]:81/x?y", "[::1]:81 /x?y"),
+        ] {
+            assert_eq!(parts(text).as_deref(), Some(expected));
+        }
+        let long = format!("https://a.test/{}", "x".repeat(MAX_LENGTH));
+        for bad in [
+            "",
+            "a.test",
+            "http://a.test",
+            "https://u:p@a.test",
+            "https://a.test@b.test",
+            "https://a.test:1@a.test",
+            "https://a.test:99999",
+            "https://a.test/x\r\nHost: b",
+            "https://:443/",
+            &long,
+        ] {
+            assert_eq!(parts(bad), None, "{bad}");
+        }
+    }
+}
