@@ -25,8 +25,8 @@ use postino_routing::RoutingConfig;
 use postino_store::{QuotaConfig, StoreConfig};
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
-use postino_web::WebConfig;
 use postino_web::acme::AcmeConfig;
+use postino_web::{EgressConfig, WebConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::{ConfigAction, RunArgs};
@@ -60,6 +60,7 @@ pub(crate) struct Config {
     pub(crate) ingress_client: IngressClientConfig,
     pub(crate) access: AccessConfig,
     pub(crate) web: WebConfig,
+    pub(crate) web_egress: EgressConfig,
     pub(crate) auth: AuthConfig,
     pub(crate) tls: TlsConfig,
     pub(crate) acme: AcmeConfig,

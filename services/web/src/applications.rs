@@ -4,6 +4,7 @@ use axum::Router;
 use postino_client::credential::Authenticator;
 use postino_client::{DirectoryCache, IngressClient, RoutingClient};
 use postino_web_console::Console;
+use postino_web_jmap::Outside;
 use postino_web_login::{Applications, Logins};
 
 use crate::WebConfig;
@@ -31,6 +32,7 @@ impl Backends {
         config: &WebConfig,
         directory: &DirectoryCache,
         applications: Applications,
+        outside: Option<&Outside>,
     ) -> Router {
         let logins = Logins::new(directory.clone(), self.authenticator.clone(), applications);
         let mut router = Router::new();
@@ -41,7 +43,10 @@ impl Backends {
                 message_size: self.message_size,
                 copies: self.copies.clone(),
             };
-            router = router.merge(postino_web_jmap::router(surroundings));
+            router = router.merge(postino_web_jmap::router_with(
+                surroundings,
+                outside.cloned(),
+            ));
             router = router.merge(postino_web_ui::mail());
         }
         if applications.console {

@@ -19,5 +19,6 @@ mod site;
 
 pub use applications::Backends;
 pub use config::{MtaStsConfig, MtaStsMode, WebConfig, WebTls};
-pub use listener::{Port, Ports, Surroundings, serve};
+pub use listener::{Port, Ports, Surroundings, serve, serve_with};
+pub use postino_web_egress::{Egress, EgressConfig};
 pub use site::Site;

@@ -25,6 +25,8 @@ use postino_net::{
 };
 use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
+use postino_web_egress::Egress;
+use postino_web_jmap::Outside;
 use postino_web_login::Applications;
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
@@ -108,8 +110,22 @@ enum Protocol {
 /// Serves until the process stops and all requests are answered.
 #[postino_boxed::boxed]
 pub async fn serve(config: WebConfig, ports: Ports, around: Surroundings, shutdown: Shutdown) {
+    serve_with(config, ports, around, None, shutdown).await;
+}
+
+/// The same. With `egress`, JMAP has push subscriptions and one-click unsubscribe.
+#[postino_boxed::boxed]
+pub async fn serve_with(
+    config: WebConfig,
+    ports: Ports,
+    around: Surroundings,
+    egress: Option<Egress>,
+    shutdown: Shutdown,
+) {
     let metrics = Arc::new(Metrics::new(&around.registry));
     let store = around.directory.store();
+    let egress = egress.filter(|_| config.mail && ports.web.is_some());
+    let outside = egress.map(|it| Outside::new(it, store.clone(), &around.backends.hostname));
     let listen = |name: &'static str, port: Port, router: Router| {
         let mut acceptor = Acceptor {
             config: around.net.clone(),
@@ -148,7 +164,7 @@ pub async fn serve(config: WebConfig, ports: Ports, around: Surroundings, shutdo
         let applications = Applications { mail, console };
         around
             .backends
-            .router(&config, &around.directory, applications)
+            .router(&config, &around.directory, applications, outside.as_ref())
     };
     let has_public_console = config.console == Some(true) && ports.console.is_none();
     let web = ports.web.map(|port| {
@@ -176,7 +192,12 @@ pub async fn serve(config: WebConfig, ports: Ports, around: Surroundings, shutdo
             console.await;
         }
     };
-    tokio::join!(web, console);
+    let push = async {
+        if let Some(outside) = &outside {
+            shutdown.until_begun(outside.push()).await;
+        }
+    };
+    tokio::join!(web, console, push);
 }
 
 impl Server {

@@ -15,6 +15,7 @@ mod sender_check;
 mod tests;
 mod text;
 pub mod tnef;
+mod unsubscribe;
 
 pub use compose::{Defaults, Draft};
 pub use octets::Octets;
@@ -23,3 +24,4 @@ pub use selection::{
     CONTENT_PROPERTIES, METADATA_PROPERTIES, Message, Selection, WEBMAIL_PROPERTIES,
 };
 pub use text::with_crlf;
+pub use unsubscribe::one_click_url;

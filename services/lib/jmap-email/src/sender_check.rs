@@ -14,16 +14,23 @@ const RESULTS: [&str; 8] = [
     "fail",
 ];
 
-/// Reads the header of a message that we delivered; null if it has no results of ours.
+/// The [`bare`] value of our `Authentication-Results` in a message that we delivered.
 ///
-/// Ingress writes its `Authentication-Results` above its `Received`, and a sender's fields are below that.
-pub(crate) fn read(header: &[Field<'_>]) -> Value {
+/// Ingress writes that field above its `Received`, and a sender's fields are below that.
+pub(crate) fn our_results(header: &[Field<'_>]) -> Option<String> {
     let received = header.iter().position(|field| field.is("Received"));
     let ours = &header[..received.unwrap_or(0)];
-    let Some(field) = ours.iter().find(|field| field.is("Authentication-Results")) else {
+    let field = ours
+        .iter()
+        .find(|field| field.is("Authentication-Results"))?;
+    Some(bare(&String::from_utf8_lossy(&field.unfolded())))
+}
+
+/// Reads the header of a message that we delivered; null if it has no results of ours.
+pub(crate) fn read(header: &[Field<'_>]) -> Value {
+    let Some(value) = our_results(header) else {
         return Value::Null;
     };
-    let value = bare(&String::from_utf8_lossy(&field.unfolded()));
     let ranks = |method: &'static str| {
         value.split(';').skip(1).filter_map(move |item| {
             let (name, rest) = item.split_once('=')?;

@@ -15,5 +15,8 @@ pub const SIEVE: &str = "urn:ietf:params:jmap:sieve";
 /// The extensions for Postino's web mail.
 pub const WEBMAIL: &str = "urn:postino:params:jmap:webmail";
 
-/// All of them.
+/// RFC 9749. It belongs to no account, so it is not in [`ALL`].
+pub const VAPID: &str = "urn:ietf:params:jmap:webpush-vapid";
+
+/// Those that accounts have.
 pub const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, SIEVE, WEBMAIL];

@@ -50,7 +50,9 @@ impl Request {
                 _ => RequestError::NotJson(error.to_string()),
             }
         })?;
-        let is_unknown = |name: &&String| !capability::ALL.contains(&name.as_str());
+        let is_unknown = |name: &&String| {
+            !capability::ALL.contains(&name.as_str()) && *name != capability::VAPID
+        };
         if let Some(name) = request.using.iter().find(is_unknown) {
             return Err(RequestError::UnknownCapability(name.clone()));
         }

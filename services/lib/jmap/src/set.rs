@@ -1,6 +1,6 @@
 //! The standard `/set` method (RFC 8620 section 5.3).
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -53,11 +53,82 @@ pub fn property<T: DeserializeOwned>(object: &Object, name: &str) -> Result<Opti
         .map_err(|error| SetError::invalid(name, error.to_string()))
 }
 
-/// Refuses a property that is not in `known`.
+/// Refuses all properties that are not in `known`.
 pub fn check_properties(object: &Object, known: &[&str]) -> Result<(), SetError> {
-    match object.keys().find(|name| !known.contains(&name.as_str())) {
-        Some(name) => Err(SetError::invalid(name, "This property cannot be set.")),
-        None => Ok(()),
+    let mut checks = Checks::default();
+    for name in object.keys().filter(|name| !known.contains(&name.as_str())) {
+        checks.refuse(name, "This property cannot be set.");
+    }
+    checks.finish()
+}
+
+/// Collects the errors of one object, so that `invalidProperties` lists all the invalid properties
+/// (RFC 8620 section 5.3). Of errors of different types, the first one stays.
+#[derive(Debug, Default)]
+pub struct Checks {
+    first: Option<SetError>,
+    properties: BTreeSet<String>,
+    descriptions: BTreeSet<String>,
+}
+
+impl Checks {
+    /// Different causes that a description gives.
+    const DESCRIPTIONS: usize = 8;
+
+    /// The value of a result. An error is kept for [`finish`](Self::finish).
+    pub fn take<T>(&mut self, result: Result<T, SetError>) -> Option<T> {
+        result.map_err(|error| self.add(error)).ok()
+    }
+
+    /// A property of the object; `None` if it is absent, null or invalid.
+    pub fn property<T: DeserializeOwned>(&mut self, object: &Object, name: &str) -> Option<T> {
+        self.take(property(object, name)).flatten()
+    }
+
+    /// The same for a property that must be present.
+    pub fn required<T: DeserializeOwned>(&mut self, object: &Object, name: &str) -> Option<T> {
+        if object.get(name).is_none_or(Value::is_null) {
+            self.refuse(name, "This property is required.");
+        }
+        self.property(object, name)
+    }
+
+    /// Notes an invalid property.
+    pub fn refuse(&mut self, property: &str, description: impl Into<String>) {
+        self.add(SetError::invalid(property, description));
+    }
+
+    fn add(&mut self, error: SetError) {
+        if error.kind == "invalidProperties" {
+            let names = error.details.get("properties").and_then(Value::as_array);
+            let names = names.into_iter().flatten().filter_map(Value::as_str);
+            self.properties.extend(names.map(str::to_owned));
+            if self.descriptions.len() < Self::DESCRIPTIONS {
+                self.descriptions.extend(error.description.clone());
+            }
+        }
+        self.first.get_or_insert(error);
+    }
+
+    /// Fails if there was any error.
+    pub fn finish(self) -> Result<(), SetError> {
+        match self.first {
+            None => Ok(()),
+            Some(first) if first.kind == "invalidProperties" && self.properties.len() > 1 => {
+                let description = Vec::from_iter(self.descriptions).join(" ");
+                let error = SetError::described(first.kind, description);
+                Err(error.with("properties", Vec::from_iter(self.properties)))
+            }
+            Some(first) => Err(first),
+        }
+    }
+
+    /// The same, and gives the value of a last result.
+    pub fn finish_with<T>(mut self, result: Result<T, SetError>) -> Result<T, SetError> {
+        if let Err(error) = &result {
+            self.add(error.clone());
+        }
+        self.finish().and(result)
     }
 }
 

@@ -21,6 +21,7 @@ const SOURCES: &[&str] = &[
     include_str!("../../../ingress/src/spam/config.rs"),
     include_str!("../../../web/src/config.rs"),
     include_str!("../../../web/src/acme/config.rs"),
+    include_str!("../../../web/egress/src/config.rs"),
     include_str!("../../../lib/config/src/shared.rs"),
     include_str!("../../../lib/config/src/throttle.rs"),
     include_str!("../../../lib/config/src/grpc.rs"),

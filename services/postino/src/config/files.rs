@@ -45,6 +45,8 @@ pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
     }
     let outbound = &config.outbound;
     report.file("acme.ca_file", config.acme.ca_file.as_deref(), ca);
+    let egress = config.web_egress.ca_file.as_deref();
+    report.file("web_egress.ca_file", egress, ca);
     report.file("outbound.ca_file", outbound.ca_file.as_deref(), ca);
     let anchors = outbound.trust_anchor_file.as_deref();
     report.file("outbound.trust_anchor_file", anchors, text);
@@ -113,13 +115,14 @@ mod tests {
     use super::*;
 
     /// For each setting that names a file: the name in the error, and assignments with FILE as the path.
-    const SETTINGS: [(&str, &str); 9] = [
+    const SETTINGS: &[(&str, &str)] = &[
         ("tls", "tls.certificate=FILE tls.key=FILE"),
         (
             "grpc.tls",
             "grpc.tls.certificate=FILE grpc.tls.key=FILE grpc.tls.authorities=FILE",
         ),
         ("acme.ca_file", "acme.ca_file=FILE"),
+        ("web_egress.ca_file", "web_egress.ca_file=FILE"),
         ("outbound.ca_file", "outbound.ca_file=FILE"),
         (
             "outbound.trust_anchor_file",
@@ -153,7 +156,7 @@ mod tests {
     fn a_missing_or_empty_file_is_named_with_its_setting() -> Result<()> {
         let scratch = tempfile::tempdir()?;
         std::fs::write(scratch.path().join("empty"), "\n")?;
-        for (setting, assignments) in SETTINGS {
+        for &(setting, assignments) in SETTINGS {
             for name in ["missing", "no-directory/missing", "empty"] {
                 let file = scratch.path().join(name);
                 let error = checked(assignments, &file).expect_err(setting).to_string();

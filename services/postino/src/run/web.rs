@@ -5,7 +5,7 @@ use postino_client::IngressClient;
 use postino_net::NetworkRate;
 use postino_telemetry::{Role, role};
 use postino_web::acme::{Challenge, Follower, Renewal};
-use postino_web::{Backends, Port, Ports, Site, Surroundings};
+use postino_web::{Backends, Egress, Port, Ports, Site, Surroundings};
 
 use super::process::Process;
 use super::tiers::Place;
@@ -43,9 +43,10 @@ pub(super) fn start(process: &mut Process) -> Result<()> {
     let is_https = ports.web.as_ref().map(|web| web.tls.is_some());
     if ports.web.is_some() || ports.console.is_some() {
         let (config, surroundings) = (process.config.web.clone(), surroundings(process)?);
+        let egress = Egress::new(&process.config.web_egress).context("web_egress.ca_file")?;
         let shutdown = process.tiers.shutdown(Place::Front);
         process.tiers.spawn(Place::Front, "web", async move {
-            let serving = postino_web::serve(config, ports, surroundings, shutdown);
+            let serving = postino_web::serve_with(config, ports, surroundings, egress, shutdown);
             role(Role::Access, serving).await;
             anyhow::Ok(())
         });

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::budget::Budget;
 use crate::call::{Call, Outcome};
+use crate::email::repeat::Repeats;
 use crate::server::Server;
 use crate::{methods, session};
 
@@ -66,6 +67,7 @@ async fn run(mut call: Call, request: Request) -> Responses {
     let wants_ids = request.created_ids.is_some();
     call.using = request.using;
     call.created = request.created_ids.unwrap_or_default();
+    call.repeats = Repeats::of(&request.method_calls);
     let account = id::ACCOUNT.format(call.account().account);
     let (mut responses, mut references) = (Vec::new(), References::default());
     let mut budget = Budget::new(&call);
@@ -101,6 +103,11 @@ async fn invoke(call: &mut Call, account: &str, name: &str, mut arguments: Argum
     if !call.uses(needs) {
         let text = format!("{name} needs the capability {needs} in `using`");
         return Err(MethodError::described("unknownMethod", text));
+    }
+    // RFC 8620 section 7.2: subscriptions belong to no account. Some clients name one in every call.
+    if name.starts_with("PushSubscription/") {
+        arguments.optional::<String>("accountId")?;
+        return method(call, arguments).await;
     }
     if arguments.required::<String>("accountId")? != account {
         return Err(MethodError::new("accountNotFound"));

@@ -6,6 +6,7 @@ use postino_proto::store::v1::Account;
 use postino_web_login::Caller;
 use serde_json::Value;
 
+use crate::email::repeat::Repeats;
 use crate::server::Server;
 
 /// The result of a method. The dispatcher has checked and removed the argument `accountId`, and adds
@@ -18,6 +19,7 @@ pub(crate) struct Call {
     /// The capabilities that the request uses.
     pub(crate) using: Vec<String>,
     pub(crate) created: CreatedIds,
+    pub(crate) repeats: Repeats,
     /// Responses that follow the present method's own, by method name (RFC 8620 section 3.2).
     pub(crate) implicit: Vec<(&'static str, Outcome)>,
 }
@@ -30,6 +32,7 @@ impl Call {
             caller,
             using: Vec::new(),
             created: CreatedIds::default(),
+            repeats: Repeats::default(),
             implicit: Vec::new(),
         }
     }

@@ -1,11 +1,11 @@
 //! The account's documents in the store. They hold identities, submissions and preferences as JSON.
 
-use postino_client::CallError;
+use postino_client::{CallError, StoreClient};
 use postino_jmap::changes::{ChangesResponse, cannot_calculate};
 use postino_jmap::{MethodError, SetError};
 use postino_proto::FaultKind;
 use postino_proto::store::v1::{
-    Document, DocumentKind, DocumentState, DocumentWrite, GetDocumentsRequest,
+    Account, Document, DocumentKind, DocumentState, DocumentWrite, GetDocumentsRequest,
     GetDocumentsResponse, WriteDocumentsRequest,
 };
 use serde::Serialize;
@@ -27,7 +27,7 @@ impl Documents {
     pub(crate) async fn read(call: &Call, kind: DocumentKind) -> Result<Self, MethodError> {
         let request = GetDocumentsRequest {
             all: true,
-            ..request(call, kind)
+            ..request(call.account(), kind)
         };
         let found = call.store().get_documents(request).await.map_err(failed)?;
         Ok(Self {
@@ -87,9 +87,9 @@ impl Documents {
     }
 }
 
-fn request(call: &Call, kind: DocumentKind) -> GetDocumentsRequest {
+fn request(account: Account, kind: DocumentKind) -> GetDocumentsRequest {
     GetDocumentsRequest {
-        account: Some(call.account()),
+        account: Some(account),
         kind: kind.into(),
         ..GetDocumentsRequest::default()
     }
@@ -105,8 +105,17 @@ pub(crate) async fn states<const N: usize>(
     call: &Call,
     kinds: [DocumentKind; N],
 ) -> Result<[String; N], MethodError> {
-    let request = request(call, DocumentKind::Unspecified);
-    let found = call.store().get_documents(request).await.map_err(failed)?;
+    states_of(call.store(), call.account(), kinds).await
+}
+
+/// The same outside a request.
+pub(crate) async fn states_of<const N: usize>(
+    store: &StoreClient,
+    account: Account,
+    kinds: [DocumentKind; N],
+) -> Result<[String; N], MethodError> {
+    let request = request(account, DocumentKind::Unspecified);
+    let found = store.get_documents(request).await.map_err(failed)?;
     Ok(kinds.map(|kind| state_in(&found, kind).state.to_string()))
 }
 
@@ -117,7 +126,7 @@ pub(crate) async fn find(
 ) -> Result<Option<Document>, SetError> {
     let request = GetDocumentsRequest {
         ids: vec![id.to_owned()],
-        ..request(call, kind)
+        ..request(call.account(), kind)
     };
     let found = call.store().get_documents(request).await;
     Ok(found.map_err(refused)?.documents.pop())

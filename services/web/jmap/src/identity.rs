@@ -5,7 +5,7 @@
 
 use postino_jmap::changes::Changes;
 use postino_jmap::get::Get;
-use postino_jmap::set::{Set, SetResponse, check_properties, property};
+use postino_jmap::set::{Checks, Set, SetResponse, check_properties, property};
 use postino_jmap::{Arguments, MethodError, Object, SetError, patch};
 use postino_proto::store::v1::{Document, DocumentKind, DocumentWrite, ListSendersRequest};
 use postino_types::EmailAddress;
@@ -56,7 +56,8 @@ impl Identity {
     }
 
     fn parse(object: &Object) -> Result<Self, SetError> {
-        check_properties(object, &PROPERTIES)?;
+        let mut checks = Checks::default();
+        checks.take(check_properties(object, &PROPERTIES));
         let text = |name| property::<String>(object, name).map(Option::unwrap_or_default);
         let is_line = |text: &String| !text.contains(char::is_control);
         let addresses = |name| {
@@ -70,21 +71,21 @@ impl Identity {
             }
         };
         let identity = Self {
-            name: text("name")?,
-            email: text("email")?,
-            reply_to: addresses("replyTo")?,
-            bcc: addresses("bcc")?,
-            text_signature: text("textSignature")?,
-            html_signature: text("htmlSignature")?,
-            may_delete: property(object, "mayDelete")?.unwrap_or(true),
+            name: checks.take(text("name")).unwrap_or_default(),
+            email: checks.take(text("email")).unwrap_or_default(),
+            reply_to: checks.take(addresses("replyTo")).flatten(),
+            bcc: checks.take(addresses("bcc")).flatten(),
+            text_signature: checks.take(text("textSignature")).unwrap_or_default(),
+            html_signature: checks.take(text("htmlSignature")).unwrap_or_default(),
+            may_delete: checks.property(object, "mayDelete").unwrap_or(true),
         };
         if !is_line(&identity.name) {
-            return Err(SetError::invalid("name", "The name must be one line."));
+            checks.refuse("name", "The name must be one line.");
         }
         if identity.email.parse::<EmailAddress>().is_err() {
-            return Err(SetError::invalid("email", "The address is not valid."));
+            checks.refuse("email", "The address is not valid.");
         }
-        Ok(identity)
+        checks.finish_with(Ok(identity))
     }
 
     fn object(&self, id: &str) -> Value {
@@ -197,15 +198,16 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
 }
 
 async fn create(call: &Call, id: &str, object: &Object) -> Result<Value, SetError> {
-    let identity = Identity::parse(object)?;
+    let mut checks = Checks::default();
     for name in ["id", "mayDelete"] {
         if object
             .get(name)
             .is_some_and(|it| !it.is_null() && *it != true)
         {
-            return Err(SetError::invalid(name, "The server sets this property."));
+            checks.refuse(name, "The server sets this property.");
         }
     }
+    let identity = checks.finish_with(Identity::parse(object))?;
     let write = identity.put(id, 0)?;
     let mut ingress = call.server.ingress.connect().await.map_err(refused)?;
     let allowed = ingress.may_send(call.account().account, identity.email.clone());
@@ -248,10 +250,11 @@ fn patched(old: &Identity, id: &str, patch: &Object) -> Result<Identity, SetErro
     let before = old.object(id);
     let mut after = before.as_object().cloned().unwrap_or_default();
     patch::apply(&mut after, patch)?;
+    let mut checks = Checks::default();
     for name in ["id", "email", "mayDelete"] {
         if after.get(name) != before.get(name) {
-            return Err(SetError::invalid(name, "This property cannot change."));
+            checks.refuse(name, "This property cannot change.");
         }
     }
-    Identity::parse(&after)
+    checks.finish_with(Identity::parse(&after))
 }

@@ -16,6 +16,7 @@ mod identity;
 mod index;
 mod mailbox;
 mod methods;
+mod outside;
 mod preferences;
 mod push;
 mod query_changes;
@@ -28,4 +29,5 @@ mod submission;
 mod thread;
 mod vacation;
 
-pub use server::{Copies, Surroundings, router};
+pub use outside::Outside;
+pub use server::{Copies, Surroundings, router, router_with};

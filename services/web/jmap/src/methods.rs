@@ -35,6 +35,14 @@ methods! {
 
     "Blob/copy", CORE, crate::blob::copy;
 
+    "PushSubscription/get", CORE, crate::push::subscription::get;
+    "PushSubscription/set", CORE, crate::push::subscription::set;
+
+    "Snooze/get", WEBMAIL, crate::email::snooze::get;
+    "Snooze/set", WEBMAIL, crate::email::snooze::set;
+    "Email/checkUnsubscribe", WEBMAIL, crate::email::unsubscribe::check;
+    "Email/unsubscribe", WEBMAIL, crate::email::unsubscribe::send;
+
     "Email/get", MAIL, crate::email::get::get;
     "Email/parse", MAIL, crate::email::get::parse;
     "Email/import", MAIL, crate::email::create::import;

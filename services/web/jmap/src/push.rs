@@ -1,4 +1,7 @@
 //! Push by EventSource (RFC 8620 section 7.3).
+//!
+//! For push subscriptions, `subscription` has the methods, `follow` takes changes from the store, and
+//! `pusher` posts them.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -21,7 +24,13 @@ use crate::concurrency::Permit;
 use crate::failure::failed;
 use crate::server::Server;
 
+mod follow;
+mod pusher;
 mod states;
+pub(crate) mod subscription;
+
+pub(crate) use follow::follow;
+pub(crate) use pusher::Pusher;
 
 /// Event streams per account and process.
 pub(crate) const STREAMS: usize = 32;
@@ -170,8 +179,9 @@ impl Stream {
         if self.read.is_some_and(is_known) {
             return Ok(States::new());
         }
+        let (store, account) = (self.call.store(), self.call.account());
         let mut changed =
-            states::read(&self.call, mod_seq, |kind| self.options.wants(kind)).await?;
+            states::read(store, account, mod_seq, |kind| self.options.wants(kind)).await?;
         let has_advanced = self.read.is_none_or(|(known, _)| known != mod_seq);
         if has_advanced && self.options.wants(states::DELIVERY) {
             let told = self.told.get(states::DELIVERY);

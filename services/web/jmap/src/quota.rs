@@ -1,10 +1,11 @@
 //! Quota (RFC 9425): one object for each limit that the account has.
 
+use postino_client::StoreClient;
 use postino_jmap::changes::Changes;
 use postino_jmap::get::Get;
 use postino_jmap::query::{Comparator, Filter, Window, unsupported_filter};
 use postino_jmap::{Arguments, MethodError, capability};
-use postino_proto::store::v1::{GetUsageRequest, GetUsageResponse};
+use postino_proto::store::v1::{Account, GetUsageRequest, GetUsageResponse};
 use serde_json::{Value, json};
 
 use crate::call::{Call, Outcome};
@@ -24,11 +25,15 @@ const PROPERTIES: [&str; 10] = [
 ];
 
 async fn usage(call: &Call) -> Result<GetUsageResponse, MethodError> {
+    usage_of(call.store(), call.account()).await
+}
+
+async fn usage_of(store: &StoreClient, account: Account) -> Result<GetUsageResponse, MethodError> {
     let request = GetUsageRequest {
-        account: Some(call.account()),
+        account: Some(account),
         deleted_in: 0,
     };
-    call.store().get_usage(request).await.map_err(failed)
+    store.get_usage(request).await.map_err(failed)
 }
 
 /// The quotas as `(id, used, limit)`. The id is also the resource type.
@@ -46,8 +51,8 @@ fn state_of(usage: &GetUsageResponse) -> String {
     std::iter::once("q".to_owned()).chain(each).collect()
 }
 
-pub(crate) async fn state(call: &Call) -> Result<String, MethodError> {
-    Ok(state_of(&usage(call).await?))
+pub(crate) async fn state(store: &StoreClient, account: Account) -> Result<String, MethodError> {
+    Ok(state_of(&usage_of(store, account).await?))
 }
 
 fn objects(call: &Call, usage: &GetUsageResponse) -> Vec<Value> {
@@ -81,7 +86,7 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
 pub(crate) async fn changes(call: &Call, mut arguments: Arguments) -> Outcome {
     let changes = Changes::take(&mut arguments)?;
     arguments.finish()?;
-    difference(&changes, &state(call).await?)
+    difference(&changes, &state(call.store(), call.account()).await?)
 }
 
 fn difference(changes: &Changes, state: &str) -> Outcome {

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use crate::addresses::AddressBooks;
 use crate::concurrency::Concurrency;
 use crate::index::Indexes;
-use crate::{api, blob, email, push, session};
+use crate::{Outside, api, blob, email, push, session};
 
 /// Takes the messages that users have put into Junk or taken out of it, as IMAP copies.
 pub type Copies = mpsc::Sender<(CopyMessagesRequest, CopyMessagesResponse)>;
@@ -41,6 +41,8 @@ pub(crate) struct Shared {
     pub(crate) ingress: IngressClient,
     pub(crate) message_size: u64,
     pub(crate) copies: Copies,
+    /// `None` if `web_egress.enabled` is false.
+    pub(crate) outside: Option<Outside>,
     pub(crate) indexes: Indexes,
     pub(crate) address_books: AddressBooks,
     pub(crate) views: Concurrency,
@@ -69,9 +71,15 @@ impl Server {
     }
 }
 
-/// Serves `/.well-known/jmap` and `/jmap/…`.
+/// Serves `/.well-known/jmap` and `/jmap/…`, without push subscriptions and one-click unsubscribe.
 pub fn router(surroundings: Surroundings) -> Router {
+    router_with(surroundings, None)
+}
+
+/// The same, and with `outside` those too.
+pub fn router_with(surroundings: Surroundings, outside: Option<Outside>) -> Router {
     let shared = Shared {
+        outside,
         logins: surroundings.logins,
         ingress: surroundings.ingress,
         message_size: surroundings.message_size,

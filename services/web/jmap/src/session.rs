@@ -18,8 +18,14 @@ pub(crate) async fn serve(
     let address = caller.address().to_string();
     let primary = capability::ALL.map(|name| (name.to_owned(), json!(account)));
     let primary: Object = primary.into_iter().collect();
+    let mut capabilities = capabilities(&server);
+    if let Some(outside) = &server.outside
+        && let Some(vapid) = outside.pusher.vapid().await
+    {
+        capabilities[capability::VAPID] = json!({"applicationServerKey": vapid.public_key()});
+    }
     Json(json!({
-        "capabilities": capabilities(&server),
+        "capabilities": capabilities,
         "accounts": {
             account: {
                 "name": address,
@@ -38,7 +44,8 @@ pub(crate) async fn serve(
     }))
 }
 
-/// Changes with everything that the Session object depends on, except the origin.
+/// Changes with everything that the Session object depends on, except the origin and the VAPID key,
+/// which never changes.
 pub(crate) fn state(server: &Server, caller: &Caller) -> String {
     let version = env!("CARGO_PKG_VERSION");
     let inputs = format!("{version} {} {}", server.message_size, caller.address());

@@ -1,7 +1,7 @@
 //! VacationResponse (RFC 8621 section 8). It runs at delivery beside the active Sieve script.
 
 use postino_jmap::get::Get;
-use postino_jmap::set::{Set, SetResponse, check_properties, property};
+use postino_jmap::set::{Checks, Set, SetResponse, check_properties, property};
 use postino_jmap::{Arguments, Object, SetError, date, patch};
 use postino_proto::store::v1::VacationResponse;
 use postino_proto::store::v1::script_change::Change;
@@ -75,9 +75,10 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
 fn patched(old: Option<&VacationResponse>, patch: &Object) -> Result<VacationResponse, SetError> {
     let mut new: Object = serde_json::from_value(object(old)).unwrap_or_default();
     patch::apply(&mut new, patch)?;
-    check_properties(&new, &PROPERTIES)?;
-    if property::<String>(&new, "id")?.as_deref() != Some(ID) {
-        return Err(SetError::invalid("id", "The id cannot change."));
+    let mut checks = Checks::default();
+    checks.take(check_properties(&new, &PROPERTIES));
+    if new.get("id").is_none_or(|id| id != ID) {
+        checks.refuse("id", "The id cannot change.");
     }
     let time = |name| {
         let parse = |text: String| {
@@ -85,19 +86,17 @@ fn patched(old: Option<&VacationResponse>, patch: &Object) -> Result<VacationRes
         };
         property(&new, name)?.map(parse).transpose()
     };
-    let (from_ms, to_ms) = (time("fromDate")?, time("toDate")?);
+    let [from_ms, to_ms] = ["fromDate", "toDate"].map(|name| checks.take(time(name)).flatten());
     if from_ms.zip(to_ms).is_some_and(|(from, to)| to <= from) {
-        return Err(SetError::invalid(
-            "toDate",
-            "The end must be after the start.",
-        ));
+        checks.refuse("toDate", "The end must be after the start.");
     }
-    Ok(VacationResponse {
-        enabled: property(&new, "isEnabled")?.unwrap_or(false),
+    let vacation = VacationResponse {
+        enabled: checks.property(&new, "isEnabled").unwrap_or(false),
         from_ms,
         to_ms,
-        subject: property(&new, "subject")?,
-        text_body: property(&new, "textBody")?,
-        html_body: property(&new, "htmlBody")?,
-    })
+        subject: checks.property(&new, "subject"),
+        text_body: checks.property(&new, "textBody"),
+        html_body: checks.property(&new, "htmlBody"),
+    };
+    checks.finish_with(Ok(vacation))
 }

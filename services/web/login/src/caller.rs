@@ -82,6 +82,14 @@ impl Caller {
         }
     }
 
+    /// Identifies the token or password that the caller used. It is not a secret.
+    pub fn fingerprint(&self) -> [u8; 32] {
+        match &self.proof {
+            Proof::Password(user) => user.fingerprint(),
+            Proof::Token(token) => blake3::hash(token.expose().as_bytes()).into(),
+        }
+    }
+
     /// Whether the credential was still valid at most 1 s ago, for long responses. True while the
     /// store is unavailable.
     pub async fn is_still_valid(&self) -> bool {

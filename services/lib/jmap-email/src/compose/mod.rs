@@ -9,6 +9,7 @@ mod write;
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use postino_jmap::set::Checks;
 use postino_jmap::{Object, SetError};
 use postino_message::{Limits, date_field};
 use serde_json::Value;
@@ -54,13 +55,13 @@ impl<'a> Draft<'a> {
     /// # Errors
     /// `invalidProperties`, or `tooLarge` for too many parts or header fields.
     pub fn parse(email: &'a Object) -> Result<Self, SetError> {
-        let mut header = Block::default();
+        let (mut header, mut checks) = (Block::default(), Checks::default());
         for (name, value) in email {
             if !value.is_null() && !OTHER_PROPERTIES.contains(&name.as_str()) {
-                set_field(&mut header, name, value).map_err(invalid(name))?;
+                checks.take(set_field(&mut header, name, value).map_err(invalid(name)));
             }
         }
-        let mut root = body(email)?;
+        let mut root = checks.finish_with(body(email))?;
         header
             .append(std::mem::take(&mut root.header))
             .map_err(invalid("bodyStructure"))?;
@@ -153,9 +154,14 @@ fn body(email: &Object) -> Result<NewPart<'_>, SetError> {
             .map(|part| NewPart::parse(part, values, place, 0));
         parts.collect::<Result<Vec<_>, _>>().map_err(invalid(name))
     };
-    let text = list("textBody", Place::Text)?;
-    let html = list("htmlBody", Place::Html)?;
-    let attachments = list("attachments", Place::Attachments)?;
+    let mut checks = Checks::default();
+    let text = checks
+        .take(list("textBody", Place::Text))
+        .unwrap_or_default();
+    let html = checks
+        .take(list("htmlBody", Place::Html))
+        .unwrap_or_default();
+    let attachments = checks.finish_with(list("attachments", Place::Attachments))?;
     let structure = match get("bodyStructure") {
         Value::Null => return assemble(text, html, attachments).map_err(invalid("textBody")),
         structure => structure,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use bytes::Bytes;
 use postino_client::CallError;
 use postino_jmap::id::{EMAIL, THREAD};
-use postino_jmap::set::{Set, SetResponse, check_properties, property};
+use postino_jmap::set::{Checks, Set, SetResponse, check_properties};
 use postino_jmap::{Arguments, MethodError, Object, SetError, date, limits};
 use postino_jmap_email::{Defaults, Draft, header, with_crlf};
 use postino_message::{Limits, Scanner, keep};
@@ -14,7 +14,7 @@ use postino_proto::store::v1::{
 };
 use serde_json::{Value, json};
 
-use super::update;
+use super::{repeat, update};
 use crate::blob;
 use crate::call::{Call, Outcome};
 use crate::failure::{of_object, refused};
@@ -25,8 +25,9 @@ const CHUNK: usize = 256 << 10;
 
 /// Creates the email of an Email object, and returns its entry in `created`.
 pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<Value, SetError> {
-    let filing = Filing::parse(call, index, &email)?;
-    let draft = Draft::parse(&email)?;
+    let mut checks = Checks::default();
+    let filing = Filing::parse(call, index, &email, &mut checks);
+    let draft = checks.finish_with(Draft::parse(&email))?;
     let limit = call.server.message_size;
     let left = limit
         .checked_sub(draft.text_size())
@@ -92,7 +93,8 @@ pub(crate) async fn import(call: &mut Call, mut arguments: Arguments) -> Outcome
     let mut transition = Transition::begin(&index, &request)?;
     let (mut response, mut ids) = (SetResponse::default(), Vec::new());
     for (creation_id, email) in request.create {
-        let outcome = import_one(call, &index, &email).await;
+        let key = call.repeats.note(&creation_id, &email);
+        let outcome = repeat::create_once(call, key, import_one(call, &index, &email)).await;
         ids.extend(
             outcome
                 .as_ref()
@@ -117,16 +119,18 @@ pub(crate) async fn import(call: &mut Call, mut arguments: Arguments) -> Outcome
 }
 
 async fn import_one(call: &Call, index: &Index, email: &Object) -> Result<Value, SetError> {
-    check_properties(email, &["blobId", "mailboxIds", "keywords", "receivedAt"])?;
-    let mut filing = Filing::parse(call, index, email)?;
-    let id: String = property(email, "blobId")?.unwrap_or_default();
-    let mut message =
-        match blob::read(call, call.created.resolve(&id), call.server.message_size).await {
-            Err(error) if error.kind == "blobNotFound" => {
-                return Err(SetError::invalid("blobId", "There is no such blob."));
-            }
-            outcome => outcome?,
-        };
+    let mut checks = Checks::default();
+    checks.take(check_properties(
+        email,
+        &["blobId", "mailboxIds", "keywords", "receivedAt"],
+    ));
+    let mut filing = Filing::parse(call, index, email, &mut checks);
+    let id: String = checks.required(email, "blobId").unwrap_or_default();
+    let message = blob::read(call, call.created.resolve(&id), call.server.message_size).await;
+    let mut message = checks.finish_with(message.map_err(|error| match error.kind {
+        "blobNotFound" => SetError::invalid("blobId", "There is no such blob."),
+        _ => error,
+    }))?;
     if !header::begins(&message) {
         return Err(SetError::described(
             "invalidEmail",
@@ -151,20 +155,23 @@ struct Filing {
 }
 
 impl Filing {
-    fn parse(call: &Call, index: &Index, email: &Object) -> Result<Self, SetError> {
+    /// The result is of no use if `checks` has errors afterwards.
+    fn parse(call: &Call, index: &Index, email: &Object, checks: &mut Checks) -> Self {
         let get = |name: &str| email.get(name).cloned().unwrap_or_default();
-        let mut mailboxes = update::mailboxes(call, index, &get("mailboxIds"))?;
-        let first = index.mailbox(mailboxes.remove(0));
-        let received: Option<String> = property(email, "receivedAt")?;
+        let mailboxes = checks.take(update::mailboxes(call, index, &get("mailboxIds")));
+        let mut mailboxes = mailboxes.into_iter().flatten();
+        let first = mailboxes.next().and_then(|first| index.mailbox(first));
+        let received: Option<String> = checks.property(email, "receivedAt");
         let invalid_date = || SetError::invalid("receivedAt", "The value is not a date.");
-        Ok(Self {
-            path: first.ok_or_else(no_mailbox)?.path.clone(),
-            other_mailboxes: mailboxes,
-            flags: keywords::parse(&get("keywords"))?,
+        Self {
+            path: first.map(|it| it.path.clone()).unwrap_or_default(),
+            other_mailboxes: mailboxes.collect(),
+            flags: checks
+                .take(keywords::parse(&get("keywords")))
+                .unwrap_or_default(),
             received_ms: received
-                .map(|text| date::parse(&text).ok_or_else(invalid_date))
-                .transpose()?,
-        })
+                .and_then(|text| checks.take(date::parse(&text).ok_or_else(invalid_date))),
+        }
     }
 
     async fn file(self, call: &Call, message: Bytes) -> Result<Value, SetError> {
@@ -186,12 +193,7 @@ impl Filing {
         if !self.other_mailboxes.is_empty() {
             add_to_mailboxes(call, email.id, self.other_mailboxes).await?;
         }
-        Ok(json!({
-            "id": EMAIL.format(email.id),
-            "blobId": blob::message::ID.format(email.id),
-            "threadId": THREAD.format(email.thread),
-            "size": email.size,
-        }))
+        Ok(created(email))
     }
 
     async fn append(
@@ -222,6 +224,16 @@ impl Filing {
     }
 }
 
+/// An email's entry in `created`.
+pub(super) fn created(email: &Email) -> Value {
+    json!({
+        "id": EMAIL.format(email.id),
+        "blobId": blob::message::ID.format(email.id),
+        "threadId": THREAD.format(email.thread),
+        "size": email.size,
+    })
+}
+
 /// Destroys the new email if that fails, so that a refused creation leaves nothing.
 async fn add_to_mailboxes(
     call: &Call,
@@ -236,18 +248,22 @@ async fn add_to_mailboxes(
     let Err(refusal) = apply(call, add).await else {
         return Ok(());
     };
-    let destroy = EmailUpdate {
-        email,
-        destroy: true,
-        ..EmailUpdate::default()
-    };
-    Err(match apply(call, destroy).await {
+    Err(match destroy(call, email).await {
         Ok(()) => refusal,
         Err(_) => SetError::described(
             "serverPartialFail",
             "The email may be in only some of its mailboxes.",
         ),
     })
+}
+
+pub(super) async fn destroy(call: &Call, email: u64) -> Result<(), SetError> {
+    let destroy = EmailUpdate {
+        email,
+        destroy: true,
+        ..EmailUpdate::default()
+    };
+    apply(call, destroy).await
 }
 
 async fn apply(call: &Call, change: EmailUpdate) -> Result<(), SetError> {

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use memchr::memmem::Finder;
-use postino_message::text::push_casemap;
+use postino_message::text::{casemap, remove_accents};
 
 /// Bytes of a preview, with its markup.
 const PREVIEW: usize = 255;
@@ -25,7 +25,7 @@ pub(super) struct Marked {
 }
 
 impl Marked {
-    /// Looks for casemapped needles that are not empty.
+    /// Looks for casemapped needles without accents that are not empty.
     pub(super) fn find<'a>(
         text: &str,
         finders: impl Iterator<Item = &'a Finder<'static>>,
@@ -36,7 +36,11 @@ impl Marked {
         for (start, character) in text.char_indices() {
             match character.is_ascii() {
                 true => mapped.push(character.to_ascii_lowercase()),
-                false => push_casemap(character.encode_utf8(&mut [0; 4]), &mut mapped),
+                false => {
+                    let mut plain = casemap(character.encode_utf8(&mut [0; 4]));
+                    remove_accents(&mut plain);
+                    mapped.push_str(&plain);
+                }
             }
             origins.resize(mapped.len(), start);
         }
@@ -99,8 +103,6 @@ impl Marked {
 
 #[cfg(test)]
 mod tests {
-    use postino_message::text::casemap;
-
     use super::*;
 
     fn excerpt(text: &str, terms: &[&str]) -> Option<String> {
@@ -124,6 +126,7 @@ mod tests {
             ),
             ("abcd", &["abc", "bcd"], Some("<mark>abcd</mark>")),
             ("Zoë", &["zoe"], Some("<mark>Zoë</mark>")),
+            ("à Zürich", &["zurich"], Some("à <mark>Zürich</mark>")),
             ("abcd", &["x"], None),
         ] {
             assert_eq!(excerpt(text, terms).as_deref(), expected, "{text}");

@@ -6,7 +6,7 @@ use postino_jmap::{Arguments, SetError};
 use postino_proto::store::v1::{EmailUpdate, UpdateEmailsRequest};
 use serde_json::Value;
 
-use super::{create, training, update};
+use super::{create, repeat, training, update};
 use crate::call::{Call, Outcome};
 use crate::failure::{failed, refused};
 use crate::index::{Index, Transition};
@@ -18,7 +18,8 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     let mut transition = Transition::begin(&index, &request)?;
     let mut response = SetResponse::default();
     for (creation_id, email) in std::mem::take(&mut request.create) {
-        let outcome = create::create(call, &index, email).await;
+        let key = call.repeats.note(&creation_id, &email);
+        let outcome = repeat::create_once(call, key, create::create(call, &index, email)).await;
         response.create(&mut call.created, creation_id, outcome);
     }
     // The client must learn of its new emails, whatever fails afterwards.

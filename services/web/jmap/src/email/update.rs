@@ -1,6 +1,7 @@
 //! Patches of emails as updates for the store (RFC 8621 section 4.6).
 
 use postino_jmap::id::{EMAIL, THREAD};
+use postino_jmap::set::Checks;
 use postino_jmap::{Object, SetError, date, patch};
 use postino_proto::store::v1::{EmailOutcome, EmailUpdate};
 use serde_json::Value;
@@ -19,7 +20,7 @@ pub(super) fn parse(
         email: email.id,
         ..EmailUpdate::default()
     };
-    for (pointer, value) in changes {
+    let mut apply = |pointer: &String, value: &Value| {
         let Some((property, member)) = pointer.split_once('/') else {
             match pointer.as_str() {
                 "keywords" => {
@@ -33,7 +34,7 @@ pub(super) fn parse(
                 _ if is_unchanged(email, pointer, value) => {}
                 _ => return Err(immutable(pointer)),
             }
-            continue;
+            return Ok(());
         };
         if changes.contains_key(property) || member.contains('/') {
             return Err(SetError::described(
@@ -65,8 +66,13 @@ pub(super) fn parse(
             }
             _ => return Err(immutable(property)),
         }
+        Ok(())
+    };
+    let mut checks = Checks::default();
+    for (pointer, value) in changes {
+        checks.take(apply(pointer, value));
     }
-    Ok(update)
+    checks.finish_with(Ok(update))
 }
 
 /// A patch may repeat a server-set property (RFC 8620 section 5.3).

@@ -103,7 +103,11 @@ pub(crate) async fn changes(call: &Call, mut arguments: Arguments) -> Outcome {
         .updated
         .iter()
         .filter_map(|id| index.find_mailbox(id));
-    let only_counts = is_first && updated.all(|mailbox| mailbox.edited_mod_seq <= since);
+    let only_updates = response.created.is_empty() && response.destroyed.is_empty();
+    let only_counts = is_first
+        && only_updates
+        && !response.updated.is_empty()
+        && updated.all(|mailbox| mailbox.edited_mod_seq <= since);
     let mut response = json!(response);
     response["updatedProperties"] = json!(only_counts.then_some(COUNTS));
     Ok(response)

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use postino_jmap::set::{Set, SetResponse};
+use postino_jmap::set::{Checks, Set, SetResponse};
 use postino_jmap::{Arguments, MethodError, Object, SetError, id, patch};
 use postino_proto::FaultKind;
 use postino_proto::store::v1::{
@@ -117,9 +117,10 @@ fn edit(
     let value = |name: &str| new.get(name).unwrap_or(&Value::Null);
     let is_changed = |name: &str| old[name] != *value(name);
     let old_names = old.as_object().into_iter().flat_map(Object::keys);
+    let mut checks = Checks::default();
     for name in new.keys().chain(old_names) {
         if !SETTABLE.contains(&name.as_str()) && is_changed(name) {
-            return Err(SetError::invalid(name, "the property cannot be set"));
+            checks.refuse(name, "the property cannot be set");
         }
     }
     let mut edit = MailboxEdit {
@@ -129,10 +130,12 @@ fn edit(
     if mailbox == 0 || is_changed("name") || is_changed("parentId") {
         let name = value("name").as_str().unwrap_or_default();
         if mailbox == 0 || is_changed("name") {
-            check_name(name)?;
+            checks.take(check_name(name));
         }
         edit.place = Some(MailboxPlace {
-            parent: parent(call, index, value("parentId"))?,
+            parent: checks
+                .take(parent(call, index, value("parentId")))
+                .unwrap_or_default(),
             name: name.to_owned(),
         });
     }
@@ -140,20 +143,20 @@ fn edit(
         if old["role"] == Role::Inbox.name() {
             return Err(inbox());
         }
-        edit.special_use = Some(special_use(value("role"))?.into());
+        edit.special_use = checks.take(special_use(value("role"))).map(Into::into);
     }
     if is_changed("sortOrder") {
         let order = value("sortOrder");
         let order = order.as_u64().or(order.is_null().then_some(0));
         let order = order.and_then(|order| u32::try_from(order).ok());
         let invalid = || SetError::invalid("sortOrder", "it must be from 0 to 2147483647");
-        edit.sort_order = Some(order.filter(|order| *order < 1 << 31).ok_or_else(invalid)?);
+        edit.sort_order = checks.take(order.filter(|order| *order < 1 << 31).ok_or_else(invalid));
     }
     if is_changed("isSubscribed") {
         let invalid = || SetError::invalid("isSubscribed", "it must be true or false");
-        edit.subscribed = Some(value("isSubscribed").as_bool().ok_or_else(invalid)?);
+        edit.subscribed = checks.take(value("isSubscribed").as_bool().ok_or_else(invalid));
     }
-    Ok(edit)
+    checks.finish_with(Ok(edit))
 }
 
 fn check_name(name: &str) -> Result<(), SetError> {

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use postino_client::StoreClient;
 use postino_jmap::MethodError;
+use postino_proto::store::v1::Account;
 use postino_proto::store::v1::DocumentKind::{Identity, Preferences, Submission};
 
 use super::States;
@@ -16,22 +18,24 @@ pub(super) const DELIVERY: &str = "EmailDelivery";
 
 /// The states of the wanted types except [`DELIVERY`], at this mod-sequence of the account or later.
 pub(super) async fn read(
-    call: &Call,
+    store: &StoreClient,
+    account: Account,
     mod_seq: u64,
     wants: impl Fn(&str) -> bool,
 ) -> Result<States, MethodError> {
     let mail = crate::index::state(mod_seq);
     let mut states = Vec::from(["Email", "Thread", "Mailbox"].map(|kind| (kind, mail.clone())));
     if wants("Quota") {
-        states.push(("Quota", crate::quota::state(call).await?));
+        states.push(("Quota", crate::quota::state(store, account).await?));
     }
     if wants("SieveScript") || wants("VacationResponse") {
-        let state = Scripts::read(call).await?.state();
+        let state = Scripts::of(store, account).await?.state();
         states.extend([("SieveScript", state.clone()), ("VacationResponse", state)]);
     }
     let types = ["Identity", "EmailSubmission", "Preferences"];
     if types.iter().any(|kind| wants(kind)) {
-        let read = crate::documents::states(call, [Identity, Submission, Preferences]).await?;
+        let read = crate::documents::states_of(store, account, [Identity, Submission, Preferences])
+            .await?;
         states.extend(types.into_iter().zip(read));
     }
     let wanted = states.into_iter().filter(|(kind, _)| wants(kind));

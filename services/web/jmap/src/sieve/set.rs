@@ -1,12 +1,13 @@
 //! `SieveScript/set` (RFC 9661 section 2.4).
 
-use postino_jmap::set::{Set, SetResponse, check_properties, property};
+use postino_client::StoreClient;
+use postino_jmap::set::{Checks, Set, SetResponse, check_properties, property};
 use postino_jmap::{Arguments, MethodError, Object, SetError, id};
 use postino_proto::store::v1::script_change::Change;
 use postino_proto::store::v1::script_refusal::Reason;
 use postino_proto::store::v1::{
-    ChangeScriptsRequest, ListScriptsRequest, PutScript, RenameScript, ScriptInfo, ScriptKey,
-    ScriptRefusal, ScriptSet,
+    Account, ChangeScriptsRequest, ListScriptsRequest, PutScript, RenameScript, ScriptInfo,
+    ScriptKey, ScriptRefusal, ScriptSet,
 };
 use serde_json::{Value, json};
 
@@ -23,8 +24,12 @@ pub(crate) struct Scripts {
 
 impl Scripts {
     pub(crate) async fn read(call: &Call) -> Result<Self, MethodError> {
-        let account = Some(call.account());
-        let set = call.store().list_scripts(ListScriptsRequest { account });
+        Self::of(call.store(), call.account()).await
+    }
+
+    pub(crate) async fn of(store: &StoreClient, account: Account) -> Result<Self, MethodError> {
+        let account = Some(account);
+        let set = store.list_scripts(ListScriptsRequest { account });
         Ok(Self {
             set: set.await.map_err(failed)?,
             is_conditional: false,
@@ -89,10 +94,11 @@ impl Scripts {
     }
 
     async fn create(&mut self, call: &Call, new: &Object) -> Result<Value, SetError> {
-        check_properties(new, &["name", "blobId"])?;
-        let blob: Option<String> = property(new, "blobId")?;
-        let blob = blob.ok_or_else(|| SetError::invalid("blobId", "A script needs a blob."))?;
-        let key = ScriptKey::named(self.free_name(property(new, "name")?, 0)?);
+        let mut checks = Checks::default();
+        checks.take(check_properties(new, &["name", "blobId"]));
+        let blob: String = checks.required(new, "blobId").unwrap_or_default();
+        let name = checks.finish_with(property(new, "name"))?;
+        let key = ScriptKey::named(self.free_name(name, 0)?);
         let put = PutScript {
             script: Some(key.clone()),
             source: source(call, &blob).await?,
@@ -104,26 +110,27 @@ impl Scripts {
     }
 
     async fn update(&mut self, call: &Call, id: &str, patch: &Object) -> Result<Value, SetError> {
-        check_properties(patch, &PROPERTIES)?;
+        let mut checks = Checks::default();
+        checks.take(check_properties(patch, &PROPERTIES));
         let old = self.find(id)?.clone();
         let shown = object(&self.set, &old);
         let changed = |name: &str| patch.get(name).is_some_and(|value| *value != shown[name]);
-        if let Some(name) = ["id", "isActive"].into_iter().find(|name| changed(name)) {
-            return Err(SetError::invalid(
-                name,
-                "Only the server sets this property.",
-            ));
+        for name in ["id", "isActive"].into_iter().filter(|name| changed(name)) {
+            checks.refuse(name, "Only the server sets this property.");
         }
+        let name = checks.property(patch, "name");
+        let blob: String = checks
+            .finish_with(property(patch, "blobId"))?
+            .unwrap_or_default();
         let script = Some(ScriptKey::with_id(old.id));
         let mut changes = Vec::new();
         if changed("name") {
             changes.push(Change::Rename(RenameScript {
                 script: script.clone(),
-                new_name: self.free_name(property(patch, "name")?, old.id)?,
+                new_name: self.free_name(name, old.id)?,
             }));
         }
         if changed("blobId") {
-            let blob: String = property(patch, "blobId")?.unwrap_or_default();
             changes.push(Change::Put(PutScript {
                 script,
                 source: source(call, &blob).await?,

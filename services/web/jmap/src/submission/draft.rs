@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use futures::{Stream, StreamExt, future, stream};
 use postino_client::{Items, Submitter};
+use postino_jmap::set::Checks;
 use postino_jmap::{Object, SetError, id};
 use postino_message::fields;
 use postino_proto::ingress::v1::submit_request::Step;
@@ -39,13 +40,17 @@ impl Draft {
     pub(super) async fn open(call: &Call, request: &Request) -> Result<Self, SetError> {
         let identity = Identity::find(call, &request.identity_id).await?;
         let no_identity = || SetError::invalid("identityId", "There is no such identity.");
-        let identity = identity.ok_or_else(no_identity)?;
         let index = call.index().await.map_err(|error| SetError {
             description: error.description,
             ..SetError::new(error.kind)
         })?;
         let email = index.find_email(&request.email_id);
-        let email = email.ok_or_else(|| SetError::invalid("emailId", "There is no such email."))?;
+        let email = email.ok_or_else(|| SetError::invalid("emailId", "There is no such email."));
+        let mut checks = Checks::default();
+        let identity = checks
+            .take(identity.ok_or_else(no_identity))
+            .unwrap_or_default();
+        let email = checks.finish_with(email)?;
         let ingress = call.server.ingress.connect().await.map_err(refused)?;
         if email.size > ingress.limits.max_size {
             return Err(too_large(ingress.limits.max_size));

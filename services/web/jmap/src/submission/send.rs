@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 use postino_clock::now_ms;
-use postino_jmap::set::{check_properties, property};
+use postino_jmap::set::{Checks, check_properties};
 use postino_jmap::{Object, SetError};
 use postino_proto::store::v1::{DocumentKind, DocumentWrite, MessageStage, OutboxMessageRequest};
 use postino_types::{QueueId, ShardId};
@@ -27,11 +27,10 @@ use super::record::{Record, Submission, Undo};
 use super::status;
 use crate::call::Call;
 use crate::documents;
+use crate::email::repeat::{Key, RECEIPT_MS};
 use crate::failure::refused;
 
 const RECEIPT: DocumentKind = DocumentKind::Receipt;
-/// How long a repeated request gives the same submission.
-const RECEIPT_MS: u64 = 86_400_000;
 /// How long an attempt may run before a repeated request takes over.
 const ATTEMPT_MS: u64 = 10_000;
 /// How often and how long a request looks for the outcome of another one's attempt.
@@ -43,34 +42,44 @@ pub(super) struct Request {
     pub(super) identity_id: String,
     pub(super) email_id: String,
     pub(super) envelope: Option<Envelope>,
+    /// Set if the same request has created the email.
+    key: Option<Key>,
 }
 
 impl Request {
     fn parse(call: &Call, object: &Object) -> Result<Self, SetError> {
-        check_properties(object, &["identityId", "emailId", "envelope", "undoStatus"])?;
+        let mut checks = Checks::default();
+        checks.take(check_properties(
+            object,
+            &["identityId", "emailId", "envelope", "undoStatus"],
+        ));
         // The server sets it, but some clients send it too.
-        if property(object, "undoStatus")? == Some(Undo::Canceled) {
-            return Err(SetError::invalid(
-                "undoStatus",
-                "The server sets this property.",
-            ));
+        if checks.property(object, "undoStatus") == Some(Undo::Canceled) {
+            checks.refuse("undoStatus", "The server sets this property.");
         }
-        let id = |name| match property::<String>(object, name)? {
-            Some(id) => Ok(call.created.resolve(&id).to_owned()),
-            None => Err(SetError::invalid(name, "This property is required.")),
+        let [identity, email] = ["identityId", "emailId"]
+            .map(|name| checks.required::<String>(object, name).unwrap_or_default());
+        let request = Self {
+            identity_id: call.created.resolve(&identity).to_owned(),
+            email_id: call.created.resolve(&email).to_owned(),
+            envelope: checks.property(object, "envelope"),
+            key: call.repeats.key(&email).cloned(),
         };
-        Ok(Self {
-            identity_id: id("identityId")?,
-            email_id: id("emailId")?,
-            envelope: property(object, "envelope")?,
-        })
+        checks.finish_with(Ok(request))
+    }
+
+    /// Whether this request repeats an equal one that has got this queue id.
+    fn repeats(&self, queue_id: &QueueId) -> bool {
+        let window_ms = self.key.as_ref().map_or(RECEIPT_MS, |key| key.window_ms);
+        now_ms() < queue_id.unix_millis() + window_ms
     }
 
     /// Parameters are left out: a client may compute HOLDUNTIL anew for a repetition.
     fn receipt_id(&self, creation_id: &str) -> String {
         let envelope = self.envelope.as_ref();
         let addresses = envelope.map(|it| (&it.mail_from.email, it.recipients()));
-        let key = json!([creation_id, self.identity_id, self.email_id, addresses]);
+        let email = self.key.as_ref().map_or(&self.email_id, |key| &key.hash);
+        let key = json!([creation_id, self.identity_id, email, addresses]);
         blake3::hash(key.to_string().as_bytes()).to_hex()[..32].to_owned()
     }
 }
@@ -96,7 +105,8 @@ pub(super) async fn create(
         let receipt = documents::find(call, RECEIPT, &receipt_id).await?;
         let live = receipt.as_ref().filter(|it| it.expires_ms > now_ms());
         let named = live.and_then(documents::value::<String>);
-        if let Some(queue_id) = named.and_then(|id| id.parse::<QueueId>().ok()) {
+        let named = named.and_then(|id| id.parse::<QueueId>().ok());
+        if let Some(queue_id) = named.filter(|id| request.repeats(id)) {
             let is_overdue = failure.is_none() && now_ms() > queue_id.unix_millis() + ATTEMPT_MS;
             if is_overdue {
                 abandon(call, queue_id).await?;

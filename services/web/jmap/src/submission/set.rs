@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use postino_jmap::set::{Set, SetResponse, property};
+use postino_jmap::set::{Checks, Set, SetResponse};
 use postino_jmap::{Arguments, Object, SetError, patch};
 use postino_proto::store::v1::{DocumentWrite, MessageStage, OutboxMessageRequest};
 use serde_json::{Value, json};
@@ -27,7 +27,12 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
         let outcome = send::create(call, &creation_id, &object).await;
         let outcome = outcome.map(|submission| {
             let created = server_set(call, &submission);
-            emails.insert(submission.id, submission.record.email_id);
+            // A repeated request may have created the email again.
+            let email = object
+                .get("emailId")
+                .and_then(Value::as_str)
+                .unwrap_or_default();
+            emails.insert(submission.id, call.created.resolve(email).to_owned());
             created
         });
         response.create(&mut call.created, creation_id, outcome);
@@ -88,18 +93,17 @@ async fn update(call: &Call, id: &str, patch: &Object) -> Result<String, SetErro
     patch::apply(&mut after, patch)?;
     let is_changed =
         |name: &&String| *name != "undoStatus" && before.get(*name) != after.get(*name);
-    if let Some(name) = before.keys().chain(after.keys()).find(is_changed) {
-        return Err(SetError::invalid(name, "This property cannot change."));
+    let mut checks = Checks::default();
+    for name in before.keys().chain(after.keys()).filter(is_changed) {
+        checks.refuse(name, "This property cannot change.");
     }
-    match property::<Undo>(&after, "undoStatus")? {
-        Some(undo) if undo == submission.record.undo => {}
-        Some(Undo::Canceled) => cancel(call, &mut submission).await?,
-        _ => {
-            return Err(SetError::invalid(
-                "undoStatus",
-                "It can only become canceled.",
-            ));
-        }
+    let undo = checks.property::<Undo>(&after, "undoStatus");
+    if undo != Some(submission.record.undo) && undo != Some(Undo::Canceled) {
+        checks.refuse("undoStatus", "It can only become canceled.");
+    }
+    checks.finish()?;
+    if undo != Some(submission.record.undo) {
+        cancel(call, &mut submission).await?;
     }
     Ok(submission.record.email_id)
 }

@@ -44,7 +44,7 @@ impl<'a> Scan<'a> {
         let needles = terms.map(|(at, term)| (&term.needle, known.contains(at)));
         Self {
             stored,
-            scanner: needles.collect(),
+            scanner: needles.collect::<TextScanner<'_>>().ignoring_accents(),
         }
     }
 

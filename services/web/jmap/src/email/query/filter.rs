@@ -103,6 +103,7 @@ impl Parser<'_> {
             "hasAttachment" => return Ok(Test(Condition::HasAttachment, typed(name, value)?)),
             "text" => Condition::Text(self.terms.add(text()?, &text_places())?),
             "body" => Condition::Text(self.terms.add(text()?, &[Place::Body])?),
+            "attachmentName" => Condition::Text(self.terms.add(text()?, &[Place::FileName])?),
             "from" | "to" | "cc" | "bcc" | "subject" => {
                 Condition::Text(self.terms.add(text()?, &[Place::Field(name.to_owned())])?)
             }

@@ -81,6 +81,7 @@ async fn ask(call: &Call, terms: &[Term], mailbox: u64) -> Option<(u64, Vec<Opti
             .flat_map(Term::needles)
             .chain(named_parts(terms))
             .collect(),
+        ignore_accents: true,
     };
     match call.store().find_text(request).await {
         Ok(response) => Some((mailbox, by_term(terms, &response.matches)?)),

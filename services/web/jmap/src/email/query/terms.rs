@@ -1,9 +1,10 @@
-//! The words and phrases of text conditions. Each is a substring, compared as in IMAP's SEARCH.
+//! The words and phrases of text conditions. Each is a substring, compared as in IMAP's SEARCH
+//! but without accents.
 
 use std::ops::Range;
 
 use postino_jmap::MethodError;
-use postino_message::text::{Needle, Place, casemap};
+use postino_message::text::{Needle, Place, casemap, remove_accents};
 use postino_proto::store::v1::{TextNeedle, TextScope};
 
 /// Pairs of term and place in one filter: `FindText` takes 256 needles, and `narrow` adds one.
@@ -66,7 +67,7 @@ impl Terms {
         }
         let start = self.0.len();
         for text in split(text) {
-            if !casemap(&text).is_empty() {
+            if !plain(&text).is_empty() {
                 self.push(text, places)?;
             }
         }
@@ -92,7 +93,7 @@ impl Terms {
 
     fn push(&mut self, text: String, places: &[Place]) -> Result<(), MethodError> {
         self.0.push(Term {
-            needle: Needle::new(&text, places.to_vec()),
+            needle: Needle::new(&plain(&text), places.to_vec()),
             text,
         });
         match self
@@ -109,6 +110,12 @@ impl Terms {
     pub(super) fn finish(self) -> Vec<Term> {
         self.0
     }
+}
+
+fn plain(text: &str) -> String {
+    let mut text = casemap(text);
+    remove_accents(&mut text);
+    text
 }
 
 /// Words, and phrases in matched quotes (RFC 8621 section 4.4.1).
