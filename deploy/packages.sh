@@ -73,7 +73,7 @@ case ${1:-} in
     test) wanted=("${build[@]}" "${test[@]}") ;;
     bench) wanted=("${build[@]}" "${test[@]}" dovecot-fts-xapian) ;;
     browser)
-        wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback unbound python3 python3-venv
+        wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback openssl unbound python3 python3-venv
             poppler-utils)
         unpacked=()
         ;;

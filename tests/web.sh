@@ -5,7 +5,7 @@
 #        web.sh --pictures       takes the screenshots in deploy/docs/pictures
 #        web.sh --types         generates the console's types from the OpenAPI document
 #        web.sh --firefox        runs the tests of reading, replying and printing in Debian's Firefox
-# jmapc, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
+# jmapc, http-ece, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 top=$PWD
@@ -29,11 +29,13 @@ if [ "$(node -p 'parseInt(process.versions.node)')" -lt 20 ]; then
 fi
 # A test peer under the GPL, like swaks. It is not part of any build.
 jmapc=jmapc==0.4.0
-venv=$tools/$(cksum <<<"$jmapc $(python3 --version)" | cut -d ' ' -f 1)
+# Decrypts push messages.
+ece=http-ece==1.2.1
+venv=$tools/$(cksum <<<"$jmapc $ece $(python3 --version)" | cut -d ' ' -f 1)
 if [ ! -e "$venv/installed" ]; then
-    echo "installing $jmapc"
+    echo "installing $jmapc and $ece"
     python3 -m venv --clear "$venv"
-    "$venv/bin/pip" install -q --disable-pip-version-check "$jmapc"
+    "$venv/bin/pip" install -q --disable-pip-version-check "$jmapc" "$ece"
     touch "$venv/installed"
 fi
 export POSTINO_BIN POSTINO_JMAPC_PYTHON=$venv/bin/python3

@@ -1,6 +1,8 @@
 // Bundles both applications. usage: node bundle.mjs DIRECTORY
-// The directory gets mail.html, admin.html and assets/, whose names contain their hashes.
+// The directory gets mail.html, admin.html and assets/, whose names contain their hashes, except those of
+// the service worker and the licences.
 // Each file also has a .gz and a .br variant.
+import { createHash } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
@@ -33,6 +35,33 @@ const { metafile } = await build({
 const outputs = Object.entries(metafile.outputs);
 const url = (path) => `/assets/${basename(path)}`;
 const [icon] = outputs.find(([path]) => path.endsWith(".svg"));
+
+/** Writes an asset under a name with its hash, and returns its URL. */
+async function asset(name, content) {
+  const hashed = name.replace(".", `-${createHash("sha256").update(content).digest("hex").slice(0, 8)}.`);
+  await writeFile(join(out, "assets", hashed), content);
+  return url(hashed);
+}
+
+// Web mail installs as an app.
+const icons = [];
+for (const size of [192, 512]) {
+  const src = await asset(`icon-${size}.png`, await readFile(`src/shared/icon-${size}.png`));
+  for (const purpose of ["any", "maskable"]) icons.push({ src, sizes: `${size}x${size}`, type: "image/png", purpose });
+}
+const app = { id: "/", name: TITLES.mail, start_url: "/", scope: "/", display: "standalone", icons };
+const manifest = await asset("mail.webmanifest", JSON.stringify(app));
+const installable = `<link rel="manifest" href="${manifest}">\n<link rel="apple-touch-icon" href="${icons[0].src}">`;
+await build({
+  entryPoints: ["src/notifications/worker.ts"],
+  outfile: join(out, "assets/service-worker.js"),
+  define: { ICON: JSON.stringify(icons[0].src) },
+  bundle: true,
+  minify: true,
+  target: "es2022",
+  logLevel: "warning",
+});
+
 for (const [name, title] of Object.entries(TITLES)) {
   const [script, entry] = outputs.find(([, output]) => output.entryPoint === `src/${name}/main.tsx`);
   const chunks = entry.imports.filter(({ kind }) => kind === "import-statement");
@@ -43,6 +72,7 @@ for (const [name, title] of Object.entries(TITLES)) {
 <meta name="color-scheme" content="light dark">
 <title>${title}</title>
 <link rel="icon" href="${url(icon)}">
+${name === "mail" ? installable : ""}
 <link rel="stylesheet" href="${url(entry.cssBundle)}">
 ${chunks.map(({ path }) => `<link rel="modulepreload" href="${url(path)}">`).join("\n")}
 <script type="module" src="${url(script)}"></script>

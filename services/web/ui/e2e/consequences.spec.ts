@@ -81,8 +81,8 @@ test("search operators, flowed text, a reply draft and the vacation banner", asy
   await server.deliver({ from: "bob@remote.test", to: [alice.address] }, message.join("\r\n"));
   await server.jmap(alice, "VacationResponse/set", { update: { singleton: { isEnabled: true, textBody: "Away" } } });
   await logIn(page, alice);
-  await search(page, "filename:pdf");
-  await expect(page.getByRole("alert")).toContainText("“filename:” is not supported");
+  await search(page, "category:social");
+  await expect(page.getByRole("alert")).toContainText("“category:” is not supported");
   await search(page, "to:me -from:me label:inbox newer_than:1d subject:(friday lunch)");
   await rows(page).getByRole("link").click();
   await expect(page.locator(".text-block")).toHaveJSProperty("textContent", "Shall we meet?\n");

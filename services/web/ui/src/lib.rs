@@ -20,11 +20,12 @@ static FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/files.rs"));
 /// The editor keeps the `style` attributes of quoted mail, and shows attached images.
 const MAIL_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
     style-src-attr 'unsafe-inline'; img-src 'self' blob: data:; connect-src 'self'; \
+    manifest-src 'self'; worker-src 'self'; \
     frame-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 const ADMIN_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
     img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; \
     frame-ancestors 'none'";
-/// The only asset whose name has no hash.
+/// Has no hash in its name, unlike the assets that pages load.
 const LICENCES: &str = "assets/licences.txt";
 const NOT_BUILT: &str = "This Postino binary was built without web mail and the admin console.\n\n\
     To include them, install Node.js 18 or later and npm, and build Postino again with \
@@ -33,7 +34,9 @@ const NOT_BUILT: &str = "This Postino binary was built without web mail and the 
 /// Web mail's page, at `/`. It needs [`assets`].
 pub fn mail() -> Router {
     let page = |request: HeaderMap| async move { page("mail.html", MAIL_POLICY, &request) };
-    Router::new().route("/", get(page))
+    Router::new()
+        .route("/", get(page))
+        .route("/service-worker.js", get(worker))
 }
 
 /// The console's page, at `/admin`. It needs [`assets`].
@@ -65,6 +68,12 @@ fn page(name: &str, policy: &'static str, request: &HeaderMap) -> Response {
     (headers, file.response(request)).into_response()
 }
 
+/// A service worker controls only the pages below its own path.
+async fn worker(request: HeaderMap) -> Response {
+    let policy = "default-src 'none'; connect-src 'self'; img-src 'self'";
+    page("assets/service-worker.js", policy, &request)
+}
+
 async fn asset(Path(name): Path<String>, request: HeaderMap) -> Response {
     let Some(file) = find(&format!("assets/{name}")) else {
         return (StatusCode::NOT_FOUND, "Not found.\n").into_response();
@@ -82,6 +91,8 @@ impl File {
             Some("html") => "text/html; charset=utf-8",
             Some("js") => "text/javascript; charset=utf-8",
             Some("css") => "text/css; charset=utf-8",
+            Some("webmanifest") => "application/manifest+json",
+            Some("png") => "image/png",
             Some("svg") => "image/svg+xml",
             _ => "text/plain; charset=utf-8",
         }

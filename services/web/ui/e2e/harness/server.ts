@@ -43,11 +43,11 @@ export class Postino {
   private children: { dns?: Child; postino?: Child } = {};
   private accounts = 0;
 
-  /** `settings` are SECTION.KEY=VALUE. */
-  static async start(settings: string[] = []): Promise<Postino> {
+  /** `settings` are SECTION.KEY=VALUE, and `records` further lines of the zone. */
+  static async start(settings: string[] = [], records: string[] = []): Promise<Postino> {
     const postino = new Postino();
     postino.directory = await mkdtemp(join(tmpdir(), "postino-browser-"));
-    const dns = await startDns(postino.directory, RECORDS);
+    const dns = await startDns(postino.directory, [...RECORDS, ...records]);
     postino.children.dns = dns.child;
     const all = ['ingress.authentication.exempt=["127.0.0.1/32"]', ...settings];
     postino.args = [

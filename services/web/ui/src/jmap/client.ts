@@ -9,13 +9,19 @@ export interface Session {
   maxSizeAttachments: number;
   maxObjectsInGet: number;
   maxObjectsInSet: number;
+  /** For Web Push (RFC 9749). Undefined if the server does not offer it. */
+  applicationServerKey: string | undefined;
 }
 
 const CORE = "urn:ietf:params:jmap:core";
 const MAIL = "urn:ietf:params:jmap:mail";
+const VAPID = "urn:ietf:params:jmap:webpush-vapid";
 
 interface SessionObject {
-  capabilities: { [CORE]: Pick<Session, "maxSizeUpload" | "maxObjectsInGet" | "maxObjectsInSet"> };
+  capabilities: {
+    [CORE]: Pick<Session, "maxSizeUpload" | "maxObjectsInGet" | "maxObjectsInSet">;
+    [VAPID]?: { applicationServerKey: string };
+  };
   accounts: Record<string, { accountCapabilities: { [MAIL]: { maxSizeAttachmentsPerEmail: number } } }>;
   primaryAccounts: { [MAIL]: string };
 }
@@ -29,7 +35,9 @@ export async function connect(): Promise<Session> {
   current = {
     ...found.capabilities[CORE],
     accountId,
-    using: Object.keys(found.capabilities),
+    // An older process of the same cluster would refuse VAPID, and no method needs it.
+    using: Object.keys(found.capabilities).filter((name) => name !== VAPID),
+    applicationServerKey: found.capabilities[VAPID]?.applicationServerKey,
     maxSizeAttachments: found.accounts[accountId]?.accountCapabilities[MAIL].maxSizeAttachmentsPerEmail ?? 0,
   };
   return current;

@@ -1,7 +1,10 @@
-import { Archive, FolderInput, Inbox, Mail, MailOpen, OctagonAlert, Star, Trash2 } from "lucide-preact";
+import { Archive, Clock, FolderInput, Inbox, Mail, MailOpen, OctagonAlert, Star, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { IconButton } from "../shared/Button";
 import { Menu, type MenuItem } from "../shared/Menu";
+import { isPhone } from "../shared/theme";
+import { askSnooze, canSnooze } from "../snooze/dialog";
+import { t as snoozing } from "../snooze/messages";
 import { hasStars, loadedEmails, mark, move, remove, type Target, toggleJunk, toggleStar } from "./actions";
 import { isUnread } from "./emails";
 import { moveTarget } from "./MoveDialog";
@@ -13,11 +16,13 @@ export function ActionButtons({ target, more = [] }: { target: Target; more?: Me
   const unread = { label: t.markUnread, icon: Mail, run: () => mark(target, "unread") };
   const hasUnread = target.selectedIn && (!Array.isArray(target.threads) || loadedEmails(target).some(isUnread));
   const first = hasUnread ? read : unread;
+  const snooze = canSnooze(target) && { label: snoozing.snooze, icon: Clock, run: () => askSnooze(target) };
   return (
     <div class="action-buttons">
       {role !== "archive" && <IconButton icon={Archive} label={t.archive} onClick={() => move(target, "archive")} />}
       <IconButton icon={Trash2} label={role === "trash" ? t.deleteForever : t.delete} onClick={() => remove(target)} />
       <IconButton icon={first.icon} label={first.label} onClick={first.run} />
+      {snooze && !isPhone.value && <IconButton icon={Clock} label={snooze.label} onClick={snooze.run} />}
       <IconButton
         icon={FolderInput}
         label={t.moveTo}
@@ -28,6 +33,7 @@ export function ActionButtons({ target, more = [] }: { target: Target; more?: Me
       <Menu
         label={t.more}
         items={[
+          isPhone.value && snooze,
           {
             label: role === "junk" ? t.notJunk : t.junk,
             icon: role === "junk" ? Inbox : OctagonAlert,

@@ -1,8 +1,10 @@
 import type { JSX } from "preact";
 import { connect } from "../jmap/client";
+import { resumeNotifications } from "../notifications/subscription";
 import { loadPreferences } from "../settings/preferences";
 import { useLoad } from "../shared/hooks";
 import { Await } from "../shared/Status";
+import { followSnoozes } from "../snooze/state";
 import { loadMailboxes } from "./mailboxes";
 import { Shell } from "./Shell";
 import { startFeeds, startSync } from "./sync";
@@ -16,6 +18,8 @@ async function prepare(): Promise<true> {
   // These cause several requests, which would delay the first paint.
   setTimeout(() => {
     startSync();
+    followSnoozes();
+    void resumeNotifications();
     loadPreferences().catch(() => undefined);
   }, AFTER_PAINT_MS);
   return true;

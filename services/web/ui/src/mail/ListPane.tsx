@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { Button } from "../shared/Button";
 import { common } from "../shared/messages";
 import { Empty, Spinner } from "../shared/Status";
+import { Woken } from "../snooze/Woken";
 import { ListToolbar } from "./ListToolbar";
 import { listing, listingKey } from "./listing";
 import { t } from "./messages";
@@ -46,6 +47,7 @@ export function ListPane(): JSX.Element {
   return (
     <section class="list-pane" aria-labelledby="list-title">
       <ListToolbar />
+      <Woken />
       {content()}
     </section>
   );

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { compose } from "../compose";
 import { IconButton } from "../shared/Button";
 import { dateTime, shortTime } from "../shared/format";
+import { SnoozeMark } from "../snooze/SnoozeMark";
 import { rowsTarget, selectionTarget, toggleStar } from "./actions";
 import { endDrag, startDrag } from "./drag";
 import { isDraft, isStarred, isUnread, mailboxesOf, shortName, withPending } from "./emails";
@@ -92,6 +93,7 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
           )}
           {emails.some(isDraft) && <span class="draft-mark">{t.draft}</span>}
           {emails.some(({ id }) => scheduled.value.has(id)) && <span class="scheduled-mark">{t.scheduled}</span>}
+          <SnoozeMark emails={emails} />
           <time class="row-time" dateTime={email.receivedAt} title={dateTime(email.receivedAt)}>
             {shortTime(email.receivedAt)}
           </time>

@@ -23,6 +23,7 @@ import { t } from "./messages";
 import { Recipients } from "./Recipients";
 import { SourceDialog } from "./SourceDialog";
 import { withoutOverrides } from "./text";
+import { Unsubscribe } from "./Unsubscribe";
 import { currentMailbox } from "./view";
 
 interface Props {
@@ -111,6 +112,7 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
       {isExpanded && (
         <div class="message-content stack">
           <Recipients email={email} content={content} />
+          {content?.senderCheck?.dkim === "pass" && <Unsubscribe email={email} />}
           {isOwn && !isDraft(email) && <Delivery emailId={email.id} />}
           <Await value={loaded}>{(found) => found && <MessageBody email={email} content={found} />}</Await>
           {isDraft(email) && (

@@ -7,6 +7,7 @@ const EXAMPLES = [
   'subject:"two words"',
   "subject:(both words)",
   "has:attachment",
+  "filename:pdf",
   "is:unread",
   "is:starred",
   "in:sent",
@@ -18,6 +19,7 @@ const EXAMPLES = [
   "larger:5M",
   "smaller:20K",
   "-word",
+  "this AND that",
   "this OR that",
 ];
 

@@ -47,9 +47,9 @@ async function cancelTrashed(forward: Changes, backward: Changes): Promise<void>
 }
 
 /** Rejects if `prepare` or any change has failed. The screen then shows what the server has. */
-async function write(changes: Changes, prepare?: () => Promise<void>): Promise<void> {
+async function write(changes: Changes, prepare?: () => Promise<void>, transmit = send): Promise<void> {
   pending.value = [...pending.value, changes];
-  const sent = queue.then(prepare).then(() => send(changes));
+  const sent = queue.then(prepare).then(() => transmit(changes));
   queue = sent.catch(() => undefined);
   try {
     await sent;
@@ -77,12 +77,17 @@ function plan(emails: Filed[], changeOf: (email: Filed) => Change): [Changes, Ch
   return [forward, backward];
 }
 
-/** With `done`, a toast shows that text and offers to undo the change. */
-export async function change(emails: Filed[], changeOf: (email: Filed) => Change, done?: string): Promise<void> {
+/** With `done`, a toast shows that text and offers to undo the change. `transmit` replaces Email/set. */
+export async function change(
+  emails: Filed[],
+  changeOf: (email: Filed) => Change,
+  done?: string,
+  transmit = send,
+): Promise<void> {
   const [forward, backward] = plan(emails, changeOf);
   if (forward.size === 0) return;
   const prepare = (): Promise<void> => cancelTrashed(forward, backward);
-  if (!done) return write(forward, prepare);
+  if (!done) return write(forward, prepare, transmit);
   const undo = (): void => {
     last = undefined;
     write(backward).then(() => toast({ text: t.undone, durationMs: 3000 }), toastError);
@@ -95,7 +100,7 @@ export async function change(emails: Filed[], changeOf: (email: Filed) => Change
   const own = { undo, dismiss: isLong ? working() : offer() };
   last = own;
   try {
-    await write(forward, prepare);
+    await write(forward, prepare, transmit);
   } catch (error) {
     own.dismiss();
     throw error;

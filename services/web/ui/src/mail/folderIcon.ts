@@ -1,7 +1,8 @@
-import { Archive, File, Folder, Inbox, type LucideIcon, OctagonAlert, Send, Trash2 } from "lucide-preact";
+import { Archive, Clock, File, Folder, Inbox, type LucideIcon, OctagonAlert, Send, Trash2 } from "lucide-preact";
 import type { Mailbox } from "../jmap/types";
-import { isRole } from "./mailboxes";
+import { isRole, isSnoozed } from "./mailboxes";
 
 const ICONS = { inbox: Inbox, drafts: File, sent: Send, archive: Archive, junk: OctagonAlert, trash: Trash2 };
 
-export const folderIcon = ({ role }: Mailbox): LucideIcon => (isRole(role) ? ICONS[role] : Folder);
+export const folderIcon = (mailbox: Mailbox): LucideIcon =>
+  isRole(mailbox.role) ? ICONS[mailbox.role] : isSnoozed(mailbox) ? Clock : Folder;

@@ -7,9 +7,22 @@ import { messages } from "../shared/i18n";
 const ROLES = { inbox: "INBOX", drafts: "Drafts", sent: "Sent", archive: "Archive", junk: "Junk", trash: "Trash" };
 export type Role = keyof typeof ROLES;
 
-const names = messages<Record<Role, string>>(
-  { ...ROLES, inbox: "Inbox" },
-  { inbox: "In arrivo", drafts: "Bozze", sent: "Inviata", archive: "Archivio", junk: "Indesiderata", trash: "Cestino" },
+/** The top-level mailbox in which snoozed emails wait. */
+export const SNOOZED = "Snoozed";
+export const isSnoozed = (mailbox: Mailbox | undefined): boolean =>
+  mailbox?.name === SNOOZED && !mailbox.parentId && !mailbox.role;
+
+const names = messages<Record<Role | "snoozed", string>>(
+  { ...ROLES, inbox: "Inbox", snoozed: SNOOZED },
+  {
+    inbox: "In arrivo",
+    drafts: "Bozze",
+    sent: "Inviata",
+    archive: "Archivio",
+    junk: "Indesiderata",
+    trash: "Cestino",
+    snoozed: "Posticipati",
+  },
 );
 
 export const isRole = (text: string | null | undefined): text is Role => Object.hasOwn(ROLES, text ?? "");
@@ -22,7 +35,8 @@ export const mailboxOf = (id: string | null | undefined): Mailbox | undefined =>
 export const findRole = (role: Role): Mailbox | undefined => mailboxes.value.find((mailbox) => mailbox.role === role);
 
 /** The name that the user sees. */
-export const nameOf = (mailbox: Mailbox): string => (isRole(mailbox.role) ? names[mailbox.role] : mailbox.name);
+export const nameOf = (mailbox: Mailbox): string =>
+  isRole(mailbox.role) ? names[mailbox.role] : isSnoozed(mailbox) ? names.snoozed : mailbox.name;
 
 /** The mailbox's ancestors and itself, from the top. */
 export function lineOf(mailbox: Mailbox): Mailbox[] {
@@ -42,7 +56,8 @@ export const labelOf = (mailbox: Mailbox): string => lineOf(mailbox).map(nameOf)
 
 export function adoptMailboxes(list: Mailbox[]): void {
   const order = Object.keys(ROLES);
-  const rank = ({ role }: Mailbox): number => (isRole(role) ? order.indexOf(role) : order.length);
+  const rank = (mailbox: Mailbox): number =>
+    isRole(mailbox.role) ? order.indexOf(mailbox.role) : isSnoozed(mailbox) ? 0.5 : order.length;
   const { compare } = new Intl.Collator(undefined, { numeric: true });
   const sorted = list.toSorted((a, b) => rank(a) - rank(b) || a.sortOrder - b.sortOrder || compare(a.name, b.name));
   const under = (parentId: string | null): Mailbox[] =>

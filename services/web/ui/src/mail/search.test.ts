@@ -26,6 +26,10 @@ test("terms become conditions", () => {
     ['in:"My Work" is:starred', and({ inMailbox: "M1" }, { hasKeyword: "$flagged" })],
     ["larger:1.5M smaller:2048", and({ minSize: 1_572_864 }, { maxSize: 2048 })],
     ["a OR b c", and({ operator: "OR", conditions: [{ text: "a" }, { text: "b" }] }, { text: "c" })],
+    ["Contract AND price", and({ text: "Contract" }, { text: "price" })],
+    ['a and "AND" NOT b', and({ text: "a" }, { text: "and" }, { text: "AND" }, not({ text: "b" }))],
+    ["(a AND -b) OR c", or(and({ text: "a" }, not({ text: "b" })), { text: "c" })],
+    ['filename:pdf -filename:"a b"', and({ attachmentName: "pdf" }, not({ attachmentName: '"a b"' }))],
     ["from:me", or({ from: "a@x.test" }, { from: "b@x.test" })],
     ['-to:Me from:"me"', and(not(or({ to: "a@x.test" }, { to: "b@x.test" })), { from: "me" })],
     ['label:"my work"', { inMailbox: "M1" }],
@@ -54,8 +58,8 @@ test("a value that cannot be used is reported", () => {
 });
 
 test("an unknown operator is reported", () => {
-  for (const text of ["a filename:x.pdf", "-Filename:(a b)", "(a OR filename:b)"]) {
-    assert.equal((parseSearch(text, folders) as { unsupported?: string }).unsupported, "filename", text);
+  for (const text of ["a category:x", "-Category:(a b)", "(a OR category:b)"]) {
+    assert.equal((parseSearch(text, folders) as { unsupported?: string }).unsupported, "category", text);
   }
 });
 

@@ -73,6 +73,8 @@ function condition(operator: string, value: string, context: Context): Filter | 
     case "subject":
     case "body":
       return { [operator]: phrase(value) };
+    case "filename":
+      return { attachmentName: phrase(value) };
     case "has":
       return /^attachments?$/.test(lower) ? { hasAttachment: true } : undefined;
     case "is":
@@ -107,8 +109,14 @@ function join(operator: "AND" | "OR", conditions: Filter[]): Filter {
 /** The terms in parentheses have the operator before them, `outer`, unless they have their own. */
 function parseTerms(text: string, context: Context, outer = ""): Terms | Refusal {
   const groups: Filter[][] = [];
-  let [namesFolder, isAlternative] = [false, false];
-  for (const [whole, minus, prefix = "", quoted, inner, word] of text.matchAll(TERM)) {
+  let [namesFolder, isAlternative, isNegated] = [false, false, false];
+  for (const [whole, sign, prefix = "", quoted, inner, word] of text.matchAll(TERM)) {
+    if (whole === "AND" && groups.length > 0) continue;
+    if (whole === "NOT") {
+      isNegated = true;
+      continue;
+    }
+    const minus = isNegated !== Boolean(sign);
     if (whole === "OR" && groups.length > 0) {
       isAlternative = true;
       continue;
@@ -135,12 +143,12 @@ function parseTerms(text: string, context: Context, outer = ""): Terms | Refusal
     namesFolder ||= (operator === "in" || operator === "label") && !minus;
     if (isAlternative) groups.at(-1)?.push(term);
     else groups.push([term]);
-    isAlternative = false;
+    [isAlternative, isNegated] = [false, false];
   }
   return { all: groups.map((group) => join("OR", group)), namesFolder };
 }
 
-/** All terms must match. `OR` joins its two neighbours. */
+/** All terms must match, with or without `AND`. `OR` joins its two neighbours. */
 export function parseSearch(text: string, context: Context): Search {
   const terms = parseTerms(text, context);
   if ("invalid" in terms) return terms;

@@ -3,6 +3,8 @@ import { compose } from "../compose";
 import { holdKey } from "../compose/typeAhead";
 import { href, navigate } from "../shared/router";
 import { stored } from "../shared/stored";
+import { askSnooze } from "../snooze/dialog";
+import { t as snoozing } from "../snooze/messages";
 import {
   mark,
   move,
@@ -154,6 +156,7 @@ export const SHORTCUTS: { title: () => string; shortcuts: Shortcut[] }[] = [
         on((target) => move(target, "archive")),
       ),
       key(["#", "Delete"], () => t.delete, on(remove)),
+      key("b", () => snoozing.snooze, on(askSnooze)),
       key("!", () => t.junk, on(toggleJunk)),
       key(
         "v",

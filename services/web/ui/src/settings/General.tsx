@@ -1,5 +1,6 @@
 import { X } from "lucide-preact";
 import type { JSX } from "preact";
+import { Notifications } from "../notifications/Notifications";
 import { IconButton } from "../shared/Button";
 import { Field } from "../shared/Field";
 import { languageChoice } from "../shared/i18n";
@@ -43,6 +44,7 @@ export function General(): JSX.Element {
           </Field>
         </div>
       </Section>
+      <Notifications />
       <Section title={t.writing}>
         <div class="settings-pair">
           <Field label={t.undoSend} hint={t.undoSendHint}>

@@ -1,0 +1,43 @@
+import type { JSX } from "preact";
+import { session } from "../jmap/client";
+import { Check } from "../settings/Check";
+import { Section } from "../settings/Section";
+import { useAction } from "../shared/hooks";
+import { messages } from "../shared/i18n";
+import { Notice } from "../shared/Status";
+import { isOn, isSupported, turnOff, turnOn } from "./subscription";
+
+const t = messages(
+  {
+    title: "Notifications",
+    about: "They also come while Postino is closed, until you log out on this device.",
+    label: "Notify me of new mail on this device",
+    blocked: "The browser blocks notifications from this site. Allow them in its site settings.",
+    unsupported: "This browser cannot show notifications. On an iPhone or iPad, first add Postino to the Home Screen.",
+  },
+  {
+    title: "Notifiche",
+    about: "Arrivano anche quando Postino è chiuso, finché non esci su questo dispositivo.",
+    label: "Avvisami della nuova posta su questo dispositivo",
+    blocked: "Il browser blocca le notifiche di questo sito. Consentile nelle impostazioni del sito.",
+    unsupported:
+      "Questo browser non può mostrare notifiche. Su iPhone o iPad, aggiungi prima Postino alla schermata Home.",
+  },
+);
+
+/** The section of the settings. */
+export function Notifications(): JSX.Element | null {
+  const action = useAction();
+  if (!session().applicationServerKey) return null;
+  if (!isSupported()) return <Section title={t.title} about={t.unsupported} />;
+  async function toggle(isWanted: boolean): Promise<void> {
+    if (!isWanted) await turnOff();
+    else if (!(await turnOn())) throw new Error(t.blocked);
+  }
+  return (
+    <Section title={t.title} about={t.about}>
+      <Check label={t.label} checked={isOn.value} onChange={(isWanted) => action.run(() => toggle(isWanted))} />
+      {action.error && <Notice tone="danger">{action.error}</Notice>}
+    </Section>
+  );
+}

@@ -1,0 +1,100 @@
+import "./snooze.css";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { fromLocalInput, toLocalInput, utcDate } from "../compose/localTime";
+import { session, set } from "../jmap/client";
+import type { Mailbox } from "../jmap/types";
+import type { Target } from "../mail/actions";
+import { change } from "../mail/changes";
+import { chunks, withPending } from "../mail/emails";
+import { isSnoozed, loadMailboxes, mailboxes, SNOOZED } from "../mail/mailboxes";
+import { closeConversation } from "../mail/view";
+import { Field } from "../shared/Field";
+import { dateTime, formatTime } from "../shared/format";
+import { ask, toast, toastError } from "../shared/overlays";
+import { t } from "./messages";
+import { presets } from "./times";
+
+export const canSnooze = ({ source, threads }: Target): boolean =>
+  Array.isArray(threads) && (source?.role === "inbox" || isSnoozed(source));
+
+async function snoozedMailbox(): Promise<Mailbox> {
+  let refusal: unknown;
+  if (!mailboxes.value.some(isSnoozed)) {
+    // Another tab may have been faster.
+    await set("Mailbox", { create: { m: { name: SNOOZED } } }).catch((error) => {
+      refusal = error;
+    });
+    await loadMailboxes();
+  }
+  const found = mailboxes.value.find(isSnoozed);
+  if (!found) throw refusal;
+  return found;
+}
+
+async function snooze({ threads, source, isOpen, selectedIn }: Target, until: number): Promise<void> {
+  if (!Array.isArray(threads) || !source) return;
+  const to = await snoozedMailbox();
+  const emails = threads
+    .flat()
+    .map(withPending)
+    .filter(({ mailboxIds }) => mailboxIds[source.id]);
+  const transmit = async (): Promise<void> => {
+    for (const chunk of chunks(emails, session().maxObjectsInSet)) {
+      const objects = chunk.map(({ id }) => [id, { emailId: id, mailboxId: to.id, until: utcDate(until) }]);
+      await set("Snooze", { create: Object.fromEntries(objects) });
+    }
+  };
+  selectedIn?.clearSelection();
+  const text = t.snoozed(dateTime(until));
+  if (source.id === to.id) return transmit().then(() => void toast({ text }));
+  if (isOpen) closeConversation();
+  await change(emails, () => ({ mailboxIds: { [source.id]: false, [to.id]: true } }), text, transmit);
+}
+
+function Choices(): JSX.Element {
+  const [times] = useState(() => presets(new Date()).map(([name, time]) => [name, toLocalInput(time)] as const));
+  const first = times[0]?.[1] ?? "";
+  const [chosen, choose] = useState(first);
+  const radio = (value: string): JSX.Element => (
+    <input type="radio" name="preset" value={value} checked={chosen === value} onChange={() => choose(value)} />
+  );
+  return (
+    <>
+      <fieldset class="snooze-choices" aria-label={t.title}>
+        {times.map(([name, value]) => (
+          // biome-ignore lint/a11y/noLabelWithoutControl: `radio` renders the control
+          <label key={name} class="row">
+            {radio(value)}
+            {t[name]}
+            <span class="muted">{formatTime(value, { weekday: "short", hour: "numeric", minute: "2-digit" })}</span>
+          </label>
+        ))}
+        {/* biome-ignore lint/a11y/noLabelWithoutControl: `radio` renders the control */}
+        <label class="row">
+          {radio("")}
+          {t.custom}
+        </label>
+      </fieldset>
+      {!chosen && (
+        <Field label={t.dateAndTime}>
+          {(field) => <input {...field} name="at" type="datetime-local" defaultValue={first} required />}
+        </Field>
+      )}
+    </>
+  );
+}
+
+export function askSnooze(target: Target): void {
+  if (!canSnooze(target)) return;
+  ask({
+    title: t.title,
+    submit: t.snooze,
+    body: <Choices />,
+    onSubmit: async (value) => {
+      const until = fromLocalInput(value("preset") || value("at"));
+      if (!(until > Date.now())) throw new Error(t.past);
+      snooze(target, until).catch(toastError);
+    },
+  });
+}
