@@ -510,8 +510,8 @@ networkPolicy:
   # cluster's DNS pods at their ports. Routing may also reach config.routing.dns.
   dns: []
   # Where the queue may deliver. Smart hosts and config.routing.routes are added by address, or by port only if they
-  # have a host name. In the same networks, routing may reach port 443 (MTA-STS), access the port of the ACME CA, and
-  # rspamd ports 443 and 11335.
+  # have a host name. In the same networks, routing may reach port 443 (MTA-STS), access port 443 (Web Push) and the
+  # port of the ACME CA, and rspamd ports 443 and 11335.
   smtp:
     ports: [25]
     cidrs: [0.0.0.0/0, "::/0"]

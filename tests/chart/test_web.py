@@ -147,6 +147,12 @@ class Web(unittest.TestCase):
             self.assertEqual(settings(objects, role)["acme"], {"enabled": True})
             self.assertEqual(list(settings(objects, role)["tls"]), ["names"])
 
+    def test_web_mail_reaches_push_services(self):
+        rule, = rules(chart.rendered(DIRECT), "access", "egress", 443)
+        self.assertEqual([peer["ipBlock"]["cidr"] for peer in rule["to"]], ["0.0.0.0/0", "::/0"])
+        for config in ({"web_egress": {"enabled": False}}, {"web": {"mail": False}}):
+            self.assertEqual(rules(chart.rendered(DIRECT | {"config": config}), "access", "egress", 443), [])
+
     def test_only_access_reaches_the_ca(self):
         for directory, port, networks in (
             (None, 443, ["0.0.0.0/0", "::/0"]),
@@ -155,7 +161,8 @@ class Web(unittest.TestCase):
             ("https://[fd00::4]:9000/directory", 9000, ["fd00::4/128"]),
         ):
             with self.subTest(directory=directory):
-                objects = chart.rendered(ACME | {"config": {"acme": {"directory": directory} if directory else {}}})
+                config = {"acme": {"directory": directory} if directory else {}, "web_egress": {"enabled": False}}
+                objects = chart.rendered(ACME | {"config": config})
                 rule, = rules(objects, "access", "egress", port)
                 self.assertEqual([peer["ipBlock"]["cidr"] for peer in rule["to"]], networks)
                 self.assertEqual(rules(objects, "ingress", "egress", port), [])

@@ -153,6 +153,10 @@ spec:
 {{- $to := ternary $internet (list (dict "ipBlock" (dict "cidr" $at.cidr))) (empty $at.cidr) }}
 {{- $out = append $out (dict "to" $to "ports" (list (dict "protocol" "TCP" "port" (int $at.port)))) }}
 {{- end }}
+{{- /* Push services and the unsubscribe URLs of mailing lists. */ -}}
+{{- if and (eq $role "access") (include "postino.web.mail" $) (dig "web_egress" "enabled" true $.Values.config) }}
+{{- $out = append $out (dict "to" $internet "ports" (list (dict "protocol" "TCP" "port" 443))) }}
+{{- end }}
 {{- /* The Internet. Routing fetches MTA-STS policies and verifies recipients; the queue reaches other servers, routes and smart hosts. */ -}}
 {{- $outbound := include "postino.outbound" $ | fromJson }}
 {{- $numbers := list }}
