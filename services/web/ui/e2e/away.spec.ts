@@ -1,6 +1,8 @@
 // What the server does for web mail while the user is away: snooze, Web Push and unsubscribing.
 import { execFileSync } from "node:child_process";
 import { createECDH, createHash, generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import type { Page } from "@playwright/test";
 import { test as base, compose, deliver, expect, expectAccessible, logIn, Postino, screenshots } from "./harness";
 import { HttpsHost } from "./harness/https";
@@ -103,13 +105,19 @@ test("a conversation is snoozed, and comes back with the browser closed", async 
 });
 
 test("only a signed list is unsubscribed from, and only at its own URL", async ({ page, server, host, alice }) => {
+  // A server outside the allowed network.
+  let connections = 0;
+  const hidden = createServer((socket) => {
+    connections++;
+    socket.destroy();
+  }).unref();
+  await once(hidden.listen(0, "127.0.0.3"), "listening");
   const all = ["From", "List-Unsubscribe", "List-Unsubscribe-Post"];
   const lists = {
     Offers: [`${host.origin}/u?id=7`, all],
     Unsigned: [`${host.origin}/unsigned`, ["From"]],
     Moved: [`${host.origin}/moved`, all],
-    // The same server, by an address that is not allowed.
-    Private: [`${host.origin.replace("127.0.0.1", "127.0.0.3")}/private`, all],
+    Private: [`https://127.0.0.3:${(hidden.address() as AddressInfo).port}/`, all],
   } satisfies Record<string, [string, string[]]>;
   for (const [subject, [url, names]] of Object.entries(lists)) {
     const headers = [
@@ -133,6 +141,8 @@ test("only a signed list is unsubscribed from, and only at its own URL", async (
     await expect(page.getByRole("alert")).toContainText(error);
     await button(page, "Cancel").click();
   }
+  expect(connections).toBe(0);
+  hidden.close();
   await screenshots(page, "unsubscribe");
   await unsubscribe("Offers");
   await expect(page.getByText("You have unsubscribed from this list.")).toBeVisible();

@@ -85,7 +85,7 @@ async fn errors_name_every_invalid_property() -> Result<()> {
         (
             "Email/set",
             "update",
-            &email,
+            email.as_str(),
             json!({"size": 1, "keywords": 1, "to": []}),
         ),
         (

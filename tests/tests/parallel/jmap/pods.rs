@@ -7,7 +7,7 @@ use futures::future::try_join_all;
 use postino_tests::cluster::Builder;
 use postino_tests::imap::Imap;
 use postino_tests::pki::Ca;
-use postino_tests::status::{HIGHEST, list, until_status};
+use postino_tests::status::{list, until_status};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD, smtp};
 use rustls::pki_types::pem::PemObject;
@@ -27,10 +27,7 @@ async fn start(builder: Builder) -> Result<(Cluster, Account, Jmap)> {
     cluster.add("access", 2).await?;
     until_status(&cluster, "store-1", "the newest level", |status| {
         let shards = list(status, "shards");
-        shards.len() > 2
-            && shards
-                .iter()
-                .all(|it| it["level"].as_u64() >= Some(HIGHEST))
+        shards.len() > 2 && shards.iter().all(|it| it["level"].as_u64() >= Some(9))
     })
     .await?;
     let connect =
@@ -111,7 +108,7 @@ async fn snoozed_mail_wakes_once_after_a_move_and_a_failover() -> Result<()> {
         );
     }
     let date = std::process::Command::new("date")
-        .args(["-u", "-d", "+8 seconds", "+%FT%TZ"])
+        .args(["-u", "-d", "+12 seconds", "+%FT%TZ"])
         .output()?;
     let soon = String::from_utf8(date.stdout)?.trim().to_owned();
     let later = format!("{}-01-01T00:00:00Z", soon[..4].parse::<u32>()? + 2);
@@ -167,7 +164,7 @@ struct Service(TcpListener, TlsAcceptor);
 
 impl Service {
     async fn start(ca: &Ca) -> Result<Self> {
-        let issued = ca.issue(&["localhost"]).await?;
+        let issued = ca.issue(&["push.test,IP:127.0.0.1"]).await?;
         let chain = CertificateDer::pem_file_iter(&issued.chain)?.collect::<Result<_, _>>()?;
         let config = rustls::ServerConfig::builder().with_no_client_auth();
         let config = config.with_single_cert(chain, PrivateKeyDer::from_pem_file(&issued.key)?)?;
@@ -199,7 +196,7 @@ impl Service {
 
     /// Creates a subscription, and returns its id and the code that is pushed to it.
     async fn subscribe(&self, jmap: &Jmap, path: &str) -> Result<(String, Value)> {
-        let url = format!("https://localhost:{}{path}", self.0.local_addr()?.port());
+        let url = format!("https://{}{path}", self.0.local_addr()?);
         let new = json!({"deviceClientId": path, "url": url, "types": ["EmailDelivery"]});
         let set = jmap
             .call("PushSubscription/set", json!({"create": {"k": new}}))
@@ -222,10 +219,7 @@ async fn each_delivery_is_pushed_once_while_the_login_lasts() -> Result<()> {
     let ca = Ca::new().await?;
     let service = Service::start(&ca).await?;
     let builder = Cluster::builder()
-        .set(
-            "web_egress.allowed_networks",
-            r#"["127.0.0.1/32", "::1/128"]"#,
-        )
+        .set("web_egress.allowed_networks", r#"["127.0.0.1/32"]"#)
         .set("web_egress.ca_file", ca.file().display());
     let (cluster, alice, other) = start(builder).await?;
     let key = |at: &Jmap| {
