@@ -20,6 +20,20 @@ pub struct Zones {
     keys: HashMap<String, String>,
 }
 
+/// How a zone is signed.
+#[derive(Debug, Clone, Copy)]
+pub struct Signing<'a> {
+    /// As ldns-keygen names it.
+    pub algorithm: &'a str,
+    /// Flags of ldns-signzone.
+    pub flags: &'a [&'a str],
+}
+
+const NSEC: Signing<'static> = Signing {
+    algorithm: "ECDSAP256SHA256",
+    flags: &[],
+};
+
 impl Zones {
     /// An empty tree.
     pub fn new() -> Result<Self> {
@@ -42,7 +56,7 @@ impl Zones {
     /// Adds a zone that is signed with NSEC. Returns the signed file, which a test may damage.
     /// A zone that was added before gets the new records and keeps its key.
     pub async fn signed(&mut self, zone: &str, records: &[String]) -> Result<PathBuf> {
-        let (file, key) = self.sign(zone, records, &[]).await?;
+        let (file, key) = self.sign(zone, records, NSEC).await?;
         let ds = fs::read_to_string(self.directory.path().join(format!("{key}.ds")))?;
         if !self.delegations.contains(&ds) {
             self.delegations.extend([format!("{zone} NS ns.test."), ds]);
@@ -50,11 +64,36 @@ impl Zones {
         Ok(file)
     }
 
+    /// Adds a zone that no other delegates to yet. Returns its file, and the NS and DS records for its
+    /// parent.
+    pub async fn nested(
+        &mut self,
+        zone: &str,
+        records: &[String],
+        signing: Option<Signing<'_>>,
+    ) -> Result<(PathBuf, Vec<String>)> {
+        let ns = format!("{zone} NS ns.test.");
+        let Some(signing) = signing else {
+            let file = self.write(zone, records)?;
+            self.files.push((zone.to_owned(), file.clone()));
+            return Ok((file, vec![ns]));
+        };
+        let (file, key) = self.sign(zone, records, signing).await?;
+        let ds = fs::read_to_string(self.directory.path().join(format!("{key}.ds")))?;
+        Ok((file, vec![ns, ds]))
+    }
+
+    /// Adds a delegation to the root zone.
+    pub fn delegate(&mut self, records: Vec<String>) {
+        self.delegations.extend(records);
+    }
+
     /// Signs the root with NSEC3 opt-out, as large TLDs do, and serves the tree. Returns the server
     /// and the file with the trust anchor.
     pub async fn serve(&mut self) -> Result<(Dns, PathBuf)> {
         let records = self.delegations.clone();
-        let (_, key) = self.sign(".", &records, &["-n", "-p", "-t", "0"]).await?;
+        let flags = &["-n", "-p", "-t", "0"];
+        let (_, key) = self.sign(".", &records, Signing { flags, ..NSEC }).await?;
         let anchor = self.directory.path().join(format!("{key}.key"));
         Ok((Dns::knot(&self.files).await?, anchor))
     }
@@ -64,11 +103,11 @@ impl Zones {
         &mut self,
         zone: &str,
         records: &[String],
-        flags: &[&str],
+        Signing { algorithm, flags }: Signing<'_>,
     ) -> Result<(PathBuf, String)> {
         let file = self.write(zone, records)?;
         let directory = self.directory.path().to_string_lossy();
-        let generate = ["ldns-keygen", "-k", "-a", "ECDSAP256SHA256", zone];
+        let generate = ["ldns-keygen", "-k", "-a", algorithm, zone];
         if !self.keys.contains_key(zone) {
             let key = run("env", &[&["-C", &directory][..], &generate].concat()).await?;
             let key = key.success()?.trim().to_owned();

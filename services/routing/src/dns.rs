@@ -1,5 +1,7 @@
 //! Questions to the DNS. Only this module names hickory.
 
+mod canonical;
+mod denial;
 mod proof;
 pub(crate) mod senders;
 mod servers;

@@ -2,8 +2,11 @@
 //! secure, insecure or bogus.
 
 use hickory_resolver::proto::dnssec::Proof;
-use hickory_resolver::proto::dnssec::rdata::DNSSECRData;
+use hickory_resolver::proto::rr::rdata::CNAME;
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
+use hickory_resolver::proto::serialize::binary::BinDecodable as _;
+
+use super::denial::{Chain, Denial, signature};
 
 /// The validated answer at one name, without following a CNAME.
 #[derive(Debug, PartialEq)]
@@ -22,51 +25,54 @@ impl Link {
     };
 }
 
-/// Reads a response that hickory accepted; `None` if it is bogus.
+/// Reads a response; `None` if it proves nothing.
 pub(super) fn judge(
     name: &Name,
     kind: RecordType,
     answers: &[Record],
     authorities: &[Record],
 ) -> Option<Link> {
-    // If there are such records, hickory has checked them against the query.
-    let denial = authorities.iter().find(|record| {
-        record.proof == Proof::Secure
-            && matches!(record.record_type(), RecordType::NSEC | RecordType::NSEC3)
-    });
+    // RFC 6672 section 5.3.1: the CNAME that comes with a DNAME is unsigned, so it is derived again.
+    let redirects = |record: &&Record| {
+        record.record_type() == RecordType::DNAME
+            && record.name.zone_of(name)
+            && record.name != *name
+    };
+    if let Some(dname) = answers.iter().find(redirects) {
+        return Some(Link {
+            data: vec![RData::CNAME(CNAME(substitute(name, dname)?))],
+            ..positive(&[dname], answers, authorities)?
+        });
+    }
     let records = answer_at(name, kind, answers);
     if !records.is_empty() {
-        return positive(&records, answers, |_, _| denial.is_some());
+        return positive(&records, answers, authorities);
     }
+    let chains = Chain::above(name, authorities);
+    let denial = chains.iter().find_map(|chain| {
+        let secure = chain.denies_type(name, kind)? == Denial::Secure;
+        Some((secure, chain.ttl))
+    });
     // The SOA of an unrelated unsigned zone proves nothing about this name.
     let is_unsigned = |record: &&Record| {
         record.proof == Proof::Insecure
             && record.record_type() == RecordType::SOA
             && record.name.zone_of(name)
     };
-    let evidence = denial.or_else(|| authorities.iter().find(is_unsigned))?;
-    Some(Link {
-        data: Vec::new(),
-        secure: denial.is_some(),
-        ttl: evidence.ttl,
-    })
+    let unsigned = || Some((false, authorities.iter().find(is_unsigned)?.ttl));
+    let (secure, ttl) = denial.or_else(unsigned)?;
+    let data = Vec::new();
+    Some(Link { data, secure, ttl })
 }
 
-/// Reads a response whose NSEC proof hickory rejected; `None` if it is bogus.
-///
-/// hickory 0.26 rejects valid answers from a wildcard whose parent is the queried name's parent, such
-/// as `*._tcp.HOST`, and a CNAME that comes with NSEC records for its target.
-pub(super) fn judge_rejected(
-    name: &Name,
-    kind: RecordType,
-    answers: &[Record],
-    authorities: &[Record],
-) -> Option<Link> {
-    positive(&answer_at(name, kind, answers), answers, |closer, zone| {
-        authorities
-            .iter()
-            .any(|record| denies_name(record, closer, zone))
-    })
+/// RFC 6672 section 2.2.
+fn substitute(name: &Name, dname: &Record) -> Option<Name> {
+    let RData::Unknown { rdata, .. } = &dname.data else {
+        return None;
+    };
+    let target = Name::from_bytes(&rdata.anything).ok()?;
+    let kept = name.iter().len() - dname.name.iter().len();
+    Name::from_labels(name.iter().take(kept).chain(target.iter())).ok()
 }
 
 /// The CNAME at a name, or else its records of a type.
@@ -84,110 +90,28 @@ fn answer_at<'a>(name: &Name, kind: RecordType, answers: &'a [Record]) -> Vec<&'
 }
 
 /// An RRset from a wildcard counts only if the next closer name does not exist in the signer's zone
-/// (RFC 4035 section 5.3.4), which `is_denied` decides.
-fn positive(
-    records: &[&Record],
-    answers: &[Record],
-    is_denied: impl Fn(&Name, &Name) -> bool,
-) -> Option<Link> {
+/// (RFC 4035 section 5.3.4).
+fn positive(records: &[&Record], answers: &[Record], authorities: &[Record]) -> Option<Link> {
     let first = records.first()?;
     let all = |proof| records.iter().all(|record| record.proof == proof);
-    let secure = all(Proof::Secure);
-    if !secure && !all(Proof::Insecure) {
+    let mut secure = all(Proof::Secure);
+    if secure {
+        let signed = signature(first, answers)?;
+        if signed.num_labels < first.name.num_labels() {
+            let closer = first.name.trim_to(usize::from(signed.num_labels) + 1);
+            let mut chains = Chain::above(&closer, authorities).into_iter();
+            let chain = chains.find(|chain| *chain.zone() == signed.signer_name)?;
+            secure = chain.denies_name(&closer)? == Denial::Secure;
+        }
+    } else if !all(Proof::Insecure) {
         return None;
     }
-    let signatures = answers.iter().filter_map(|record| match &record.data {
-        RData::DNSSEC(DNSSECRData::RRSIG(rrsig)) if record.name == first.name => {
-            Some(rrsig.input())
-        }
-        _ => None,
-    });
-    let mut wildcards = signatures.filter(|signed| {
-        signed.type_covered == first.record_type() && signed.num_labels < first.name.num_labels()
-    });
-    let is_proven = wildcards.all(|signed| {
-        let closer = first.name.trim_to(usize::from(signed.num_labels) + 1);
-        is_denied(&closer, &signed.signer_name)
-    });
-    (!secure || is_proven).then(|| Link {
+    Some(Link {
         data: records.iter().map(|record| record.data.clone()).collect(),
         secure,
         ttl: first.ttl,
     })
 }
 
-/// Whether a record is a secure NSEC of `zone` which proves that nothing exists at or below `name`.
-fn denies_name(record: &Record, name: &Name, zone: &Name) -> bool {
-    let RData::DNSSEC(DNSSECRData::NSEC(nsec)) = &record.data else {
-        return false;
-    };
-    let (owner, next) = (&record.name, nsec.next_domain_name());
-    record.proof == Proof::Secure
-        && zone.zone_of(owner)
-        && zone.zone_of(next)
-        && owner < name
-        && (name < next || next == zone)
-        && !name.zone_of(next)
-}
-
 #[cfg(test)]
-mod tests {
-    use hickory_resolver::proto::dnssec::rdata::NSEC;
-    use hickory_resolver::proto::rr::rdata::{MX, SOA};
-
-    use super::*;
-
-    fn name(text: &str) -> Name {
-        Name::from_ascii(format!("{text}.")).expect("a name")
-    }
-
-    fn record(owner: &str, data: RData, proof: Proof) -> Record {
-        let mut record = Record::from_rdata(name(owner), 60, data);
-        record.proof = proof;
-        record
-    }
-
-    #[test]
-    fn only_proofs_about_the_queried_name_count() {
-        let mx = |owner, proof| record(owner, RData::MX(MX::new(1, name("mx.test"))), proof);
-        let soa = |owner, proof| {
-            let soa = SOA::new(name("ns.test"), name("x.test"), 1, 1, 1, 1, 1);
-            record(owner, RData::SOA(soa), proof)
-        };
-        let secure = |answers: &[Record], authorities: &[Record]| {
-            judge(&name("a.test"), RecordType::MX, answers, authorities).map(|link| link.secure)
-        };
-        assert_eq!(secure(&[mx("a.test", Proof::Secure)], &[]), Some(true));
-        assert_eq!(secure(&[mx("a.test", Proof::Insecure)], &[]), Some(false));
-        assert_eq!(secure(&[], &[soa("test", Proof::Insecure)]), Some(false));
-        assert_eq!(secure(&[mx("a.test", Proof::Bogus)], &[]), None);
-        assert_eq!(secure(&[mx("a.test", Proof::Indeterminate)], &[]), None);
-        assert_eq!(secure(&[mx("b.test", Proof::Secure)], &[]), None);
-        assert_eq!(secure(&[], &[soa("b.test", Proof::Insecure)]), None);
-        assert_eq!(secure(&[], &[soa("a.test", Proof::Secure)]), None);
-    }
-
-    #[test]
-    fn a_wildcard_needs_an_nsec_that_denies_the_closer_name() {
-        let denied = |owner, next, types: &[RecordType], proof| {
-            let nsec = DNSSECRData::NSEC(NSEC::new(name(next), types.iter().copied()));
-            let record = record(owner, RData::DNSSEC(nsec), proof);
-            denies_name(&record, &name("m.z.test"), &name("z.test"))
-        };
-        assert!(denied("*.z.test", "n.z.test", &[], Proof::Secure));
-        assert!(denied("a.z.test", "z.test", &[], Proof::Secure));
-        assert!(!denied("a.z.test", "n.z.test", &[], Proof::Bogus));
-        assert!(!denied("a.z.test", "m.z.test", &[], Proof::Secure));
-        assert!(!denied("m.z.test", "n.z.test", &[], Proof::Secure));
-        // The name exists as an empty non-terminal.
-        assert!(!denied("a.z.test", "a.m.z.test", &[], Proof::Secure));
-        // The last record of a child zone, and a record of the parent zone.
-        assert!(!denied("b.a.z.test", "a.z.test", &[], Proof::Secure));
-        assert!(!denied(
-            "z.test",
-            "zz.test",
-            &[RecordType::NS],
-            Proof::Secure
-        ));
-    }
-}
+mod tests;

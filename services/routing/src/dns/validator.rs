@@ -11,7 +11,8 @@ use hickory_resolver::net::dnssec::DnssecDnsHandle;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::xfer::FirstAnswer as _;
 use hickory_resolver::net::{DnsError, DnsHandle as _, NetError, RetryDnsHandle};
-use hickory_resolver::proto::dnssec::{Proof, TrustAnchors};
+use hickory_resolver::proto::dnssec::TrustAnchors;
+use hickory_resolver::proto::dnssec::rdata::DNSSECRData;
 use hickory_resolver::proto::op::{DnsRequestOptions, Query};
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 use hickory_resolver::{NameServerPool, PoolContext, TlsConfig};
@@ -19,15 +20,16 @@ use postino_proto::routing::v1::Tlsa;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::proof::{Link, judge, judge_rejected};
+use super::canonical::Canonical;
+use super::proof::{Link, judge};
 use super::servers::Servers;
 use super::{DnsSetupError, host_name, retries, system, unused_tls};
 use crate::config::RoutingConfig;
 
-/// The longest CNAME chain that is followed.
-const MAX_ALIASES: usize = 8;
+/// The longest CNAME chain that is followed, as in unbound.
+const MAX_ALIASES: usize = 11;
 /// How many ancestors of a name are searched for an unsigned zone, from the top.
-const MAX_ANCESTORS: u8 = 4;
+const MAX_ANCESTORS: usize = 16;
 
 type Pool = Servers<RetryDnsHandle<NameServerPool<TokioRuntimeProvider>>>;
 
@@ -62,7 +64,7 @@ pub(crate) enum Probe {
 /// answer is bogus, or there is none.
 pub(crate) struct Validator {
     unvalidated: Pool,
-    validated: DnssecDnsHandle<Pool>,
+    validated: DnssecDnsHandle<Canonical<Pool>>,
     timeout: Duration,
     permits: Semaphore,
 }
@@ -88,7 +90,7 @@ impl Validator {
         let pool = Servers::new(pools);
         let anchors = Arc::new(anchors.unwrap_or_default());
         Ok(Self {
-            validated: DnssecDnsHandle::with_trust_anchor(pool.clone(), anchors),
+            validated: DnssecDnsHandle::with_trust_anchor(Canonical(pool.clone()), anchors),
             unvalidated: pool,
             timeout: config.lookup_timeout.get(),
             permits: Semaphore::new(config.max_lookups),
@@ -194,39 +196,44 @@ impl Validator {
             Ok(link) => return Ok(link),
             Err(error) => error,
         };
-        // hickory finds the zone of an unsigned name with NS queries, which some load balancers fail.
-        // Any unsigned ancestor is as good a proof.
-        for labels in 1..name.num_labels().min(MAX_ANCESTORS + 1) {
-            let ancestor = name.trim_to(labels.into());
-            if let Ok(link) = self.ask(&ancestor, RecordType::SOA).await
-                && !link.secure
-                && matches!(link.data.first(), Some(RData::SOA(_)))
-            {
-                return Ok(Link::UNSIGNED);
-            }
+        if self.is_unsigned(name).await {
+            return Ok(Link::UNSIGNED);
         }
-        // A CNAME followed by a denial for its target is not a denial for `name`.
+        // hickory merges the NSEC records of a parent and its child zone if a CNAME brings both.
         match self.ask(name, RecordType::CNAME).await {
             Ok(link) if !link.data.is_empty() => Ok(link),
             _ => Err(error),
         }
     }
 
+    /// Whether a delegation at or above the name is provably unsigned (RFC 4035 section 5.2). hickory
+    /// looks for it with NS queries, which fail at aliases and at some load balancers.
+    async fn is_unsigned(&self, name: &Name) -> bool {
+        let is_unusable = |data: &RData| match data {
+            RData::DNSSEC(DNSSECRData::DS(ds)) => {
+                !ds.algorithm().is_supported() || !ds.digest_type().is_supported()
+            }
+            _ => false,
+        };
+        for labels in 1..=name.iter().len().min(MAX_ANCESTORS) {
+            if let Ok(link) = self.ask(&name.trim_to(labels), RecordType::DS).await
+                && (!link.secure || !link.data.is_empty() && link.data.iter().all(is_unusable))
+            {
+                return true;
+            }
+        }
+        false
+    }
+
     async fn ask(&self, name: &Name, kind: RecordType) -> Result<Link, String> {
         let query = Query::query(name.clone(), kind);
-        match self.validated.lookup(query, options()).first_answer().await {
-            Ok(response) => judge(name, kind, &response.answers, &response.authorities)
-                .ok_or_else(|| BOGUS.to_owned()),
-            Err(NetError::Dns(DnsError::Nsec {
-                proof, response, ..
-            })) => match proof {
-                // Too many NSEC3 iterations (RFC 9276 section 3.2).
-                Proof::Insecure => Ok(Link::UNSIGNED),
-                _ => judge_rejected(name, kind, &response.answers, &response.authorities)
-                    .ok_or_else(|| BOGUS.to_owned()),
-            },
-            Err(error) => Err(error.to_string()),
-        }
+        // Only hickory's verdict on each signature is used, not that on the whole response.
+        let response = match self.validated.lookup(query, options()).first_answer().await {
+            Ok(response) => response,
+            Err(NetError::Dns(DnsError::Nsec { response, .. })) => *response,
+            Err(error) => return Err(error.to_string()),
+        };
+        judge(name, kind, &response.answers, &response.authorities).ok_or_else(|| BOGUS.to_owned())
     }
 
     /// `None` if there is no answer.

@@ -40,6 +40,14 @@ impl Requirement {
         if let (Dane::Failed(why), false) = (&*self.dane, is_deferred) {
             return Err(deferred(format!("DANE: {why}")));
         }
+        // The same for a host's address (RFC 7672 section 2.1.2).
+        if let (Dane::Hosts(hosts), Err(_), false) = (&*self.dane, &plan, is_deferred) {
+            for host in hosts.values() {
+                if let HostDane::Failed(why) = host {
+                    return Err(deferred(format!("DANE: {why}")));
+                }
+            }
+        }
         let Hosts { site, hosts, .. } = plan?;
         let (mut hops, mut excluded) = (Vec::new(), None);
         for host in hosts {

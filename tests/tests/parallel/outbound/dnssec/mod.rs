@@ -1,0 +1,161 @@
+//! Routing's DNSSEC validation against unbound's, on generated zones that Knot serves. unbound's answers
+//! decide, by RFC 7672 section 2.2, what the route to each domain must be.
+
+mod tree;
+
+use std::net::SocketAddr;
+
+use anyhow::{Context, Result};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use hickory_resolver::proto::op::{Message, Query, ResponseCode};
+use hickory_resolver::proto::rr::{Name, RData, RecordType};
+use postino_proto::routing::v1::find_route_response::Result as Found;
+use postino_proto::routing::v1::outbound_client::OutboundClient;
+use postino_proto::routing::v1::{FindRouteRequest, TlsLevel};
+use postino_tests::Postino;
+use postino_tests::dns::Dns;
+use postino_tests::port::Port;
+use postino_tests::zones::Zones;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+const SEED: u64 = 4035;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    /// The host has secure TLSA records.
+    Dane,
+    /// It has none, or the MX records are unsigned.
+    Opportunistic,
+    /// There is no host with an address.
+    NoHost,
+    /// A lookup failed: it is bogus, or aliases form a loop.
+    Failed,
+}
+
+#[tokio::test]
+async fn routes_are_secure_unsigned_or_bogus_as_unbound_says() -> Result<()> {
+    let seed = std::env::var("POSTINO_SEED").map_or(Ok(SEED), |seed| seed.parse())?;
+    let mut zones = Zones::new()?;
+    let domains = tree::generate(&mut zones, &mut fastrand::Rng::with_seed(seed)).await?;
+    let (knot, anchor) = zones.serve().await?;
+    let port = Port::reserve_with_udp()?;
+    let unbound = Dns::validating(port.address(), &knot, &anchor).await?;
+    let expected = stream::iter(&domains).map(|domain| expected(unbound.address(), domain));
+    let expected: Vec<Verdict> = expected.buffered(4).try_collect().await?;
+    let of = |name: &str| Some(expected[domains.iter().position(|it| it == name)?]);
+    assert_eq!(of("lab.old.test."), Some(Verdict::Dane));
+    let school = of("school.region.opt-out.test.");
+    assert_eq!(school, Some(Verdict::Opportunistic));
+    use Verdict::{Dane, Failed, NoHost, Opportunistic};
+    for verdict in [Dane, Opportunistic, NoHost, Failed] {
+        let count = expected.iter().filter(|it| **it == verdict).count();
+        println!("{verdict:?}: {count}");
+        assert!(count >= 30, "only {count} are {verdict:?}");
+    }
+
+    // Knot passes bogus records on. unbound sends whole alias chains, as a site's resolver does.
+    let mut differences = Vec::new();
+    for (server, dns) in [("Knot", &knot), ("unbound", &unbound)] {
+        let postino = Postino::builder()
+            .arguments(["--dns", &dns.address().to_string()])
+            .set("outbound.trust_anchor_file", anchor.display())
+            .set("outbound.mta_sts", false)
+            .set("routing.address_families", "ipv4")
+            .set("routing.lookup_timeout", "60s")
+            .start()
+            .await?;
+        let routes = stream::iter(&domains).map(|domain| route(&postino, domain));
+        let routes: Vec<_> = routes.buffered(4).try_collect().await?;
+        for ((domain, expected), (ours, why)) in domains.iter().zip(&expected).zip(routes) {
+            // unbound also fails if an alias leads from unsigned data to a failure. Routing stops
+            // validating at the first unsigned step.
+            let is_signed = domain.ends_with(".broken.test.") && !domain.contains("opt-out");
+            let is_excused = *expected == Failed && !is_signed && ours != Dane;
+            if ours != *expected && !is_excused {
+                differences.push(format!("{domain} via {server}: {expected:?}, not {why}"));
+            }
+        }
+    }
+    let count = differences.len();
+    assert!(count == 0, "{count} differ:\n{}", differences.join("\n"));
+    Ok(())
+}
+
+/// Routing's verdict, and its words.
+async fn route(postino: &Postino, domain: &str) -> Result<(Verdict, String)> {
+    let endpoint = format!("http://{}", postino.address("admin"));
+    let request = FindRouteRequest {
+        domain: domain.trim_end_matches('.').to_owned(),
+        ..FindRouteRequest::default()
+    };
+    let mut routing = OutboundClient::connect(endpoint).await?;
+    let found = routing.find_route(request).await?.into_inner().result;
+    let found = found.context("a result")?;
+    let verdict = match &found {
+        Found::Route(route) if route.hops[0].tls() == TlsLevel::Dane => Verdict::Dane,
+        Found::Route(_) => Verdict::Opportunistic,
+        Found::Failure(refusal) if refusal.code < 500 => Verdict::Failed,
+        Found::Failure(_) => Verdict::NoHost,
+    };
+    Ok((verdict, format!("{verdict:?} {found:?}")))
+}
+
+async fn expected(unbound: SocketAddr, domain: &str) -> Result<Verdict> {
+    let domain = Name::from_ascii(domain)?;
+    let Some(mx) = ask(unbound, &domain, RecordType::MX).await? else {
+        return Ok(Verdict::Failed);
+    };
+    let host = mx.answers.iter().find_map(|record| match &record.data {
+        RData::MX(mx) => Some(&mx.exchange),
+        _ => None,
+    });
+    let host = host.unwrap_or(&domain);
+    let Some(address) = ask(unbound, host, RecordType::A).await? else {
+        return Ok(Verdict::Failed);
+    };
+    let Some(canonical) = owner(&address, RecordType::A) else {
+        return Ok(Verdict::NoHost);
+    };
+    let alias = ask(unbound, host, RecordType::CNAME).await?;
+    let alias = alias.filter(|alias| owner(alias, RecordType::CNAME).is_some());
+    let bases = match (mx.authentic_data, address.authentic_data) {
+        (true, true) => vec![canonical, host],
+        (true, false) if alias.is_some_and(|alias| alias.authentic_data) => vec![host],
+        _ => Vec::new(),
+    };
+    for base in bases {
+        let name = Name::from_ascii(format!("_25._tcp.{}", base.to_ascii()))?;
+        match ask(unbound, &name, RecordType::TLSA).await? {
+            None => return Ok(Verdict::Failed),
+            Some(tlsa) if tlsa.authentic_data && owner(&tlsa, RecordType::TLSA).is_some() => {
+                return Ok(Verdict::Dane);
+            }
+            Some(_) => {}
+        }
+    }
+    Ok(Verdict::Opportunistic)
+}
+
+fn owner(response: &Message, kind: RecordType) -> Option<&Name> {
+    let mut records = response.answers.iter();
+    Some(&records.find(|record| record.record_type() == kind)?.name)
+}
+
+/// `None` if the lookup fails.
+async fn ask(server: SocketAddr, name: &Name, kind: RecordType) -> Result<Option<Message>> {
+    let mut query = Message::query();
+    query.add_query(Query::query(name.clone(), kind));
+    query.metadata.recursion_desired = true;
+    query.metadata.authentic_data = true;
+    let query = query.to_vec()?;
+    let length = u16::try_from(query.len())?.to_be_bytes();
+    let mut stream = TcpStream::connect(server).await?;
+    stream.write_all(&[&length[..], &query].concat()).await?;
+    let mut response = vec![0; stream.read_u16().await?.into()];
+    stream.read_exact(&mut response).await?;
+    let response = Message::from_vec(&response)?;
+    let is_answer =
+        [ResponseCode::NoError, ResponseCode::NXDomain].contains(&response.response_code);
+    Ok(is_answer.then_some(response))
+}
