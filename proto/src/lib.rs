@@ -64,6 +64,10 @@ generated! {
 /// The key of the `RecordKind::Acme` record that has the certificate and its private key.
 pub const ACME_CERTIFICATE: &str = "certificate";
 
+/// The key of the `RecordKind::Acme` record that asks for a renewal. Its value is the version of the
+/// certificate's record, in decimal.
+pub const ACME_RENEWAL: &str = "renewal";
+
 /// `RecipientState::next_attempt_ms` of a recipient that is held or suspended.
 pub const NEVER_MS: u64 = u64::MAX;
 
@@ -76,8 +80,11 @@ pub const QUEUE_AGE_MINUTES: [u64; 9] = [5, 10, 20, 40, 80, 160, 320, 640, 1280]
 /// The length of a `FlowBucket`.
 pub const FLOW_BUCKET_MS: u64 = 300_000;
 
-/// The key of the `RecordKind::Web` record.
+/// The key of the `RecordKind::Web` record that describes the web listeners.
 pub const WEB_SITE: &str = "site";
+
+/// The key of the `RecordKind::Web` record that lists the smart hosts.
+pub const SMART_HOSTS: &str = "smart-hosts";
 
 /// The key of the `RecordKind::Cluster` record that has the cluster's first feature level.
 pub const CREATED_AT_LEVEL: &str = "created-at-level";

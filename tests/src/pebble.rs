@@ -10,6 +10,7 @@ use serde_json::json;
 
 use crate::dns::Dns;
 use crate::pki::Ca;
+use crate::policy_host::PolicyHost;
 use crate::port::Port;
 use crate::process::Process;
 use crate::program::run;
@@ -96,6 +97,22 @@ impl Pebble {
             .into_iter()
             .flat_map(|setting| ["--set".to_owned(), setting])
             .collect()
+    }
+
+    /// Starts a static server with this CA's directory, which also announces renewal information below
+    /// `ari/` of that server. Returns the server and the directory's URL.
+    pub async fn with_renewal_info(&self) -> Result<(PolicyHost, String)> {
+        let host = PolicyHost::start(&self.https.issue(&["ari.test", "localhost"]).await?).await?;
+        let url = format!("https://localhost:{}/dir", self.address.port());
+        let trusted = self.https.file().display().to_string();
+        let fetch = ["-sf", "--noproxy", "*", "--cacert", &trusted, &url];
+        let directory = async || run("curl", &fetch).await.ok()?.success().ok();
+        let directory = until("pebble answers", seconds(30), directory).await?;
+        let mut directory: serde_json::Value = serde_json::from_str(&directory)?;
+        let base = format!("https://localhost:{}", host.address.port());
+        directory["renewalInfo"] = format!("{base}/ari").into();
+        host.serve("dir", "200 OK\r\nConnection: close", &directory.to_string())?;
+        Ok((host, format!("{base}/dir")))
     }
 
     /// How many certificates it has issued.

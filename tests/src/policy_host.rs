@@ -63,10 +63,18 @@ impl PolicyHost {
 
     /// Serves any response. `head` is the status and the fields.
     pub fn respond(&self, head: &str, body: &str) -> Result<()> {
+        self.serve(".well-known/mta-sts.txt", head, body)
+    }
+
+    /// The same at another path, which has no leading slash.
+    pub fn serve(&self, path: &str, head: &str, body: &str) -> Result<()> {
         let length = body.len();
         let response = format!("HTTP/1.1 {head}\r\nContent-Length: {length}\r\n\r\n{body}");
-        let file = self.directory.path().join(".well-known/mta-sts.txt");
-        Ok(fs::write(file, response)?)
+        let file = self.directory.path().join(path);
+        file.parent().map(fs::create_dir_all).transpose()?;
+        let partial = self.directory.path().join("partial");
+        fs::write(&partial, response)?;
+        Ok(fs::rename(partial, file)?)
     }
 }
 

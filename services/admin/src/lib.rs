@@ -2,6 +2,7 @@
 
 pub mod account;
 mod account_move;
+pub mod acme;
 pub mod administrator;
 pub mod alias;
 mod alias_members;

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 use postino_admin::account::AccountAction;
+use postino_admin::acme::AcmeAction;
 use postino_admin::administrator::AdministratorAction;
 use postino_admin::alias::AliasCommand;
 use postino_admin::archive::{ExportArgs, ImportArgs};
@@ -45,6 +46,13 @@ pub(crate) enum Command {
     /// Create mutual TLS certificates for the processes of a system and for the admin. Reuses the
     /// CA in the directory, or creates one.
     Certificates(CertificatesArgs),
+    /// Manage the certificate that the system obtains by ACME.
+    Acme {
+        #[command(subcommand)]
+        action: AcmeAction,
+        #[command(flatten)]
+        target: Target,
+    },
     /// Show or check settings.
     Config {
         #[command(subcommand)]

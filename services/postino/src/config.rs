@@ -15,8 +15,8 @@ use postino_access::AccessConfig;
 use postino_admin::output;
 use postino_admin::target::DEFAULT_DATA;
 use postino_client::{IngressClientConfig, RoutingClientConfig, StoreClientConfig};
-use postino_config::outbound::OutboundConfig;
 use postino_config::reports::ReportsConfig;
+use postino_config::smart_host::OutboundSection;
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
 use postino_ingress::{IngressConfig, RelayConfig};
 use postino_net::NetConfig;
@@ -54,7 +54,7 @@ pub(crate) struct Config {
     pub(crate) routing: RoutingConfig,
     pub(crate) routing_client: RoutingClientConfig,
     pub(crate) queue: QueueConfig,
-    pub(crate) outbound: OutboundConfig,
+    pub(crate) outbound: OutboundSection,
     pub(crate) reports: ReportsConfig,
     pub(crate) ingress: IngressConfig,
     pub(crate) ingress_client: IngressClientConfig,
@@ -149,6 +149,7 @@ impl Config {
         self.routing_client.check()?;
         self.queue.check()?;
         self.outbound.check()?;
+        postino_queue::check_token_urls(&self.outbound)?;
         self.reports.check()?;
         self.ingress.check()?;
         if let Some(Listen::At(_)) = self.listen.relay {

@@ -55,6 +55,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Dev(arguments) => return ran(run::dev(arguments).await),
         Command::Serve(arguments) => return ran(run::serve(arguments).await),
         Command::Certificates(arguments) => (arguments.json, admin::certificates::run(&arguments)),
+        Command::Acme { action, target } => (target.json, admin::acme::run(action, target).await),
         Command::Completion { shell } => {
             cli::completion::print(shell);
             return Ok(());

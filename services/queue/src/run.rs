@@ -7,6 +7,7 @@ use futures::FutureExt;
 use postino_client::{Channels, QueueClient, Tracker};
 use postino_config::SettingError;
 use postino_config::outbound::OutboundConfig;
+use postino_config::smart_host::OutboundSection;
 use postino_net::{ClientTls, ClientTlsError, Shutdown};
 use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
@@ -30,6 +31,7 @@ use crate::settle::SettleSettings;
 use crate::shaping::Shaping;
 use crate::shard::{ShardSettings, work_shard};
 use crate::sites::{SiteSettings, Sites};
+use crate::smart_hosts::Configured;
 use crate::work::Desk;
 
 /// Who the queue talks to.
@@ -104,11 +106,32 @@ impl DeliveryQueue {
         clients: Clients,
         registry: &Registry,
     ) -> Result<Self, QueueError> {
+        let outbound = OutboundSection::from(outbound.clone());
+        Self::with_outbound_section(
+            config,
+            &outbound,
+            recipients_limit,
+            hostname,
+            endpoint,
+            clients,
+            registry,
+        )
+    }
+
+    /// Like [`with_outbound`](Self::with_outbound), with the options of the smart hosts.
+    pub fn with_outbound_section(
+        config: QueueConfig,
+        outbound: &OutboundSection,
+        recipients_limit: usize,
+        hostname: Domain,
+        endpoint: String,
+        clients: Clients,
+        registry: &Registry,
+    ) -> Result<Self, QueueError> {
         config.check()?;
-        let smart_hosts = outbound.checked_smart_hosts();
-        let rules = [(smart_hosts.is_ok(), "smart_hosts must be valid")];
-        postino_config::check("outbound", &rules)?;
-        let smart_hosts = smart_hosts.unwrap_or_default();
+        let tls =
+            ClientTls::with_extra_ca(outbound.ca_file.as_deref(), config.remote.tls_timeout.get())?;
+        let smart_hosts = Configured::all(outbound, &tls)?;
         check_passwords(&smart_hosts);
         let identity = Identity {
             instance: instance(&hostname).into(),
@@ -118,8 +141,6 @@ impl DeliveryQueue {
         let metrics = Metrics::new(registry, config.remote.counted_sites);
         let (store, routing) = (Arc::clone(&clients.store), Arc::clone(&clients.routing));
         let retry = config.internal_retry.get();
-        let tls =
-            ClientTls::with_extra_ca(outbound.ca_file.as_deref(), config.remote.tls_timeout.get())?;
         let keyring = Keyring::new(Arc::clone(&store));
         let remote = Arc::new(Remote {
             tracker: Tracker::new(Role::Queue, registry),

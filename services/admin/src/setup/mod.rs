@@ -13,9 +13,9 @@ use std::net::{IpAddr, SocketAddr};
 
 use clap::Args;
 use postino_config::Duration;
-use postino_proto::admin::v1::{PublicDkimKey, WebSite};
+use postino_proto::admin::v1::{GetWebSiteResponse, PublicDkimKey};
 use postino_routing::dns::Resolver;
-use postino_routing::setup::{self as zone, Presence, Site, Wanted};
+use postino_routing::setup::{self as zone, Presence, Site, SpfIncludes, Wanted};
 use postino_routing::transport::NextHop;
 use postino_routing::{Metrics, RoutingConfig};
 use postino_telemetry::Registry;
@@ -115,10 +115,13 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
     };
     let mut site = look::site(&resolver, &arguments, hostname).await;
     site.dkim = dkim_keys(&arguments).await?;
-    site.web = web_site(&arguments).await;
+    let inputs = dns_inputs(&arguments).await.unwrap_or_default();
+    site.web = inputs.site;
+    let includes = SpfIncludes::of(&site.domain, &inputs.smart_hosts);
+    records::warn(&includes);
     let (findings, records) = tokio::join!(
         look::findings(&resolver, &site, &arguments),
-        zone::presence(&resolver, zone::wanted(&site))
+        zone::presence(&resolver, includes.add_to(zone::wanted(&site)))
     );
     let clients = clients(&site);
     if arguments.target.json {
@@ -153,13 +156,13 @@ async fn dkim_keys(arguments: &SetupArgs) -> Result<Vec<PublicDkimKey>, AdminErr
     }
 }
 
-/// What the web listeners serve. `--check` asks only a system that the flags name.
-async fn web_site(arguments: &SetupArgs) -> Option<WebSite> {
+/// The web listeners and smart hosts. `--check` asks only a system that the flags name.
+async fn dns_inputs(arguments: &SetupArgs) -> Option<GetWebSiteResponse> {
     let target = &arguments.target;
     if arguments.check && target.data.is_none() && target.endpoint.is_none() {
         return None;
     }
-    target.admin().ok()?.web_site().await.ok()?
+    target.admin().ok()?.dns_inputs().await.ok()
 }
 
 fn resolver(arguments: &SetupArgs) -> Result<Resolver, AdminError> {

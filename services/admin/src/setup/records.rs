@@ -7,7 +7,9 @@ use postino_config::Duration;
 use postino_proto::store::v1::DkimKeyState;
 use postino_routing::dns::Dns as _;
 use postino_routing::records::Answer;
-use postino_routing::setup::{self, Line, Presence, Site, Wanted, in_zone, is_unsigned, is_within};
+use postino_routing::setup::{
+    self, Line, Presence, Site, SpfIncludes, Wanted, in_zone, is_unsigned, is_within,
+};
 use postino_types::Domain;
 use serde_json::{Value, json};
 
@@ -58,10 +60,12 @@ pub struct CheckArgs {
     timeout: Duration,
 }
 
-async fn site(arguments: DnsArgs, target: &Target) -> Result<Site, AdminError> {
+async fn site(arguments: DnsArgs, target: &Target) -> Result<(Site, SpfIncludes), AdminError> {
     let domain = arguments.domain.to_string();
     let hostname = arguments.hostname.map(|name| name.to_string());
-    let web = target.admin()?.web_site().await?;
+    let inputs = target.admin()?.dns_inputs().await?;
+    let (web, includes) = (inputs.site, SpfIncludes::of(&domain, &inputs.smart_hosts));
+    warn(&includes);
     let hostname = hostname.or_else(|| web.as_ref().and_then(setup::only_host));
     let hostname = hostname.unwrap_or_else(|| format!("mail.{domain}"));
     let host = |given: Option<Domain>| given.map_or(hostname.clone(), |name| name.to_string());
@@ -76,7 +80,14 @@ async fn site(arguments: DnsArgs, target: &Target) -> Result<Site, AdminError> {
         jmap: arguments.jmap_hostname.map(|name| name.to_string()),
         ..Site::new(domain, hostname.clone(), arguments.addresses)
     };
-    Ok(site)
+    Ok((site, includes))
+}
+
+/// Names the smart hosts that the SPF record may lack.
+pub(super) fn warn(includes: &SpfIncludes) {
+    for warning in includes.warnings() {
+        output::aside(&format_args!("postino: {warning}"));
+    }
 }
 
 /// A record for the API of a DNS provider: a TXT value is whole and has no quotes.
@@ -86,8 +97,8 @@ fn json(record: &Line) -> Value {
 
 /// Runs `postino domain dns`.
 pub(crate) async fn print(arguments: DnsArgs, target: &Target) -> Result<(), AdminError> {
-    let site = site(arguments, target).await?;
-    let all = in_zone(&site);
+    let (site, includes) = site(arguments, target).await?;
+    let all = includes.add_to(in_zone(&site));
     if target.json {
         let records: Vec<Value> = all.iter().map(|wanted| json(&wanted.record)).collect();
         output::rows(true, &[], &records);
@@ -123,11 +134,11 @@ pub(crate) async fn check(arguments: CheckArgs, target: &Target) -> Result<(), A
         return Err(AdminError::Input("--timeout must not be 0".into()));
     }
     let resolver = super::resolver_at(arguments.dns, arguments.timeout)?;
-    let mut site = site(arguments.records, target).await?;
+    let (mut site, includes) = site(arguments.records, target).await?;
     // Deleting the record of a replaced key is no fault.
     site.dkim
         .retain(|key| key.state() != DkimKeyState::Replaced);
-    let found = setup::presence(&resolver, in_zone(&site)).await;
+    let found = setup::presence(&resolver, includes.add_to(in_zone(&site))).await;
     let is_good = !is_unsigned(&site) && found.iter().all(|(_, now)| *now == Presence::Set);
     if !is_good {
         output::bad_news();

@@ -13,6 +13,7 @@ pub mod reports;
 mod rule;
 mod secret;
 mod shared;
+pub mod smart_host;
 mod throttle;
 
 pub use byte_size::{ByteSize, ByteSizeError};

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[serde(default, deny_unknown_fields)]
 pub struct OutboundConfig {
     /// Smart hosts by name. Each is a table with the keys host, port, tls, username, password_file,
-    /// ca_file, recipients and senders; see outbound.md.
+    /// oauth, ca_file, recipients, senders, sign, max_recipients and spf_include; see outbound.md.
     pub smart_hosts: BTreeMap<String, SmartHostConfig>,
     /// The TLS level by recipient domain ("DOMAIN", ".DOMAIN" for its subdomains, or "*"): "none",
     /// "may", "encrypt", "verify" or "dane". Every level but "dane" overrides DANE and MTA-STS.
@@ -101,7 +101,7 @@ pub enum TlsLevel {
 /// An invalid setting of `[outbound]`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("outbound.{0}")]
-pub struct OutboundConfigError(String);
+pub struct OutboundConfigError(pub(crate) String);
 
 /// A set of domains: `DOMAIN`, `.DOMAIN` or `*.DOMAIN` for its subdomains, or `*`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

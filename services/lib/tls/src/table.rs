@@ -101,6 +101,11 @@ const TABLE: &[Row] = &[
     // The web listener.
     ("postino.store.v1.Domains", &["ListHosted"], &[ACCESS]),
     ("postino.admin.v1.Web", &["GetSite"], &[ADMIN, STORE]),
+    (
+        "postino.admin.v1.Acme",
+        &["RenewCertificate"],
+        &[ADMIN, STORE],
+    ),
     // The spool: ingress brings letters, the queue works them off.
     ("postino.store.v1.Spool", &["ResolveAccept"], &[INGRESS]),
     // The queue submits aggregate reports.

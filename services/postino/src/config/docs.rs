@@ -93,6 +93,11 @@ fn parse(source: &'static str) -> Vec<(&'static str, Section)> {
             }
             (_, Some((name, kind)), Some((_, section))) if within => {
                 let doc = std::mem::take(&mut doc);
+                // This type only adds keys to the tables of smart hosts.
+                let kind = match kind {
+                    "OutboundSection" => "OutboundConfig",
+                    kind => kind,
+                };
                 section.fields.push(Field { name, kind, doc });
             }
             _ => within &= line != "}",

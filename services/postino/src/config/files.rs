@@ -55,6 +55,14 @@ pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
         report.file(&setting("ca_file"), host.ca_file.as_deref(), ca);
         let password = host.password_file.as_deref();
         report.file(&setting("password_file"), password, text);
+        let oauth = outbound.options(name).oauth.unwrap_or_default();
+        for (key, file) in [
+            ("oauth.token_file", oauth.token_file),
+            ("oauth.client_secret_file", oauth.client_secret_file),
+            ("oauth.refresh_token_file", oauth.refresh_token_file),
+        ] {
+            report.file(&setting(key), file.as_deref(), text_or_utf16);
+        }
     }
     let secret = config.queue.webhook.secret_file.as_path();
     let secret = Some(secret).filter(|path| !path.as_os_str().is_empty());
@@ -109,6 +117,14 @@ fn text(path: &Path) -> Result<()> {
     Ok(())
 }
 
+/// The files of OAuth may also be UTF-16.
+fn text_or_utf16(path: &Path) -> Result<()> {
+    match files::read(path)?[..] {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Ok(()),
+        _ => text(path),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::layered;
@@ -135,6 +151,10 @@ mod tests {
         (
             "outbound.smart_hosts.a.password_file",
             "outbound.smart_hosts={a={password_file='FILE'}}",
+        ),
+        (
+            "outbound.smart_hosts.a.oauth.token_file",
+            "outbound.smart_hosts.a.oauth.token_file=FILE",
         ),
         (
             "queue.webhook.secret_file",

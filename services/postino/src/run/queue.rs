@@ -15,7 +15,7 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         routing: Arc::new(process.routing.clone()),
         channels: process.channels.clone(),
     };
-    let queue = DeliveryQueue::with_outbound(
+    let queue = DeliveryQueue::with_outbound_section(
         process.config.queue.clone(),
         &process.config.outbound,
         process.config.store.recipients_limit as usize,
@@ -30,6 +30,19 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
             .service()
             .secured_server(process.channels.max_message()),
     );
+    if !process.config.outbound.smart_hosts.is_empty() {
+        let publishing = postino_queue::publish_smart_hosts(
+            process.config.outbound.clone(),
+            process.store.clone(),
+            process.tiers.shutdown(Place::Queue),
+        );
+        process
+            .tiers
+            .spawn(Place::Queue, "smart hosts", async move {
+                publishing.await;
+                anyhow::Ok(())
+            });
+    }
     let reporter = Reporter::new(
         &process.config.reports,
         process.store.clone(),

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 
 use postino_proto::routing::v1::{Hop, Route};
-use postino_smtp::client::SessionFailure;
+use postino_smtp::client::{SessionFailure, Stage};
 use postino_telemetry::mark;
 use postino_types::EmailAddress;
 use tokio::time::Instant;
@@ -13,7 +13,7 @@ use tracing::{Instrument, Span};
 
 use super::course::{Course, Failure};
 use super::options::lacks_tls;
-use super::security::{Relay, Security, relay_of};
+use super::security::{Relay, Security, login_failed, relay_of};
 use super::session::{Session, SessionError, TlsUse};
 use super::transaction::Transacted;
 use super::{Parcel, Remote, source};
@@ -47,8 +47,8 @@ impl std::fmt::Display for Target {
 }
 
 impl Remote {
-    /// Sends a letter from this process. Its recipients go into one transaction, unless a lease holder
-    /// with other settings asks for more of them.
+    /// Sends a letter from this process. Its recipients go into one transaction, unless a smart host
+    /// takes fewer or a lease holder with other settings asks for more of them.
     pub(crate) async fn deliver_here(
         &self,
         parcel: &Parcel,
@@ -68,7 +68,8 @@ impl Remote {
         };
         targets.truncate(self.config.addresses);
         let mut end = GroupEnd::results(Vec::new());
-        for recipients in parcel.recipients.chunks(self.config.recipients) {
+        let most = relay.map_or(usize::MAX, |relay| relay.max_recipients);
+        for recipients in parcel.recipients.chunks(most.min(self.config.recipients)) {
             match self.admit(parcel, &lane, asked).await {
                 Ok(slot) => {
                     let sent = self
@@ -206,6 +207,11 @@ impl Remote {
                 .as_ref()
                 .map_or_else(SessionError::label, |_| "ready");
             self.metrics.secured(policy, outcome);
+        }
+        if let Err(SessionError::Failed(SessionFailure::Refused { stage, .. })) = &opened
+            && let (Stage::Auth, Some(relay)) = (stage, target.security.relay())
+        {
+            login_failed(relay, &self.smart_hosts).await;
         }
         if let Err(SessionError::Tls(why)) = &opened {
             let reason = match tls {

@@ -21,7 +21,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use postino_client::QueueClient;
-use postino_config::outbound::SmartHost;
 use postino_proto::routing::v1::Route;
 use postino_proto::store::v1::Letter;
 use postino_types::{Domain, EmailAddress, QueueId, Reply, ReversePath};
@@ -49,6 +48,7 @@ use crate::ports::{CallError, Routing, Store};
 use crate::schedule::Schedule;
 use crate::shaping::Shaping;
 use crate::sites::{Postponed, Sites};
+use crate::smart_hosts::Configured;
 
 /// Sends letters to other servers.
 pub(crate) struct Remote {
@@ -61,7 +61,7 @@ pub(crate) struct Remote {
     /// Where a domain's mail goes.
     pub(crate) routing: Arc<dyn Routing>,
     /// Logins and CAs for the smart hosts that routes name.
-    pub(crate) smart_hosts: Vec<SmartHost>,
+    pub(crate) smart_hosts: Vec<Configured>,
     /// What to do if routing is of a release without transport security.
     pub(crate) old_routing: OldRouting,
     /// Sites that this process works.

@@ -12,6 +12,8 @@ use postino_proto::routing::v1::{Hop, Route, TlsLevel, Tlsa};
 use postino_types::sasl::Plain;
 use postino_types::{EnhancedStatus, Reply, Secret};
 
+use crate::smart_hosts::Configured;
+
 /// The largest password file, in bytes. Its base64 form fits a line of RFC 4954 section 4.
 const MAX_PASSWORD: u64 = 8192;
 
@@ -34,11 +36,15 @@ pub(super) enum Security {
     SmartHost(Arc<Relay>),
 }
 
-/// A smart host with its current password.
+/// A smart host with its current password or token.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Relay {
     pub(super) settings: SmartHost,
     pub(super) credentials: Option<Plain>,
+    /// The login name and the access token for XOAUTH2.
+    pub(super) bearer: Option<(String, Secret)>,
+    pub(super) sign: bool,
+    pub(super) max_recipients: usize,
 }
 
 impl Security {
@@ -109,10 +115,10 @@ pub(super) fn is_secured(route: &Route) -> bool {
             .any(|hop| hop.lmtp || hop.tls() != TlsLevel::May)
 }
 
-/// The smart host of a route, with the password as its file has it now. An error defers the message.
+/// The smart host of a route, with its current password or token. An error defers the message.
 pub(super) async fn relay_of(
     route: &Route,
-    smart_hosts: &[SmartHost],
+    smart_hosts: &[Configured],
 ) -> Result<Option<Arc<Relay>>, Reply> {
     let name = &route.smart_host;
     if name.is_empty() {
@@ -122,14 +128,22 @@ pub(super) async fn relay_of(
         let text = format!("smart host {name}: {why}");
         Reply::new(451, EnhancedStatus::temporary(3, 5), text)
     };
-    let is_routed = |smart: &&SmartHost| {
+    let is_routed = |configured: &&Configured| {
+        let smart = &configured.settings;
         let mut hosts = route.hops.iter().filter_map(|hop| hop.host.as_ref());
         smart.name == *name
             && hosts.all(|host| host.name == smart.host && host.port == u32::from(smart.port))
     };
-    let settings = smart_hosts.iter().find(is_routed).cloned();
-    let settings =
-        settings.ok_or_else(|| misconfigured("routing and the queue have different settings"))?;
+    let configured = smart_hosts.iter().find(is_routed);
+    let configured =
+        configured.ok_or_else(|| misconfigured("routing and the queue have different settings"))?;
+    let settings = configured.settings.clone();
+    let mut bearer = None;
+    if let Some((username, tokens)) = &configured.oauth {
+        let token = tokens.token().await;
+        let token = token.map_err(|why| misconfigured(&format!("no access token: {why}")))?;
+        bearer = Some((username.clone(), token));
+    }
     let mut credentials = None;
     if let Some((username, file)) = settings.login.clone() {
         let read = tokio::task::spawn_blocking(move || read_password(&file)).await;
@@ -140,12 +154,26 @@ pub(super) async fn relay_of(
     Ok(Some(Arc::new(Relay {
         settings,
         credentials,
+        bearer,
+        sign: configured.sign,
+        max_recipients: configured.max_recipients,
     })))
 }
 
+/// Discards the access token of a failed login, so that the next attempt requests a new one.
+pub(super) async fn login_failed(relay: &Relay, smart_hosts: &[Configured]) {
+    let mut hosts = smart_hosts.iter();
+    let configured = hosts.find(|host| host.settings.name == relay.settings.name);
+    if let Some((_, tokens)) = configured.and_then(|host| host.oauth.as_ref())
+        && let Some((_, token)) = &relay.bearer
+    {
+        tokens.rejected(token).await;
+    }
+}
+
 /// Logs each password file that cannot be used. Other mail still flows, so this is no startup error.
-pub(crate) fn check_passwords(smart_hosts: &[SmartHost]) {
-    for host in smart_hosts {
+pub(crate) fn check_passwords(smart_hosts: &[Configured]) {
+    for host in smart_hosts.iter().map(|host| &host.settings) {
         if let Some((_, file)) = &host.login
             && let Err(why) = read_password(file)
         {
@@ -196,7 +224,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_login_is_used_for_its_own_host_only() {
-        let configured = [SmartHost {
+        let settings = SmartHost {
             name: "relay".into(),
             host: "relay.test".into(),
             port: 587,
@@ -205,6 +233,12 @@ mod tests {
             ca_file: None,
             recipients: Vec::new(),
             senders: Vec::new(),
+        };
+        let configured = [Configured {
+            settings,
+            sign: true,
+            max_recipients: 1,
+            oauth: None,
         }];
         for (name, host, port, expected) in [
             ("relay", "relay.test", 587, Ok(true)),

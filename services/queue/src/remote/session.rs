@@ -143,7 +143,11 @@ impl SessionError {
                 reply,
             }) => temporary(7, 8, format!("login failed: {reply}")),
             Self::Failed(failure @ SessionFailure::AuthNotOffered) => {
-                temporary(7, 0, failure.to_string())
+                let why = match target.security.relay().and_then(|it| it.bearer.as_ref()) {
+                    Some(_) => "the server does not offer AUTH XOAUTH2".to_owned(),
+                    None => format!("{failure}; for XOAUTH2, replace password_file with oauth"),
+                };
+                temporary(7, 0, why)
             }
             // A smart host's refusal says nothing about the message. Under a TLS policy, a refusal before
             // the handshake is not authenticated.
@@ -224,7 +228,10 @@ impl Session {
             wire = secured.map_err(|error| SessionError::Tls(error.to_string()))?;
             channel = Channel::Tls;
         }
-        let machine = Client::new(machine_settings(tls, target, settings), channel);
+        let mut machine = Client::new(machine_settings(tls, target, settings), channel);
+        if let Some((user, token)) = target.security.relay().and_then(|it| it.bearer.as_ref()) {
+            machine.use_xoauth2(postino_oauth::xoauth2(user, token), token.clone());
+        }
         let now = Instant::now();
         let mut session = Self {
             wire: Some(wire),

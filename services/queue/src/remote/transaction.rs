@@ -58,7 +58,11 @@ impl Remote {
                 return unread(parcel, &error);
             }
         };
-        let content = match self.signed(parcel, content).await {
+        let signed = match session.target().security.relay() {
+            Some(relay) if !relay.sign => Ok(content),
+            _ => self.signed(parcel, content).await,
+        };
+        let content = match signed {
             Ok(mut content) => {
                 // An address that is not ASCII would need SMTPUTF8.
                 if parcel.redirect_fields.is_ascii() {

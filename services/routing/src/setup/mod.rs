@@ -4,6 +4,7 @@
 mod equivalent;
 mod line;
 mod service;
+mod smart_hosts;
 mod wanted;
 mod web;
 
@@ -16,6 +17,7 @@ use postino_proto::store::v1::DkimKeyState;
 use crate::dns::Resolver;
 pub use line::Line;
 pub use service::ZoneService;
+pub use smart_hosts::SpfIncludes;
 pub use wanted::{
     IMAPS, POP3S, Presence, SUBMISSION, SUBMISSIONS, Wanted, dkim_record, file, wanted,
 };

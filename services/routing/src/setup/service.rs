@@ -10,7 +10,9 @@ use postino_proto::store::v1::DkimKeyState;
 use postino_types::Domain;
 use tonic::{Request, Response, Status};
 
-use super::{Presence, Site, Wanted, in_zone, is_unsigned, only_host, presence, remark};
+use super::{
+    Presence, Site, SpfIncludes, Wanted, in_zone, is_unsigned, only_host, presence, remark,
+};
 use crate::config::RoutingConfig;
 use crate::dns::{Dns as _, DnsSetupError, Resolver};
 use crate::metrics::Metrics;
@@ -38,7 +40,11 @@ impl ZoneService {
         ZonesServer::new(self)
     }
 
-    async fn site(&self, token: AdminToken, request: &DescribeZoneRequest) -> Result<Site, Status> {
+    async fn site(
+        &self,
+        token: AdminToken,
+        request: &DescribeZoneRequest,
+    ) -> Result<(Site, SpfIncludes), Status> {
         let name = request.domain.clone();
         let console = ConsoleClient::new(self.store.clone(), token);
         let details = console.get_domain(Name { name }).await?;
@@ -51,18 +57,25 @@ impl ZoneService {
             },
         };
         let hostname = hostname.unwrap_or_else(|| format!("mail.{domain}"));
-        Ok(Site {
+        let includes = SpfIncludes::of(&domain, &details.smart_hosts);
+        let site = Site {
             dkim: details.keys,
             web: details.site,
             ..Site::new(domain, hostname, Vec::new())
-        })
+        };
+        Ok((site, includes))
     }
 
     /// Each check has a new resolver, so that no cached answer hides a record that was just published.
-    async fn check(&self, site: &Site, zone: &mut ZoneDescription) -> Result<(), DnsSetupError> {
+    async fn check(
+        &self,
+        site: &Site,
+        wanted: Vec<Wanted>,
+        zone: &mut ZoneDescription,
+    ) -> Result<(), DnsSetupError> {
         let resolver = Resolver::new(&self.config, self.metrics.clone())?;
         let (found, addresses) = tokio::join!(
-            presence(&resolver, in_zone(site)),
+            presence(&resolver, wanted),
             resolver.addresses(&site.hostname)
         );
         zone.records = found.into_iter().map(checked).collect();
@@ -109,7 +122,7 @@ impl Zones for ZoneService {
     ) -> Result<Response<ZoneDescription>, Status> {
         let token = AdminToken::of(&request)?;
         let request = request.into_inner();
-        let mut site = self.site(token, &request).await?;
+        let (mut site, includes) = self.site(token, &request).await?;
         let mut zone = ZoneDescription {
             hostname: site.hostname.clone(),
             ..ZoneDescription::default()
@@ -117,11 +130,13 @@ impl Zones for ZoneService {
         if request.check {
             site.dkim
                 .retain(|key| key.state() != DkimKeyState::Replaced);
-            let done = self.check(&site, &mut zone).await;
+            let wanted = includes.add_to(in_zone(&site));
+            let done = self.check(&site, wanted, &mut zone).await;
             done.map_err(|error| Status::internal(error.to_string()))?;
         } else {
-            zone.records = in_zone(&site).iter().map(record).collect();
+            zone.records = includes.add_to(in_zone(&site)).iter().map(record).collect();
         }
+        zone.warnings.extend(includes.warnings());
         if is_unsigned(&site) {
             let warning = format!("{} has no active DKIM key", site.domain);
             zone.warnings.push(warning);

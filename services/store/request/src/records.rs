@@ -59,6 +59,16 @@ fn authorize_get(request: &Request<GetRecordRequest>) -> Result<(), Status> {
     }
 }
 
+/// The same for writing one record. The queue writes the list of smart hosts, and no other of its kind.
+fn authorize_put(request: &Request<PutRecordRequest>) -> Result<(), Status> {
+    match (request.get_ref().kind(), request.get_ref().key.as_str()) {
+        (kind @ RecordKind::Web, postino_proto::SMART_HOSTS) => {
+            admit(request, kind, &[Role::Queue])
+        }
+        (kind, _) => authorize(request, kind, Access::Write),
+    }
+}
+
 fn admit<T>(request: &Request<T>, kind: RecordKind, roles: &[Role]) -> Result<(), Status> {
     let peer = request.extensions().get::<Peer>();
     let has = |role: &Role| peer.is_none_or(|peer| peer.parties.contains(Party::Role(*role)));
@@ -152,7 +162,7 @@ impl Records for SharedRecords {
         &self,
         request: Request<PutRecordRequest>,
     ) -> Result<Response<PutRecordResponse>, Status> {
-        authorize(&request, request.get_ref().kind(), Access::Write)?;
+        authorize_put(&request)?;
         self.put(request.into_inner()).await.map(Response::new)
     }
 }

@@ -12,6 +12,7 @@ mod caller;
 mod records;
 
 use postino_proto::admin::v1::accounts_server::Accounts;
+use postino_proto::admin::v1::acme_server::Acme;
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::administrators_server::Administrators;
 use postino_proto::admin::v1::aliases_server::Aliases;
@@ -247,6 +248,16 @@ audited! {
         others {
             check_alias(CheckAliasRequest) -> CheckAliasResponse;
         }
+    }
+}
+
+audited! {
+    Acme by directory {
+        acts {
+            renew_certificate(RenewCertificateRequest) -> RenewCertificateResponse;
+        }
+        polls {}
+        others {}
     }
 }
 

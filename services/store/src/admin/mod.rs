@@ -29,6 +29,7 @@ use postino_client::StoreClient;
 use postino_config::AuthConfig;
 use postino_proto::admin::v1::CredentialCost;
 use postino_proto::admin::v1::accounts_server::AccountsServer;
+use postino_proto::admin::v1::acme_server::AcmeServer;
 use postino_proto::admin::v1::admin_server::AdminServer;
 use postino_proto::admin::v1::administrators_server::AdministratorsServer;
 use postino_proto::admin::v1::aliases_server::AliasesServer;
@@ -162,6 +163,7 @@ impl AdminServices {
         };
         add_routes!(router, audited => AdminServer, AccountsServer, AdministratorsServer);
         add_routes!(router, audited => AliasesServer, DkimServer, ForwardsServer, SieveServer);
+        add_routes!(router, audited => AcmeServer);
         add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
         add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
         add_routes!(router, self.mail => MailboxesServer, ImportsServer);

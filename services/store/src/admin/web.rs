@@ -1,16 +1,21 @@
-//! `Domains` and `Web`: the web listeners learn the hosted domains, and operators learn what the
-//! listeners serve.
+//! `Domains`, `Web` and `Acme`: the web listeners learn the hosted domains; operators learn what the
+//! listeners serve, and have their certificate renewed.
 
 use postino_client::Channel;
-use postino_proto::WEB_SITE;
+use postino_proto::admin::v1::acme_client::AcmeClient;
+use postino_proto::admin::v1::acme_server::Acme;
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::web_client::WebClient;
 use postino_proto::admin::v1::web_server::Web;
 use postino_proto::admin::v1::{
-    GetWebSiteRequest, GetWebSiteResponse, ListDomainsRequest, WebSite,
+    GetWebSiteRequest, GetWebSiteResponse, ListDomainsRequest, RenewCertificateRequest,
+    RenewCertificateResponse, SmartHostList, WebSite,
 };
 use postino_proto::store::v1::domains_server::Domains;
-use postino_proto::store::v1::{ListHostedRequest, ListHostedResponse, RecordKind};
+use postino_proto::store::v1::{
+    ListHostedRequest, ListHostedResponse, PutRecordRequest, RecordKind,
+};
+use postino_proto::{ACME_CERTIFICATE, ACME_RENEWAL, SMART_HOSTS, WEB_SITE};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::internal;
 use postino_store_request::records::SharedRecords;
@@ -20,6 +25,10 @@ use tonic::{Request, Response, Status};
 use super::service::DirectoryAdmin;
 
 impl DirectoryAdmin {
+    fn acme_at(&self, endpoint: &str) -> Result<AcmeClient<Channel>, Status> {
+        Ok(AcmeClient::new(self.shards.channel_to(endpoint)?))
+    }
+
     fn web_at(&self, endpoint: &str) -> Result<WebClient<Channel>, Status> {
         Ok(WebClient::new(self.shards.channel_to(endpoint)?))
     }
@@ -54,6 +63,32 @@ impl Web for DirectoryAdmin {
         let record = records.get(RecordKind::Web, WEB_SITE.to_owned()).await?;
         let site = record.map(|record| WebSite::decode(record.value));
         let site = site.transpose().map_err(internal)?;
-        Ok(Response::new(GetWebSiteResponse { site }))
+        let record = records.get(RecordKind::Web, SMART_HOSTS.to_owned()).await?;
+        let list = SmartHostList::decode(record.unwrap_or_default().value);
+        let smart_hosts = list.map_err(internal)?.smart_hosts;
+        Ok(Response::new(GetWebSiteResponse { site, smart_hosts }))
+    }
+}
+
+#[tonic::async_trait]
+impl Acme for DirectoryAdmin {
+    async fn renew_certificate(
+        &self,
+        request: Request<RenewCertificateRequest>,
+    ) -> Result<Response<RenewCertificateResponse>, Status> {
+        control_or_forward!(self, request, acme_at.renew_certificate);
+        let records = SharedRecords(self.shards.clone());
+        let current = records.get(RecordKind::Acme, ACME_CERTIFICATE.to_owned());
+        let why = "there is no ACME certificate to renew; acme.enabled orders the first one";
+        let current = current.await?;
+        let current = current.ok_or_else(|| Status::failed_precondition(why))?;
+        let request = PutRecordRequest {
+            kind: RecordKind::Acme.into(),
+            key: ACME_RENEWAL.to_owned(),
+            value: current.version.to_string().into(),
+            ..PutRecordRequest::default()
+        };
+        records.put(request).await?;
+        Ok(Response::new(RenewCertificateResponse {}))
     }
 }

@@ -7,9 +7,12 @@
 //! |---|---|
 //! | `account/CA` | the account key, which only access can read |
 //! | `schedule/CA` | backoff; the process that moves it ahead by compare-and-set places the order |
+//! | `advice/CA` | when the CA wants the certificate renewed, and when to ask it again |
+//! | `renewal` | the version of `certificate` that `postino acme renew` wants replaced |
 //! | `challenge/NAME` | the key authorization, so that any web listener can answer |
 //! | `certificate` | chain and private key, which ingress can read too |
 
+mod advice;
 pub(crate) mod challenge;
 mod config;
 mod follower;
@@ -44,7 +47,7 @@ pub(crate) enum AcmeError {
     NoChallenge,
     #[error("the CA's certificate cannot be read")]
     Unreadable,
-    #[error("the order timed out")]
+    #[error("the CA did not answer in time")]
     Timeout,
 }
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use instant_acme::{
-    Account, AccountCredentials, AuthorizationStatus, Error, Identifier, NewAccount, NewOrder,
-    Order, Problem, RetryPolicy,
+    Account, AccountBuilder, AccountCredentials, AuthorizationStatus, CertificateIdentifier, Error,
+    Identifier, NewAccount, NewOrder, Order, Problem, RetryPolicy,
 };
 use postino_client::StoreClient;
 
@@ -37,14 +37,8 @@ impl<'a> Ca<'a> {
         store: &'a StoreClient,
         challenge: Challenge,
     ) -> Result<Self, AcmeError> {
-        let key = config.key("account");
-        let (credentials, _) = records::read::<AccountCredentials>(store, &key).await?;
-        let builder = match &config.ca_file {
-            Some(file) => Account::builder_with_root(file)?,
-            None => Account::builder()?,
-        };
-        let account = match credentials {
-            Some(credentials) => builder.from_credentials(credentials).await?,
+        let account = match existing_account(config, store).await? {
+            Some(account) => account,
             None => {
                 let contact = config.contact.as_ref().map(|to| format!("mailto:{to}"));
                 let contact = contact.as_deref();
@@ -54,9 +48,9 @@ impl<'a> Ca<'a> {
                     only_return_existing: false,
                 };
                 let directory = config.directory.clone();
-                let (account, credentials) = builder.create(&new, directory, None).await?;
+                let (account, credentials) = builder(config)?.create(&new, directory, None).await?;
                 store
-                    .put_record(records::write(&key, &credentials)?)
+                    .put_record(records::write(&config.key("account"), &credentials)?)
                     .await?;
                 account
             }
@@ -69,9 +63,13 @@ impl<'a> Ca<'a> {
         })
     }
 
-    /// Orders a certificate for all of these names.
-    pub(super) async fn order(&self, names: &[String]) -> Result<Outcome, AcmeError> {
-        let problem = match self.try_order(names).await {
+    /// Orders a certificate for all of these names, as the successor of `replaces`.
+    pub(super) async fn order(
+        &self,
+        names: &[String],
+        replaces: Option<CertificateIdentifier<'static>>,
+    ) -> Result<Outcome, AcmeError> {
+        let problem = match self.try_order(names, replaces).await {
             Err(AcmeError::Ca(Error::Api(problem))) => problem,
             outcome => return outcome,
         };
@@ -87,9 +85,26 @@ impl<'a> Ca<'a> {
         }
     }
 
-    async fn try_order(&self, names: &[String]) -> Result<Outcome, AcmeError> {
+    async fn try_order(
+        &self,
+        names: &[String],
+        replaces: Option<CertificateIdentifier<'static>>,
+    ) -> Result<Outcome, AcmeError> {
         let identifiers: Vec<_> = names.iter().cloned().map(Identifier::Dns).collect();
-        let mut order = self.account.new_order(&NewOrder::new(&identifiers)).await?;
+        let mut order = None;
+        if let Some(replaces) = replaces {
+            // RFC 9773 section 5. A CA refuses this if it has no ARI, if another order has replaced the
+            // certificate, or if no name is the same.
+            let new = NewOrder::new(&identifiers).replaces(replaces);
+            let placed = self.account.new_order(&new).await;
+            order = placed
+                .inspect_err(|error| tracing::debug!(%error, "ACME orders without \"replaces\""))
+                .ok();
+        }
+        let mut order = match order {
+            Some(order) => order,
+            None => self.account.new_order(&NewOrder::new(&identifiers)).await?,
+        };
         self.answer(&mut order).await?;
         let mut refused = failures(&mut order).await?;
         refused.retain(|(name, _)| names.contains(name));
@@ -119,6 +134,25 @@ impl<'a> Ca<'a> {
         }
         Ok(())
     }
+}
+
+fn builder(config: &AcmeConfig) -> Result<AccountBuilder, Error> {
+    match &config.ca_file {
+        Some(file) => Account::builder_with_root(file),
+        None => Account::builder(),
+    }
+}
+
+/// The cluster's account at the CA, if it has one.
+pub(super) async fn existing_account(
+    config: &AcmeConfig,
+    store: &StoreClient,
+) -> Result<Option<Account>, AcmeError> {
+    let key = config.key("account");
+    let Some(credentials) = records::read::<AccountCredentials>(store, &key).await?.0 else {
+        return Ok(None);
+    };
+    Ok(Some(builder(config)?.from_credentials(credentials).await?))
 }
 
 /// Waits for the result of every validation, and returns those that failed.

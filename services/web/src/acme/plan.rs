@@ -39,6 +39,23 @@ pub(super) struct Schedule {
     pub(super) orders: Backoff,
     /// Of names that the CA refused or could not validate.
     pub(super) names: BTreeMap<String, Backoff>,
+    /// Until when an attempt is under way.
+    #[serde(default)]
+    pub(super) lease_ms: u64,
+    /// The version of the last renewal request that an attempt has served.
+    #[serde(default)]
+    pub(super) request: u64,
+}
+
+impl Schedule {
+    /// Ends all backoff for an operator's new request, unless an attempt is under way.
+    pub(super) fn serve(&mut self, request: u64, now_ms: u64) {
+        if self.request != request && now_ms >= self.lease_ms {
+            self.request = request;
+            let all = self.names.values_mut().chain([&mut self.orders]);
+            all.for_each(|backoff| backoff.until_ms = 0);
+        }
+    }
 }
 
 /// What is wanted and what there is.
@@ -49,6 +66,8 @@ pub(super) struct Plan<'a> {
     pub(super) configured: usize,
     /// The certificate in use, if it is from the configured CA.
     pub(super) current: Option<&'a Certificate>,
+    /// When the CA or an operator wants it renewed.
+    pub(super) renew_ms: Option<u64>,
 }
 
 impl Plan<'_> {
@@ -72,9 +91,17 @@ impl Plan<'_> {
         })
     }
 
+    /// Whether it is time to renew. No advice postpones that into the last sixth of the lifetime.
+    fn is_due(&self, now_ms: u64) -> bool {
+        match self.renew_ms {
+            Some(renew_ms) => now_ms >= renew_ms || self.is_past(5, now_ms),
+            None => self.is_past(4, now_ms),
+        }
+    }
+
     /// The names to order now; `None` if no order is due.
     pub(super) fn names(&self, schedule: &Schedule, now_ms: u64) -> Option<Vec<String>> {
-        let is_due = self.is_past(4, now_ms);
+        let is_due = self.is_due(now_ms);
         // Unwanted names stay until renewal. Otherwise processes with different settings would keep
         // replacing each other's certificate.
         let kept = self
@@ -100,7 +127,7 @@ impl Plan<'_> {
     /// Whether a certificate for these names should replace the current one.
     pub(super) fn is_worth(&self, names: &[String], schedule: &Schedule, now_ms: u64) -> bool {
         let adds = names.iter().any(|name| !self.covered().contains(name));
-        let renews = !names.is_empty() && self.is_past(4, now_ms);
+        let renews = !names.is_empty() && self.is_due(now_ms);
         // A brief outage must not cost a name the certificate that it has. The hostname keeps it until
         // shortly before it expires.
         let is_protected = |name: &String| {
@@ -148,6 +175,7 @@ mod tests {
             wanted: &list(wanted),
             configured: 1,
             current: (!covered.is_empty()).then_some(&current),
+            renew_ms: None,
         };
         plan.names(&schedule, now).unwrap_or_default().join(" ")
     }
@@ -160,6 +188,39 @@ mod tests {
         assert_eq!(order("host", "host old", &[], 0), "");
         assert_eq!(order("host new", "host old", &[], 0), "host old new");
         assert_eq!(order("host new", "host old", &[], 400), "host new");
+    }
+
+    #[test]
+    fn advice_moves_the_renewal_but_not_into_the_last_sixth() {
+        let current = Certificate {
+            pem: String::new(),
+            directory: String::new(),
+            names: list("host"),
+            issued_ms: 0,
+            expires_ms: 600,
+        };
+        for (advice, expected) in [(0, 0), (100, 100), (450, 450), (9000, 500)] {
+            let plan = Plan {
+                wanted: &current.names,
+                configured: 1,
+                current: Some(&current),
+                renew_ms: Some(advice),
+            };
+            let first = (0..600).find(|now| plan.names(&Schedule::default(), *now).is_some());
+            assert_eq!(first, Some(expected));
+        }
+    }
+
+    #[test]
+    fn a_request_ends_the_backoff_once_and_never_a_lease() {
+        let stored = r#"{"attempt":1,"orders":{"failures":9,"until_ms":900},"names":{}}"#;
+        let mut schedule: Schedule = serde_json::from_str(stored).expect("a schedule");
+        schedule.lease_ms = 10;
+        for (request, now, expected) in [(7, 9, 900), (7, 10, 0), (7, 11, 900), (8, 12, 0)] {
+            schedule.orders.until_ms = 900;
+            schedule.serve(request, now);
+            assert_eq!(schedule.orders.until_ms, expected);
+        }
     }
 
     #[test]

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use postino_client::StoreClient;
 use postino_clock::wall_ms;
-use postino_proto::ACME_CERTIFICATE;
 use postino_proto::store::v1::ListHostedRequest;
+use postino_proto::{ACME_CERTIFICATE, ACME_RENEWAL};
 use postino_telemetry::metric::{Counter, Family, Gauge, Labels};
 use postino_telemetry::{Registry, Role};
 use postino_tls::{FileError, files};
@@ -16,7 +16,7 @@ use super::follower::POLL;
 use super::order::{Ca, Outcome};
 use super::plan::{Backoff, Plan, Schedule};
 use super::records::{self, Certificate};
-use super::{AcmeConfig, AcmeError, Challenge};
+use super::{AcmeConfig, AcmeError, Challenge, advice};
 use crate::config::is_host;
 
 /// The names of each hosted domain.
@@ -112,29 +112,43 @@ impl Renewal {
         // certificate read here is the latest.
         let key = self.config.key("schedule");
         let (schedule, version) = records::read::<Schedule>(&self.store, &key).await?;
-        let (current, _) = records::read::<Certificate>(&self.store, ACME_CERTIFICATE).await?;
+        let (current, issue) = records::read::<Certificate>(&self.store, ACME_CERTIFICATE).await?;
+        let current = current.filter(|it| it.directory == self.config.directory);
+        let (unwanted, request) = records::read::<u64>(&self.store, ACME_RENEWAL).await?;
+        let request = (unwanted == Some(issue)).then_some(request);
+        let renew_ms = match (&current, request) {
+            (None, _) => None,
+            (Some(_), Some(_)) => Some(0),
+            (Some(current), None) => {
+                advice::renewal_time(&self.config, &self.store, current).await?
+            }
+        };
         let wanted = self.wanted().await?;
         let plan = Plan {
             wanted: &wanted,
             configured: self.configured.len(),
-            current: current
-                .as_ref()
-                .filter(|it| it.directory == self.config.directory),
+            current: current.as_ref(),
+            renew_ms,
         };
         self.missing
             .set(plan.missing().try_into().unwrap_or(i64::MAX));
         let (mut schedule, now) = (schedule.unwrap_or_default(), wall_ms());
         schedule.names.retain(|name, _| wanted.contains(name));
+        if let Some(request) = request {
+            schedule.serve(request, now);
+        }
         let names = plan.names(&schedule, now);
         let Some(names) = names.filter(|_| now >= schedule.orders.until_ms) else {
             return Ok(());
         };
         schedule.attempt = fastrand::u64(..);
-        schedule.orders.until_ms = now + LEASE_MS;
+        schedule.lease_ms = now + LEASE_MS;
+        schedule.orders.until_ms = schedule.lease_ms;
         let Some(version) = records::swap(&self.store, &key, &schedule, version).await? else {
             return Ok(());
         };
         let attempt = timeout(ATTEMPT, self.attempt(&plan, names, &mut schedule)).await;
+        schedule.lease_ms = 0;
         let retry = self.config.retry.as_millis();
         match attempt.unwrap_or(Err(AcmeError::Timeout)) {
             Ok(()) => {
@@ -163,7 +177,8 @@ impl Renewal {
     ) -> Result<(), AcmeError> {
         let ca = Ca::connect(&self.config, &self.store, self.challenge).await?;
         loop {
-            let refused = match ca.order(&names).await? {
+            let replaces = plan.current.and_then(advice::identifier);
+            let refused = match ca.order(&names, replaces).await? {
                 Outcome::Issued(pem) => {
                     schedule.names.retain(|name, _| !names.contains(name));
                     return self.keep(pem, names).await;

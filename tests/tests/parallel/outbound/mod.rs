@@ -1,8 +1,11 @@
 //! Smart hosts and transport security, against Postfix, unbound, Knot and an HTTPS server on loopback.
 
 mod dane;
+mod dane_ta;
 mod differential;
+mod dnssec;
 mod mta_sts;
+mod providers;
 mod scripted;
 mod search_list;
 mod smart_hosts;

@@ -2,6 +2,7 @@
 
 mod acme;
 mod files;
+mod renewal;
 
 use std::net::SocketAddr;
 

@@ -31,6 +31,8 @@ pub struct Extensions {
     pub chunking: bool,
     /// REQUIRETLS (RFC 8689).
     pub require_tls: bool,
+    /// XOAUTH2 among the mechanisms of AUTH.
+    pub xoauth2: bool,
     /// RCPTMAX of LIMITS (RFC 9422): `RCPT` commands in a transaction.
     pub max_recipients: Option<u32>,
     /// MAILMAX: transactions in a session.
@@ -75,9 +77,10 @@ impl Extensions {
     pub fn of(reply: &Reply) -> Self {
         let mut offered = Self::default();
         for line in reply.lines().iter().skip(1) {
-            let line = line.to_ascii_uppercase();
+            let line = line.to_ascii_uppercase().replace("AUTH=", "AUTH ");
             let mut words = line.split_ascii_whitespace();
             match words.next() {
+                Some("AUTH") => offered.xoauth2 |= words.any(|word| word == "XOAUTH2"),
                 Some("DSN") => offered.dsn = true,
                 Some("CHUNKING") => offered.chunking = true,
                 Some("REQUIRETLS") => offered.require_tls = true,

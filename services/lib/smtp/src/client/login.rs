@@ -1,4 +1,4 @@
-//! The client's side of `AUTH` (RFC 4954), with PLAIN or LOGIN.
+//! The client's side of `AUTH` (RFC 4954), with PLAIN, LOGIN or XOAUTH2.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -10,6 +10,9 @@ use crate::sasl::{self, Mechanism};
 
 /// The longest initial response that keeps the command within 512 octets (RFC 4954 section 4).
 const LONGEST_INITIAL: usize = 512 - "AUTH PLAIN \r\n".len();
+
+/// The same for XOAUTH2. Microsoft's tokens are longer.
+const LONGEST_INITIAL_XOAUTH2: usize = 512 - "AUTH XOAUTH2 \r\n".len();
 
 /// One exchange.
 #[derive(Debug)]
@@ -45,6 +48,20 @@ impl Login {
         ))
     }
 
+    /// The command that starts XOAUTH2. `response` contains `token`, and is not in base64 yet.
+    pub(super) fn xoauth2(response: &Secret, token: &Secret) -> (AuthCommand, Self) {
+        let encoded = Secret::new(STANDARD.encode(response.expose()));
+        let secrets = [encoded.clone(), response.clone(), token.clone()];
+        // A rejection comes as a challenge, and the final reply only after an empty response.
+        let mut responses = vec![Secret::new(""), encoded];
+        let initial = responses.pop_if(|it| it.expose().len() <= LONGEST_INITIAL_XOAUTH2);
+        let mechanism = "XOAUTH2".to_owned();
+        (
+            AuthCommand { mechanism, initial },
+            Self { responses, secrets },
+        )
+    }
+
     /// The response to a challenge. Challenge texts differ between servers, so only the order counts.
     pub(super) fn next_response(&mut self) -> Option<Secret> {
         self.responses.pop()
@@ -59,6 +76,26 @@ impl Login {
         match reply.lines().iter().any(repeats) {
             true => Reply::from_lines(reply.code(), reply.status(), vec!["(withheld)".into()]),
             false => reply,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_token_waits_for_a_challenge_and_a_rejection_gets_an_empty_line() {
+        for (length, is_initial) in [(372, true), (373, false)] {
+            let response = Secret::new("x".repeat(length));
+            let (command, mut login) = Login::xoauth2(&response, &Secret::new("t0ken"));
+            assert_eq!(command.initial.is_some(), is_initial);
+            let sent = command.initial.or_else(|| login.next_response());
+            assert_eq!(sent, Some(Secret::new(STANDARD.encode(response.expose()))));
+            assert_eq!(login.next_response(), Some(Secret::new("")));
+            assert_eq!(login.next_response(), None);
+            let reply = login.without_secrets(Reply::plain(535, "bad t0ken"));
+            assert_eq!(reply.lines(), ["(withheld)"]);
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
-use postino_types::{Recipient, Reply};
+use postino_types::{Recipient, Reply, Secret};
 
 use super::content::ContentWriter;
 use super::login::Login;
@@ -27,6 +27,8 @@ pub struct Client {
     awaited: VecDeque<Awaited>,
     transaction: Option<Transaction>,
     login: Option<Login>,
+    /// The SASL response and its token.
+    xoauth2: Option<(Secret, Secret)>,
     input: BytesMut,
     parser: Replies,
     /// Whole replies that came.
@@ -83,11 +85,18 @@ impl Client {
             awaited: VecDeque::from([Awaited::Greeting]),
             transaction: None,
             login: None,
+            xoauth2: None,
             input: BytesMut::new(),
             replies: 0,
             output: BytesMut::new(),
             actions: VecDeque::new(),
         }
+    }
+
+    /// Logs in with XOAUTH2 instead of the settings' credentials. `response` is the SASL response
+    /// before base64. Replies that repeat it or `token` are withheld.
+    pub fn use_xoauth2(&mut self, response: Secret, token: Secret) {
+        self.xoauth2 = Some((response, token));
     }
 
     /// Takes bytes that were read from the connection.
@@ -356,12 +365,16 @@ impl Client {
     }
 
     fn log_in(&mut self) {
-        let Some(credentials) = &self.settings.credentials else {
-            return self.ready();
+        let start = match (&self.xoauth2, &self.settings.credentials) {
+            (Some((response, token)), _) => {
+                let is_offered = self.extensions.xoauth2;
+                is_offered.then(|| Login::xoauth2(response, token))
+            }
+            (None, Some(credentials)) => Login::start(credentials, &self.offered.auth),
+            (None, None) => return self.ready(),
         };
         let open = self.channel == Channel::Plain && self.settings.tls != TlsUse::Never;
-        let Some((auth, login)) = Login::start(credentials, &self.offered.auth).filter(|_| !open)
-        else {
+        let Some((auth, login)) = start.filter(|_| !open) else {
             return self.fail(SessionFailure::AuthNotOffered);
         };
         self.login = Some(login);

@@ -35,6 +35,7 @@ macro_rules! arguments {
 arguments! {
     AddDomainRequest { domain };
     RemoveDomainRequest { domain };
+    RenewCertificateRequest {};
     GenerateDkimKeyRequest { domain, algorithm, selector };
     ImportDkimKeyRequest { domain, selector, when_published } secret { key_file };
     RetireDkimKeyRequest { domain, selector, force };

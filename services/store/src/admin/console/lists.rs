@@ -184,9 +184,11 @@ impl Session {
         let keys =
             Dkim::list_keys(&self.context.dkim, local(ListDkimKeysRequest { domain })).await?;
         let site = Web::get_site(&self.context.directory, local(GetWebSiteRequest {})).await?;
+        let site = site.into_inner();
         let mut details = DomainDetails {
             keys: keys.into_inner().keys,
-            site: site.into_inner().site,
+            site: site.site,
+            smart_hosts: site.smart_hosts,
             ..DomainDetails::default()
         };
         let scope = self.person.scope.clone();

@@ -1,0 +1,33 @@
+//! `postino acme`: the certificate that the cluster obtains by ACME.
+
+use clap::Subcommand;
+use serde_json::json;
+
+use crate::target::Target;
+use crate::{AdminError, output};
+
+/// The subcommands of `postino acme`.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+pub enum AcmeAction {
+    /// Replace the certificate and its key now, for example after a revocation. CAs limit how often
+    /// the same names can be ordered.
+    Renew,
+}
+
+/// Runs `postino acme`.
+#[postino_boxed::boxed(local)]
+pub async fn run(action: AcmeAction, target: Target) -> Result<(), AdminError> {
+    let AcmeAction::Renew = action;
+    match target.admin()?.renew_certificate().await {
+        Err(error) if error.is_unknown_method() => {
+            let why = "the store runs a release without this command; finish the upgrade first";
+            return Err(AdminError::Input(why.into()));
+        }
+        requested => requested?,
+    }
+    let sentence = "renewal requested; an access process orders within tls.reload, and logs \
+                    \"ACME certificate issued\" or the reason for a failure";
+    output::done(target.json, sentence, &json!({ "requested": true }));
+    Ok(())
+}
