@@ -113,7 +113,7 @@ services:
     volumes: ["certificates:/etc/postino/certificates:ro"]
 
   jaeger:
-    image: jaegertracing/jaeger:2.11.0
+    image: docker.io/jaegertracing/jaeger:2.11.0
     command: [--config, /etc/jaeger/jaeger.yaml]
     read_only: true
     cap_drop: [ALL]
@@ -124,7 +124,7 @@ services:
     ports: ["127.0.0.1:16686:16686"]
 
   prometheus:
-    image: prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.5.0
     # Exemplar storage links histograms to traces.
     command:
       - --config.file=/etc/prometheus/prometheus.yml
@@ -138,7 +138,7 @@ services:
     ports: ["127.0.0.1:9090:9090"]
 
   grafana:
-    image: grafana/grafana:12.2.0
+    image: docker.io/grafana/grafana:12.2.0
     cap_drop: [ALL]
     restart: unless-stopped
     environment:

@@ -95,6 +95,24 @@ smartHost:
   # other keys can hold the passwords of more smart hosts.
   existingSecret: ""
   passwordKey: password
+  # XOAUTH2 in place of the password: set tokenUrl and clientId, or tokenKey. The keys are those of existingSecret.
+  oauth:
+    tokenUrl: ""
+    clientId: ""
+    clientSecretKey: client-secret
+    # Empty: the client credentials grant.
+    refreshTokenKey: ""
+    # Empty: the provider's default.
+    scope: ""
+    # An access token that something else keeps current.
+    tokenKey: ""
+  # null: as Amazon SES, Microsoft 365, Gmail or SendGrid require, if `host` is theirs.
+  # Whether messages get Postino's DKIM signatures.
+  sign: null
+  # The most recipients in one transaction.
+  maxRecipients: null
+  # The provider's SPF domain, for the records that `postino domain dns` prints; "" for none.
+  spfInclude: null
 
 # SMTP without AUTH for applications in the cluster, at the ClusterIP Service NAME-relay. Their mail is signed.
 relay:
@@ -302,7 +320,7 @@ keda:
 # (config.ingress.rspamd.on_failure).
 rspamd:
   enabled: false
-  image: rspamd/rspamd:3.14.3
+  image: docker.io/rspamd/rspamd:4.1.5
   replicas: 2
   # Whether mail that users move into or out of Junk trains the Bayes classifier.
   training: true
@@ -326,7 +344,7 @@ rspamd:
   priorityClassName: ""
   networkPolicy: {extraIngress: [], extraEgress: []}
   valkey:
-    image: valkey/valkey:8.1.10-alpine
+    image: docker.io/valkey/valkey:8.1.10-alpine
     # Keep it at half of the memory limit: a snapshot can double the use.
     maxMemory: 512mb
     resources:
@@ -495,6 +513,8 @@ console:
 
 # One Gateway API TCPRoute for each port of the enabled services, which can then be of type ClusterIP. Name the Gateway's
 # listeners after the ports: smtp, submission, submissions, imap, imaps, pop3, pop3s, managesieve, account, web.
+# The routes are v1 where the cluster serves that, else v1alpha2. To render v1 without a cluster, pass helm
+# --api-versions gateway.networking.k8s.io/v1/TCPRoute.
 gateway:
   enabled: false
   name: ""
@@ -538,7 +558,7 @@ telemetry:
 # A Jaeger that keeps traces in memory, for trials.
 jaeger:
   enabled: false
-  image: jaegertracing/jaeger:2.11.0
+  image: docker.io/jaegertracing/jaeger:2.11.0
   maxTraces: 50000
   resources:
     requests: {cpu: 100m, memory: 256Mi}

@@ -252,6 +252,58 @@ class Render(unittest.TestCase):
             rules = chart.named(objects, "NetworkPolicy", "-queue")["spec"]["egress"]
             self.assertIn({"to": peers, "ports": [{"protocol": "TCP", "port": port}]}, rules)
 
+    def test_a_smart_host_gets_its_options_and_reaches_its_token_endpoint(self):
+        login = {"host": "smtp.example.net", "username": "u", "existingSecret": "relay"}
+        client = {"tokenUrl": "https://login.example.net/token", "clientId": "c"}
+        folder = "/etc/postino/smart-host"
+        for values, expected in (
+            ({"oauth": {"tokenKey": "t"}}, {"oauth": {"token_file": f"{folder}/t"}}),
+            ({"oauth": client | {"refreshTokenKey": "r", "scope": "s"}, "sign": False, "maxRecipients": 50, "spfInclude": ""},
+             {"sign": False, "max_recipients": 50, "spf_include": "", "oauth": {
+                 "token_url": client["tokenUrl"], "client_id": "c", "client_secret_file": f"{folder}/client-secret",
+                 "refresh_token_file": f"{folder}/r", "scope": "s"}}),
+        ):
+            objects = chart.rendered({"smartHost": login | values})
+            host = tomllib.loads(chart.settings(objects, "queue"))["outbound"]["smart_hosts"]["default"]
+            self.assertEqual(host, {"host": "smtp.example.net", "port": 587, "username": "u"} | expected)
+            rules = chart.named(objects, "NetworkPolicy", "-queue")["spec"]["egress"]
+            ports = {port["port"] for rule in rules for port in rule["ports"]}
+            self.assertEqual(443 in ports, "tokenUrl" in values["oauth"])
+            if binary.PATH:
+                with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
+                    file.write(chart.settings(objects, "queue"))
+                    file.flush()
+                    binary.run("config", "check", "--config", file.name)
+        for values in (login | {"oauth": {"clientId": "c"}}, login | {"oauth": client | {"tokenKey": "t"}},
+                       {"host": "smtp.example.net", "oauth": client}):
+            with self.assertRaisesRegex(chart.Refused, "smartHost.oauth needs"):
+                chart.rendered({"smartHost": values})
+
+    def test_tcp_routes_have_the_version_that_the_cluster_serves(self):
+        group = "gateway.networking.k8s.io"
+        values = {"gateway": {"enabled": True, "name": "edge"}}
+
+        def versions(*served):
+            served = ["apiregistration.k8s.io/v1", "cert-manager.io/v1", *(f"{group}/{one}" for one in served)]
+            objects = chart.rendered(values, *(f"--api-versions={one}" for one in served))
+            return {one["apiVersion"] for one in objects if one["kind"] == "TCPRoute"}
+
+        self.assertEqual(versions("v1", "v1/TCPRoute"), {f"{group}/v1"})
+        self.assertEqual(versions("v1", "v1/TCPRoute", "v1alpha2", "v1alpha2/TCPRoute"), {f"{group}/v1"})
+        self.assertEqual(versions("v1", "v1alpha2", "v1alpha2/TCPRoute"), {f"{group}/v1alpha2"})
+        with self.assertRaisesRegex(chart.Refused, "with TCPRoutes"):
+            versions("v1")
+
+    def test_other_people_s_images_name_their_registry_and_are_set_up_safely(self):
+        objects = chart.rendered({"rspamd": {"enabled": True}, "jaeger": {"enabled": True}})
+        containers = {one["name"]: one for _, pod in chart.pods(objects) for one in pod["containers"]}
+        for container in containers.values():
+            self.assertRegex(container["image"], r"^(localhost|[-\w]+(\.[-\w]+)+)/")
+        self.assertEqual(list(containers["jaeger"]["readinessProbe"]), ["tcpSocket"])
+        overrides = chart.named(objects, "ConfigMap", "-rspamd-override")["data"]
+        for worker in ("normal", "controller"):
+            self.assertIn("allow_file_and_shm_inputs = false;", overrides[f"worker-{worker}.inc"])
+
     def test_smart_hosts_and_filters_are_configured_and_reached(self):
         milters = [{"address": "inet:10.0.0.7:8891", "on_failure": "accept"}, {"address": "unix:/run/milter"}]
         outbound = {"tls_policy": {"*": "encrypt", ".bank.example": "verify"},

@@ -66,7 +66,7 @@ def images(podman, scratch, wanted):
     folder = f"{scratch}/prometheus"
     write(f"{folder}/Containerfile", PROMETHEUS.format(postino=postino))
     shutil.copy(os.path.join(os.path.dirname(os.environ["PROMTOOL"]), "prometheus"), folder)
-    podman.run("build", "--tag", f"docker.io/{prometheus}", folder)
+    podman.run("build", "--tag", prometheus, folder)
 
 
 def send(port, subject):

@@ -35,7 +35,7 @@ class Images:
         run("buildah", "tag", tag, images["store"], env=self.environment)
         self.save(tag)
         self.save(images["store"])
-        self.build_jaeger(f"docker.io/{images['jaeger']}")
+        self.build_jaeger(images["jaeger"])
         engine.layer(f"{self.scratch}/layer", tag)
         self.build_from(f"{self.scratch}/layer", successor)
         write(f"{self.scratch}/pause.c", PAUSE)

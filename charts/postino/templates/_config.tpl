@@ -32,6 +32,23 @@ of the binary takes: whole numbers are written as such here.
 {{- $tables -}}
 {{- end -}}
 
+{{/* The values smartHost.oauth as settings, in JSON; empty without OAuth. */}}
+{{- define "postino.smartHost.oauth" -}}
+{{- if or (ne (empty .tokenUrl) (empty .clientId)) (and .tokenKey .tokenUrl) -}}
+{{- fail "smartHost.oauth needs either tokenUrl and clientId, or tokenKey" -}}
+{{- end -}}
+{{- $file := "/etc/postino/smart-host/%s" -}}
+{{- $oauth := dict -}}
+{{- if .tokenKey -}}
+{{- $oauth = dict "token_file" (printf $file .tokenKey) -}}
+{{- else if .tokenUrl -}}
+{{- $oauth = dict "token_url" .tokenUrl "client_id" .clientId "client_secret_file" (printf $file (.clientSecretKey | default "client-secret")) -}}
+{{- with .scope }}{{- $oauth = set $oauth "scope" . }}{{- end -}}
+{{- with .refreshTokenKey }}{{- $oauth = set $oauth "refresh_token_file" (printf $file .) }}{{- end -}}
+{{- end -}}
+{{- toJson $oauth -}}
+{{- end -}}
+
 {{/* config.outbound with the values `smartHost` and `outboundCa`, as JSON. */}}
 {{- define "postino.outbound" -}}
 {{- $outbound := deepCopy (.Values.config.outbound | default dict) -}}
@@ -39,8 +56,15 @@ of the binary takes: whole numbers are written as such here.
 {{- if ne (empty .username) (empty .existingSecret) }}{{- fail "smartHost.username and smartHost.existingSecret must be set together" }}{{- end -}}
 {{- if .host -}}
 {{- $host := dict "host" .host "port" (int .port) -}}
-{{- if .username -}}
+{{- $oauth := include "postino.smartHost.oauth" (.oauth | default dict) | fromJson -}}
+{{- if and $oauth (not .username) }}{{- fail "smartHost.oauth needs smartHost.username and smartHost.existingSecret" }}{{- end -}}
+{{- if $oauth -}}
+{{- $host = merge $host (dict "username" .username "oauth" $oauth) -}}
+{{- else if .username -}}
 {{- $host = merge $host (dict "username" .username "password_file" (printf "/etc/postino/smart-host/%s" .passwordKey)) -}}
+{{- end -}}
+{{- range $key, $value := dict "sign" .sign "max_recipients" .maxRecipients "spf_include" .spfInclude -}}
+{{- if not (kindIs "invalid" $value) }}{{- $host = set $host $key $value }}{{- end -}}
 {{- end -}}
 {{- $outbound = merge $outbound (dict "smart_hosts" (dict "default" $host)) -}}
 {{- end -}}

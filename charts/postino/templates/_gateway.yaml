@@ -5,7 +5,7 @@
 {{- $tier := include "postino.serviceTier" $name }}
 {{- range $port, $number := $service.ports }}
 ---
-apiVersion: gateway.networking.k8s.io/v1alpha2
+apiVersion: {{ include "postino.tcpRouteVersion" $ }}
 kind: TCPRoute
 metadata:
   {{- include "postino.metadata" (list $ (printf "%s-%s" $full $port) $tier) | nindent 2 }}

@@ -77,7 +77,7 @@ that is missing, Helm renders without one, and knows the built-in kinds only.
       (list "cert-manager.io/v1" .Values.tls.certManager.enabled (printf "tls.certManager. Install %s, or use tls.existingSecret" $manager))
       (list "keda.sh/v1alpha1" .Values.keda.enabled "keda.enabled. Install KEDA (https://keda.sh/docs/latest/deploy/), or use HorizontalPodAutoscalers:\n  helm … --set keda.enabled=false")
       (list "monitoring.coreos.com/v1" (or .Values.podMonitor.enabled .Values.prometheusRule.enabled) "podMonitor and prometheusRule. Install the Prometheus operator (https://prometheus-operator.dev), or disable them")
-      (list "gateway.networking.k8s.io/v1alpha2" .Values.gateway.enabled "gateway.enabled. Install the experimental channel of the Gateway API (https://gateway-api.sigs.k8s.io), which has TCPRoutes") -}}
+      (list (include "postino.tcpRouteVersion" .) .Values.gateway.enabled "gateway.enabled. Install the Gateway API (https://gateway-api.sigs.k8s.io) with TCPRoutes: 1.6 or later, or the experimental channel") -}}
 {{- range $need := ternary $needs list ($served.Has "apiregistration.k8s.io/v1") -}}
 {{- if and (index $need 1) (not ($served.Has (index $need 0))) -}}
 {{- fail (printf "\n\nThis cluster does not serve %s, which is needed for %s" (index $need 0) (index $need 2)) -}}

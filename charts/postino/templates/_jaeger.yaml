@@ -35,8 +35,9 @@ spec:
           ports:
             - {name: otlp, containerPort: 4317}
             - {name: ui, containerPort: 16686}
+          # Jaeger would trace each HTTP probe, and those traces would evict the mail's.
           readinessProbe:
-            httpGet: {path: /, port: ui}
+            tcpSocket: {port: ui}
           {{- with .Values.jaeger.resources }}
           resources:
             {{- toYaml . | nindent 12 }}

@@ -110,3 +110,8 @@ labels:
 http://{{ include "postino.fullname" . }}-jaeger.{{ include "postino.domain" . }}:4317
 {{- end -}}
 {{- end -}}
+
+{{/* Gateway API 1.6 serves TCPRoute as v1. Earlier releases serve v1 too, but TCPRoute only as v1alpha2. */}}
+{{- define "postino.tcpRouteVersion" -}}
+gateway.networking.k8s.io/{{ ternary "v1" "v1alpha2" (.Capabilities.APIVersions.Has "gateway.networking.k8s.io/v1/TCPRoute") }}
+{{- end -}}

@@ -157,7 +157,7 @@ spec:
 {{- if and (eq $role "access") (include "postino.web.mail" $) (dig "web_egress" "enabled" true $.Values.config) }}
 {{- $out = append $out (dict "to" $internet "ports" (list (dict "protocol" "TCP" "port" 443))) }}
 {{- end }}
-{{- /* The Internet. Routing fetches MTA-STS policies and verifies recipients; the queue reaches other servers, routes and smart hosts. */ -}}
+{{- /* The Internet. Routing fetches MTA-STS policies and verifies recipients; the queue reaches other servers, routes, smart hosts and their token endpoints. */ -}}
 {{- $outbound := include "postino.outbound" $ | fromJson }}
 {{- $numbers := list }}
 {{- $hops := list }}
@@ -174,6 +174,10 @@ spec:
 {{- end }}
 {{- range $host := ternary (dig "smart_hosts" dict $outbound) dict (eq $role "queue") }}
 {{- $hops = append $hops (printf "[%s]:%d" (trimAll "[]" $host.host) (int ($host.port | default (ternary 465 587 (eq ($host.tls | default "") "implicit"))))) }}
+{{- with dig "oauth" "token_url" "" $host }}
+{{- $url := urlParse . }}
+{{- $hops = append $hops (ternary $url.host (printf "%s:443" $url.host) (regexMatch ":[0-9]+$" $url.host)) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if or $numbers (eq $role "queue") }}

@@ -68,10 +68,13 @@ options.inc: |
   {{- end }}
 worker-normal.inc: |
   bind_socket = "*:11333";
+  # Otherwise a client can name a file of this pod to be scanned.
+  allow_file_and_shm_inputs = false;
   # A message streams in as slowly as its client sends it. Ingress enforces ingress.letter_timeout.
   timeout = 1d;
 worker-controller.inc: |
   bind_socket = "*:11334";
+  allow_file_and_shm_inputs = false;
   # Loopback needs the password too: a mesh's sidecar connects from there.
   secure_ip = [];
   password = "{= env.PASSWORD|replace('\n', '')|pbkdf =}";

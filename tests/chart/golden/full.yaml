@@ -2306,10 +2306,13 @@ data:
     max_message = 1gb;
   worker-normal.inc: |
     bind_socket = "*:11333";
+    # Otherwise a client can name a file of this pod to be scanned.
+    allow_file_and_shm_inputs = false;
     # A message streams in as slowly as its client sends it. Ingress enforces ingress.letter_timeout.
     timeout = 1d;
   worker-controller.inc: |
     bind_socket = "*:11334";
+    allow_file_and_shm_inputs = false;
     # Loopback needs the password too: a mesh's sidecar connects from there.
     secure_ip = [];
     password = "{= env.PASSWORD|replace('\n', '')|pbkdf =}";
@@ -3492,7 +3495,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: jaeger
-          image: "jaegertracing/jaeger:2.11.0"
+          image: "docker.io/jaegertracing/jaeger:2.11.0"
           args: [--config, /etc/jaeger/jaeger.yaml]
           securityContext:
             allowPrivilegeEscalation: false
@@ -3502,8 +3505,9 @@ spec:
           ports:
             - {name: otlp, containerPort: 4317}
             - {name: ui, containerPort: 16686}
+          # Jaeger would trace each HTTP probe, and those traces would evict the mail's.
           readinessProbe:
-            httpGet: {path: /, port: ui}
+            tcpSocket: {port: ui}
           resources:
             limits:
               memory: 1Gi
@@ -3554,7 +3558,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: 2bfd1fa35b2ebe2fc11c8d0853fb57faa7c2cbbb1cec7198cc87be26b8c36406
+        checksum/config: 13a33b6c76583d942ca980edb684f15973907808156ca12f364dfcace8cb9b0e
     spec:
       serviceAccountName: postman
       automountServiceAccountToken: false
@@ -3586,7 +3590,7 @@ spec:
                     app.kubernetes.io/component: rspamd
       containers:
         - name: rspamd
-          image: "rspamd/rspamd:3.14.3"
+          image: "docker.io/rspamd/rspamd:4.1.5"
           command: [rspamd, --no-fork]
           env:
             - name: RSPAMD_PASSWORD
@@ -3701,7 +3705,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: valkey
-          image: "valkey/valkey:8.1.10-alpine"
+          image: "docker.io/valkey/valkey:8.1.10-alpine"
           command: [valkey-server]
           # Snapshots, not an append-only file: a crash loses a minute of training and never leaves a damaged file.
           args: [--dir, /data, --save, "60 1", --requirepass, $(PASSWORD),
