@@ -48,10 +48,20 @@ impl Dns {
 
     /// A validating resolver at `address` that queries only `authority`, and caches nothing.
     pub async fn validating(address: SocketAddr, authority: &Self, anchor: &Path) -> Result<Self> {
+        Self::validating_with(address, authority, anchor, "cache-max-ttl: 0").await
+    }
+
+    /// The same with a cache, and with further lines of the `server` clause.
+    pub async fn validating_with(
+        address: SocketAddr,
+        authority: &Self,
+        anchor: &Path,
+        settings: &str,
+    ) -> Result<Self> {
         let directory = TempDir::with_prefix("postino-dns-")?;
         let text = format!(
             "{}  module-config: \"validator iterator\"\n  trust-anchor-file: \"{}\"\n  \
-             do-not-query-localhost: no\n  cache-max-ttl: 0\n  val-log-level: 2\n  \
+             do-not-query-localhost: no\n  {settings}\n  val-log-level: 2\n  \
              local-zone: \"test.\" nodefault\n\
              forward-zone:\n  name: \".\"\n  forward-addr: 127.0.0.1@{}\n",
             server(directory.path(), address),

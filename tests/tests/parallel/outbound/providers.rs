@@ -182,8 +182,11 @@ async fn ses_gets_no_signature_and_at_most_50_recipients() -> Result<()> {
         .set("outbound.smart_hosts", hosts)
         .start()
         .await?;
-    let generate = ["domain", "dkim", "generate", "example.org"];
-    postino.done(&generate).await?;
+    let has_key = async || {
+        let keys = postino.done(&["domain", "dkim", "list", "example.org"]);
+        keys.await.ok()?.find("active")
+    };
+    until("the demo domain has its key", seconds(60), has_key).await?;
     let to = (0..60).map(|number| format!("r{number}@ses.test"));
     let to: Vec<_> = to
         .chain((0..3).map(|n| format!("r{n}@other.test")))

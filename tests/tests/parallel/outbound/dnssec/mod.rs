@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use anyhow::{Context, Result};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use hickory_resolver::proto::op::{Message, Query, ResponseCode};
+use hickory_resolver::proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use postino_proto::routing::v1::find_route_response::Result as Found;
 use postino_proto::routing::v1::outbound_client::OutboundClient;
@@ -15,9 +15,10 @@ use postino_proto::routing::v1::{FindRouteRequest, TlsLevel};
 use postino_tests::Postino;
 use postino_tests::dns::Dns;
 use postino_tests::port::Port;
+use postino_tests::wait::{seconds, until};
 use postino_tests::zones::Zones;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use tokio::net::UdpSocket;
+use tokio::time::timeout;
 
 const SEED: u64 = 4035;
 
@@ -40,7 +41,9 @@ async fn routes_are_secure_unsigned_or_bogus_as_unbound_says() -> Result<()> {
     let domains = tree::generate(&mut zones, &mut fastrand::Rng::with_seed(seed)).await?;
     let (knot, anchor) = zones.serve().await?;
     let port = Port::reserve_with_udp()?;
-    let unbound = Dns::validating(port.address(), &knot, &anchor).await?;
+    // No answer may depend on earlier ones.
+    let settings = "aggressive-nsec: no\nharden-below-nxdomain: no";
+    let unbound = Dns::validating_with(port.address(), &knot, &anchor, settings).await?;
     let expected = stream::iter(&domains).map(|domain| expected(unbound.address(), domain));
     let expected: Vec<Verdict> = expected.buffered(4).try_collect().await?;
     let of = |name: &str| Some(expected[domains.iter().position(|it| it == name)?]);
@@ -54,7 +57,8 @@ async fn routes_are_secure_unsigned_or_bogus_as_unbound_says() -> Result<()> {
         assert!(count >= 30, "only {count} are {verdict:?}");
     }
 
-    // Knot passes bogus records on. unbound sends whole alias chains, as a site's resolver does.
+    // Knot passes bogus records on. unbound sends whole alias chains, as a site's resolver does; of
+    // damaged zones, routing would see only its SERVFAIL.
     let mut differences = Vec::new();
     for (server, dns) in [("Knot", &knot), ("unbound", &unbound)] {
         let postino = Postino::builder()
@@ -65,9 +69,11 @@ async fn routes_are_secure_unsigned_or_bogus_as_unbound_says() -> Result<()> {
             .set("routing.lookup_timeout", "60s")
             .start()
             .await?;
-        let routes = stream::iter(&domains).map(|domain| route(&postino, domain));
+        let mut cases: Vec<_> = domains.iter().zip(&expected).collect();
+        cases.retain(|(domain, _)| server == "Knot" || !domain.ends_with(".broken.test."));
+        let routes = stream::iter(&cases).map(|(domain, _)| route(&postino, domain));
         let routes: Vec<_> = routes.buffered(4).try_collect().await?;
-        for ((domain, expected), (ours, why)) in domains.iter().zip(&expected).zip(routes) {
+        for ((domain, expected), (ours, why)) in cases.into_iter().zip(routes) {
             // unbound also fails if an alias leads from unsigned data to a failure. Routing stops
             // validating at the first unsigned step.
             let is_signed = domain.ends_with(".broken.test.") && !domain.contains("opt-out");
@@ -114,9 +120,20 @@ async fn expected(unbound: SocketAddr, domain: &str) -> Result<Verdict> {
     let Some(address) = ask(unbound, host, RecordType::A).await? else {
         return Ok(Verdict::Failed);
     };
-    let Some(canonical) = owner(&address, RecordType::A) else {
-        return Ok(Verdict::NoHost);
+    let has_address = owner(&address, RecordType::A).is_some();
+    let unless_missing = |verdict| {
+        Ok(if has_address {
+            verdict
+        } else {
+            Verdict::NoHost
+        })
     };
+    let mut aliases = address.answers.iter().rev();
+    let canonical = aliases.find_map(|record| match &record.data {
+        RData::CNAME(alias) => Some(&alias.0),
+        _ => None,
+    });
+    let canonical = canonical.unwrap_or(host);
     let alias = ask(unbound, host, RecordType::CNAME).await?;
     let alias = alias.filter(|alias| owner(alias, RecordType::CNAME).is_some());
     let bases = match (mx.authentic_data, address.authentic_data) {
@@ -129,12 +146,12 @@ async fn expected(unbound: SocketAddr, domain: &str) -> Result<Verdict> {
         match ask(unbound, &name, RecordType::TLSA).await? {
             None => return Ok(Verdict::Failed),
             Some(tlsa) if tlsa.authentic_data && owner(&tlsa, RecordType::TLSA).is_some() => {
-                return Ok(Verdict::Dane);
+                return unless_missing(Verdict::Dane);
             }
             Some(_) => {}
         }
     }
-    Ok(Verdict::Opportunistic)
+    unless_missing(Verdict::Opportunistic)
 }
 
 fn owner(response: &Message, kind: RecordType) -> Option<&Name> {
@@ -148,13 +165,20 @@ async fn ask(server: SocketAddr, name: &Name, kind: RecordType) -> Result<Option
     query.add_query(Query::query(name.clone(), kind));
     query.metadata.recursion_desired = true;
     query.metadata.authentic_data = true;
+    let mut edns = Edns::new();
+    edns.set_max_payload(4096);
+    query.set_edns(edns);
     let query = query.to_vec()?;
-    let length = u16::try_from(query.len())?.to_be_bytes();
-    let mut stream = TcpStream::connect(server).await?;
-    stream.write_all(&[&length[..], &query].concat()).await?;
-    let mut response = vec![0; stream.read_u16().await?.into()];
-    stream.read_exact(&mut response).await?;
-    let response = Message::from_vec(&response)?;
+    let socket = UdpSocket::bind("127.0.0.1:0").await?;
+    let exchange = async || {
+        let mut response = [0; 4096];
+        socket.send_to(&query, server).await.ok()?;
+        let length = timeout(seconds(5), socket.recv(&mut response)).await;
+        Message::from_vec(&response[..length.ok()?.ok()?]).ok()
+    };
+    let what = format!("unbound answers {name} {kind}");
+    let response = until(&what, seconds(60), exchange).await?;
+    anyhow::ensure!(!response.truncation, "{name} {kind} is truncated");
     let is_answer =
         [ResponseCode::NoError, ResponseCode::NXDomain].contains(&response.response_code);
     Ok(is_answer.then_some(response))

@@ -141,6 +141,11 @@ impl Zone {
         let (apex, target) = (self.apex, &targets[rng.usize(..targets.len())]);
         let address = "A 127.0.0.1".to_owned();
         let kind = rng.u8(..17);
+        // unbound also validates the denial of DS at each name between a zone and its child. The chain
+        // of trust does not need those, and routing does not ask for them.
+        if kind > 12 && (apex.ends_with(".broken.test.") || apex == "costly.test.") {
+            name = format!("child{number}.{apex}");
+        }
         // The records at the name, and one record below it.
         let (data, more) = match kind {
             0 | 1 => (format!("MX 1 mx.{apex}"), None),
