@@ -50,8 +50,8 @@ fn nsec3(names: &[(&str, &[RecordType])], opt_out: bool) -> Vec<Record> {
     let links = hashed.iter().zip(hashed.iter().cycle().skip(1));
     let records = links.flat_map(|((owner, types), (next, _))| {
         let owner = format!("{}.z.test", BASE32_DNSSEC.encode(owner));
-        let nsec3 = NSEC3::new(sha1, opt_out, 0, vec![], next.clone(), types.to_vec());
-        let data = RData::DNSSEC(DNSSECRData::NSEC3(nsec3));
+        let nsec3 = NSEC3::try_new(sha1, opt_out, 0, vec![], next.clone(), types.to_vec());
+        let data = RData::DNSSEC(DNSSECRData::NSEC3(nsec3.unwrap()));
         signed("z.test", &owner, &owner, data)
     });
     records.collect()
