@@ -148,6 +148,18 @@ spec:
             app.kubernetes.io/component: rspamd
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+    - ports:
+      - port: 443
+        protocol: TCP
+      to:
+      - ipBlock:
+          cidr: 0.0.0.0/0
+          except:
+          - 10.0.0.0/8
+      - ipBlock:
+          cidr: ::/0
+          except:
+          - fd00::/8
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
