@@ -36,7 +36,8 @@ APPENDS = (
 )
 SIEVE_REQUIRE = b"""require ["fileinto", "envelope", "encoded-character", "body", "variables", "relational", "copy",
 "comparator-i;ascii-numeric", "comparator-i;unicode-casemap", "subaddress", "imap4flags", "mailbox", "special-use",
-"date", "index", "regex", "duplicate", "include", "reject", "ereject", "spamtestplus", "vacation-seconds"];
+"date", "index", "regex", "duplicate", "include", "reject", "ereject", "spamtestplus", "vacation-seconds",
+"editheader", "enotify", "environment", "extracttext", "foreverypart", "ihave", "imapflags", "mime"];
 """
 SIEVE_RULES = (
     b'# rule:[a]\nif header :matches "subject" "*[?*] *" { fileinto :create :copy "${2}${hex:41}"; } else { stop; }',
@@ -47,6 +48,14 @@ SIEVE_RULES = (
     b'if allof (not duplicate :seconds 1K, spamtest :percent :count "eq" "0", size :over 1) { /* c */ return; }',
     b'if header :comparator "i;unicode-casemap" :matches "subject" "?*" { vacation :subject "${2}" "${0}"; }',
     b'vacation :days 1 :from "B <b@example.org>" :mime text:\nContent-Type: text/plain\n\n..\n.\n;',
+    b'foreverypart :name "a" { foreverypart { extracttext :first 9 :upper "t"; addheader "X" "${t}"; break; } }',
+    b'if header :mime :anychild :param ["name", "charset"] :matches "content-type" "*" { fileinto "${0}"; }',
+    b'foreverypart { if anyof (exists :mime "to", header :mime :subtype "content-type" "html") { break; } }',
+    b'deleteheader :index 1 :last :matches "subject" "*"; addheader :last "Subject" "\xc3\xa9 ${0}"; keep; mark;',
+    b'deleteheader "to"; redirect :copy "(a) b@example.org (c)"; deleteheader "received"; addheader "A" "b";',
+    b'set :encodeurl "s" "a b"; notify :importance "1" :from "B <b@c.d>" "mailto:a@b.c?cc=d@e.f&x-a=${s}&body=%0A";',
+    b'if allof (valid_notify_method "mailto:", notify_method_capability "mailto:" "online" "maybe") { unmark; }',
+    b'if ihave "x" { y; } elsif environment :matches "domain" "*" { error "${0}"; }',
 )
 
 

@@ -2,8 +2,9 @@
 #![no_main]
 
 use postino_fuzz::{Input, has_bare_lf};
+use postino_message::fields;
 use postino_sieve::{
-    Account, Effect, Environment, Limits, Location, Message, Reply, Script, Source, run,
+    Account, Effect, Environment, Limits, Location, Message, Reply, Script, Source, evaluate,
 };
 use postino_types::EmailAddress;
 
@@ -39,18 +40,50 @@ libfuzzer_sys::fuzz_target!(|raw: &[u8]| {
         script: &account.0,
     }];
     let message = Message::new(mail, "alice@example.org", "bob@example.org");
-    let outcome = run(&scripts, &message, &Environment::new(0, &account), &limits);
+    let evaluation = evaluate(&scripts, &message, &Environment::new(0, &account), &limits);
+    let outcome = &evaluation.outcome;
+    assert_eq!(evaluation.headers.len(), outcome.actions.len());
     assert!(!outcome.actions.is_empty());
     if let Some(error) = &outcome.error {
         assert!(!error.cause.contains(char::is_control));
         assert_eq!(outcome.actions.len(), 1);
         assert_eq!(outcome.actions[0].effect, Effect::Keep { flags: vec![] });
+        assert!(evaluation.headers[0].is_none() && evaluation.notifications.is_empty());
+    }
+    for header in evaluation.headers.iter().flatten() {
+        // A first line that starts with a space joins a field that is added above it.
+        if !mail.starts_with(b" ") && !mail.starts_with(b"\t") {
+            for name in ["Received", "Auto-Submitted", "Content-Type"] {
+                let count = |block| fields(block).filter(|field| field.is(name)).count();
+                assert!(count(header) >= count(mail));
+            }
+        }
+        assert!(has_bare_lf(mail) || !has_bare_lf(header));
+    }
+    let address: EmailAddress = "bob@example.org".parse().expect("a valid address");
+    for notification in &evaluation.notifications {
+        let text = notification.compose(&address, 0, "1");
+        assert!(!has_bare_lf(&text));
+        assert!(
+            text.split(|byte| *byte == b'\n')
+                .all(|line| line.len() < 1000)
+        );
+        for (name, expected) in [
+            ("Auto-Submitted", 1),
+            ("From", 1),
+            ("Subject", 1),
+            ("Bcc", 0),
+        ] {
+            assert_eq!(
+                fields(&text).filter(|field| field.is(name)).count(),
+                expected
+            );
+        }
     }
     for action in &outcome.actions {
         let Effect::Vacation(vacation) = &action.effect else {
             continue;
         };
-        let address: EmailAddress = "bob@example.org".parse().expect("a valid address");
         let reply = vacation.compose(&Reply {
             from: &address,
             to: &address,
@@ -62,7 +95,7 @@ libfuzzer_sys::fuzz_target!(|raw: &[u8]| {
         assert!(!has_bare_lf(&reply));
         let names = "Date Message-ID From To Subject In-Reply-To References Auto-Submitted \
             X-Auto-Response-Suppress MIME-Version";
-        assert!(postino_message::fields(&reply).all(|field| {
+        assert!(fields(&reply).all(|field| {
             field.name.to_ascii_lowercase().starts_with(b"content-")
                 || names.split(' ').any(|name| field.is(name))
         }));

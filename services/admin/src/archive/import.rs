@@ -173,7 +173,12 @@ impl Import<'_> {
                     reason,
                     is_mail: true,
                 }),
-                (true, Some(text)) => self.summary.warn(path, text),
+                (true, Some(text)) => {
+                    self.summary.warn(path, text);
+                    if report.outcome != copy::Outcome::Kept {
+                        self.summary.scripts.push(report.name);
+                    }
+                }
                 (_, None) => self.summary.scripts.push(report.name),
             }
         }

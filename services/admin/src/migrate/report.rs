@@ -196,6 +196,9 @@ fn details(report: &Report) {
                 Outcome::Copied => Some(format!("script: {address}: {name}")),
                 Outcome::Known => None,
             });
+            if matches!(script.outcome, Outcome::Copied | Outcome::Known) && !cause.is_empty() {
+                lines.push(format!("warning: {address}: Sieve script {cause}"));
+            }
         }
         lines.extend(account.error.iter().map(|why| match account.paused {
             true => format!("paused: {address}: {why}; {RESUME}"),

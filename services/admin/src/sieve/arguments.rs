@@ -20,10 +20,10 @@ pub enum SieveAction {
         /// The script; "-" reads standard input.
         file: PathBuf,
         /// The script's name [default: the file name without .sieve].
-        #[arg(long, conflicts_with = "domain")]
+        #[arg(long, conflicts_with_all = ["domain", "global"])]
         name: Option<String>,
         /// Also make it the account's active script.
-        #[arg(long, conflicts_with = "domain")]
+        #[arg(long, conflicts_with_all = ["domain", "global"])]
         activate: bool,
     },
     /// Print a script.
@@ -38,7 +38,7 @@ pub enum SieveAction {
         /// The account.
         #[arg(required_unless_present = "domain", conflicts_with = "domain")]
         address: Option<String>,
-        /// A domain, instead of an account.
+        /// A domain, instead of an account. The list also has the global scripts.
         #[arg(long)]
         domain: Option<Domain>,
     },
@@ -51,7 +51,7 @@ pub enum SieveAction {
         #[command(flatten)]
         owner: OwnerArgs,
         /// The script's name.
-        #[arg(required_unless_present = "domain")]
+        #[arg(required_unless_present_any = ["domain", "global"])]
         name: Option<String>,
     },
     /// Show what scripts would do to a message. Changes and sends nothing. Exits with 1 if a script fails.
@@ -64,7 +64,7 @@ pub enum SieveAction {
     },
 }
 
-/// An account, or a stage of a domain.
+/// An account, a stage of a domain, or a global script.
 #[derive(Debug, Args)]
 pub struct OwnerArgs {
     /// The account.
@@ -79,15 +79,22 @@ pub struct OwnerArgs {
     /// The domain's script that runs after each account's script.
     #[arg(long)]
     after: bool,
+    /// The script that every account gets with: include :global "NAME";
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["address", "domain", "before", "after"])]
+    global: Option<String>,
 }
 
 pub(super) enum Owner {
     Account(String),
     Domain(String, ScriptStage),
+    Global(String),
 }
 
 impl OwnerArgs {
     pub(super) fn owner(self) -> Result<Owner, AdminError> {
+        if let Some(name) = self.global {
+            return Ok(Owner::Global(name));
+        }
         let stage = match (self.before, self.after) {
             (true, _) => Some(ScriptStage::Before),
             (_, true) => Some(ScriptStage::After),
@@ -97,7 +104,8 @@ impl OwnerArgs {
             (Some(address), None, None) => Ok(Owner::Account(address)),
             (None, Some(domain), Some(stage)) => Ok(Owner::Domain(domain.to_string(), stage)),
             _ => Err(AdminError::Input(
-                "name an account's ADDRESS, or --domain with --before or --after".into(),
+                "name an account's ADDRESS, or --domain with --before or --after, or --global"
+                    .into(),
             )),
         }
     }

@@ -138,6 +138,8 @@ pub(crate) async fn copy(
             report.refuse(format!("{name}: {}", cause(&refusal)));
             continue;
         }
+        let warning = account.missing_globals(source).await?;
+        report.cause = warning.map(|warning| format!("{name}: {warning}"));
         baseline.hashes.insert(name, theirs);
     }
     let mut followed = reports.iter().any(|report| report.activated);

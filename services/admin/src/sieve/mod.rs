@@ -1,8 +1,9 @@
-//! `postino sieve`: the scripts of accounts and domains.
+//! `postino sieve`: the scripts of accounts and domains, and the global ones.
 
 mod arguments;
 pub(crate) mod copy;
 pub(crate) mod files;
+mod global;
 mod remote;
 mod simulate;
 
@@ -48,13 +49,18 @@ pub async fn run(action: SieveAction, target: Target) -> Result<(), AdminError> 
                     "the file is empty; postino sieve remove removes a script",
                 ));
             }
+            let command = command()?;
+            if let Some(warning) = global::missing(&command.admin, &source).await? {
+                output::aside(&format_args!("warning: {warning}"));
+            }
             match owner {
-                Owner::Domain(domain, stage) => command()?.set(domain, stage, source).await,
+                Owner::Global(name) => command.set_global(name, source).await,
+                Owner::Domain(domain, stage) => command.set(domain, stage, source).await,
                 Owner::Account(address) => {
                     let name = name.map_or_else(|| files::name_of(&file), Ok)?;
                     let mut changes = vec![remote::put(&name, source)];
                     changes.extend(activate.then(|| remote::activate(Some(&name))));
-                    command()?
+                    command
                         .change(&address, changes, &format!("stored {name:?}"))
                         .await
                 }
@@ -78,6 +84,7 @@ pub async fn run(action: SieveAction, target: Target) -> Result<(), AdminError> 
                 .await
         }
         SieveAction::Remove { owner, name } => match owner.owner()? {
+            Owner::Global(name) => command()?.set_global(name, Vec::new()).await,
             Owner::Domain(domain, stage) => command()?.set(domain, stage, Vec::new()).await,
             Owner::Account(address) => {
                 let name = name.unwrap_or_default();
@@ -151,6 +158,10 @@ impl Command {
 
     async fn get(&self, owner: Owner, name: Option<String>) -> Result<(), AdminError> {
         let (name, source) = match owner {
+            Owner::Global(name) => {
+                let source = global::source(&self.admin, &name).await?;
+                (name, source)
+            }
             Owner::Account(address) => {
                 let scripts = AccountScripts::new(&self.admin, &address);
                 let name = match name {
@@ -221,6 +232,10 @@ impl Command {
         ];
         let rows = sizes.into_iter().filter(|(_, size)| *size > 0);
         let rows = rows.map(|(name, size)| json!({ "name": name, "size": size, "active": true }));
+        let global = global::list(&self.admin).await?.into_iter();
+        let rows = rows.chain(global.map(|it| {
+            json!({ "name": format!("global/{}", it.name), "size": it.source.len(), "active": false })
+        }));
         output::rows(
             self.json,
             &["name", "size", "active"],

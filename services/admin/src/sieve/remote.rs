@@ -40,6 +40,14 @@ impl<'a> AccountScripts<'a> {
             .to_vec())
     }
 
+    /// See [`super::global::missing`].
+    pub(super) async fn missing_globals(
+        &self,
+        source: &[u8],
+    ) -> Result<Option<String>, AdminError> {
+        super::global::missing(self.admin, source).await
+    }
+
     /// Makes all changes, or none and returns the refusal.
     pub(super) async fn change(
         &self,

@@ -6,11 +6,12 @@ use std::path::Path;
 use postino_message::{AddressItem, addresses, fields};
 use postino_proto::store::v1::MailboxState;
 use postino_sieve::{
-    Account, Effect, Environment, Limits, Location, Message, Origin, Outcome, Script, Source,
+    Account, Effect, Environment, Evaluation, Limits, Location, Message, Notification, Origin,
+    Script, Source,
 };
 use serde::Serialize;
 
-use super::{AccountScripts, TestArgs, domain_scripts, files};
+use super::{AccountScripts, TestArgs, domain_scripts, files, global};
 use crate::archive::account::MailAccount;
 use crate::target::Target;
 use crate::{AdminError, output};
@@ -23,6 +24,7 @@ struct Setting {
     /// In the order in which they run, with their names.
     scripts: Vec<(String, Script)>,
     included: BTreeMap<String, Script>,
+    global: BTreeMap<String, Script>,
     /// `None` without an account.
     mailboxes: Option<Vec<MailboxState>>,
     address: Option<String>,
@@ -47,9 +49,11 @@ impl Account for Setting {
     }
 
     fn script(&self, location: Location, name: &str) -> Option<&Script> {
-        self.included
-            .get(name)
-            .filter(|_| location == Location::Personal)
+        match location {
+            // Without an account, a file beside the script stands for either kind.
+            Location::Global if self.address.is_some() => self.global.get(name),
+            _ => self.included.get(name),
+        }
     }
 }
 
@@ -89,6 +93,12 @@ impl Setting {
             setting
                 .notes
                 .push("the account's vacation response is enabled, and is not shown here".into());
+        }
+        for script in global::list(&admin).await? {
+            let compiled = files::compile(&script.name, &script.source);
+            setting
+                .global
+                .insert(script.name, compiled.map_err(AdminError::Input)?);
         }
         let mut tried = BTreeSet::new();
         while let Some(name) = setting.next_include(&mut tried) {
@@ -135,10 +145,10 @@ impl Setting {
             .scripts
             .iter()
             .map(|(_, script)| script)
-            .chain(self.included.values());
+            .chain(self.included.values())
+            .chain(self.global.values());
         let includes = scripts.flat_map(|script| &script.needs().includes);
-        let personal = includes.filter(|include| include.location == Location::Personal);
-        personal
+        includes
             .map(|include| include.name.clone())
             .find(|name| tried.insert(name.clone()))
     }
@@ -203,23 +213,52 @@ pub(super) async fn run(arguments: TestArgs, target: &Target) -> Result<(), Admi
         .map(|(name, script)| Source { name, script })
         .collect();
     let message = Message::new(&text, sender.trim_matches(['<', '>']), &recipient);
-    let outcome = postino_sieve::run(&sources, &message, &environment, &Limits::default());
+    let evaluation = postino_sieve::evaluate(&sources, &message, &environment, &Limits::default());
+    let mut rows = rows(&evaluation, &setting, &text);
+    let suppressed = Notification::check(&message, &environment).err();
+    rows.extend(evaluation.notifications.iter().map(|it| {
+        let note = suppressed.map(|why| format!("not sent: {why}"));
+        Row::new(it.to_string(), Some(it.origin()), note)
+    }));
+    let outcome = &evaluation.outcome;
     if outcome.error.is_some() {
         output::bad_news();
     }
     output::rows(
         target.json,
         &["action", "script", "line", "rule", "note"],
-        &rows(&outcome, &setting),
+        &rows,
     );
     for note in &setting.notes {
         output::aside(&format_args!("note: {note}"));
     }
-    outcome.error.map_or(Ok(()), |_| Err(AdminError::Shown))
+    outcome
+        .error
+        .as_ref()
+        .map_or(Ok(()), |_| Err(AdminError::Shown))
 }
 
-fn rows<'a>(outcome: &'a Outcome, setting: &Setting) -> Vec<Row<'a>> {
-    let mut rows = Vec::new();
+/// The fields that `new` has more and fewer than `old`, such as `added X-A: 1; deleted Subject: a`.
+fn header_changes(old: &[u8], new: &[u8]) -> String {
+    let mut counts: BTreeMap<String, i64> = BTreeMap::new();
+    for (header, step) in [(old, -1), (new, 1)] {
+        for field in fields(header) {
+            let line = format!(
+                "{}: {}",
+                String::from_utf8_lossy(field.name),
+                field.decoded()
+            );
+            *counts.entry(line).or_default() += step;
+        }
+    }
+    let changes = counts.iter().filter(|(_, count)| **count != 0);
+    let verb = |count: i64| if count > 0 { "added" } else { "deleted" };
+    let changes = changes.map(|(line, count)| format!("{} {line}", verb(*count)));
+    changes.collect::<Vec<_>>().join("; ")
+}
+
+fn rows<'a>(evaluation: &'a Evaluation, setting: &Setting, message: &[u8]) -> Vec<Row<'a>> {
+    let (outcome, mut rows) = (&evaluation.outcome, Vec::new());
     if let Some(error) = &outcome.error {
         rows.push(Row::new(
             "error".into(),
@@ -227,7 +266,7 @@ fn rows<'a>(outcome: &'a Outcome, setting: &Setting) -> Vec<Row<'a>> {
             Some(error.cause.clone()),
         ));
     }
-    for action in &outcome.actions {
+    for (action, header) in outcome.actions.iter().zip(&evaluation.headers) {
         let note = match &action.effect {
             Effect::FileInto(store) if setting.mailboxes.is_some() && !store.create => {
                 let special = store.special_use.as_deref();
@@ -238,10 +277,14 @@ fn rows<'a>(outcome: &'a Outcome, setting: &Setting) -> Vec<Row<'a>> {
             Effect::Vacation(_) => Some("unless this sender had the reply recently"),
             _ => action.origin.is_none().then_some("implicit"),
         };
+        let changes = header
+            .as_deref()
+            .map(|header| header_changes(message, header));
+        let notes = note.map(str::to_owned).into_iter().chain(changes);
         rows.push(Row::new(
             action.effect.to_string(),
             action.origin.as_ref(),
-            note.map(str::to_owned),
+            notes.reduce(|all, note| format!("{all}; {note}")),
         ));
     }
     if let Some((origin, why)) = &outcome.suppressed {

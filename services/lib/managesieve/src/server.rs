@@ -283,6 +283,10 @@ impl Server {
         let line = |name: &str, value: &str| format!("\"{name}\" {}\r\n", string(value));
         self.output += &line("IMPLEMENTATION", "Postino");
         self.output += &line("SIEVE", &self.settings.extensions.join(" "));
+        if self.settings.extensions.contains(&"enotify") {
+            // The one method that every implementation has (RFC 5435 section 3.2).
+            self.output += &line("NOTIFY", "mailto");
+        }
         self.output += &line("MAXREDIRECTS", &self.settings.max_redirects.to_string());
         self.output += &line("SASL", &self.mechanisms().join(" "));
         match &self.state {

@@ -1,6 +1,7 @@
 //! What a MIME header says of a part's content (RFC 2045, 2183, 3282, 2557, 1864).
 
 mod token;
+mod value;
 
 use std::collections::BTreeMap;
 
@@ -9,6 +10,7 @@ use crate::header::{Field, fields};
 use crate::scan::Kind;
 use token::Cursor;
 pub(crate) use token::skip_comments;
+pub use value::MimeValue;
 
 /// Parameters kept of one field; more are passed over.
 const MAX_PARAMETERS: usize = 100;

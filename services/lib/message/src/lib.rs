@@ -32,7 +32,7 @@ mod wire;
 pub use address::{AddressItem, Mailbox, addresses};
 pub use author::claims_domain_of;
 pub use compose::{MissingFields, date_field, message_id_field, missing_fields, return_path_field};
-pub use content::{ContentType, Disposition, Parameter, PartFields};
+pub use content::{ContentType, Disposition, MimeValue, Parameter, PartFields};
 pub use date::{DateTime, format_date, parse_date};
 pub use email::{Delivery, Email, Part, PartKind, Segment, deliver, keep};
 pub use envelope::EnvelopeFields;

@@ -16,7 +16,7 @@ pub struct Source<'a> {
 pub struct Message<'a> {
     /// The header block. Bytes after the empty line that ends it are ignored.
     pub header: &'a [u8],
-    /// The whole message, header included, for `body` tests. See
+    /// The whole message, header included, for tests of the body and its parts. See
     /// [`Outcome::needs_body`](crate::Outcome::needs_body).
     pub whole: Option<&'a [u8]>,
     /// Bytes of the whole message.
@@ -86,6 +86,13 @@ pub trait Account {
     /// Whether an earlier delivery recorded the key and the record has not expired.
     fn is_duplicate(&self, _key: &Key) -> bool {
         false
+    }
+
+    /// The value of an item of the `environment` test (RFC 5183 section 4.1) that depends on the
+    /// delivery: `domain`, `host`, `remote-host` or `remote-ip`. Without a value for `domain`, the
+    /// recipient's domain is used.
+    fn environment_item(&self, _name: &str) -> Option<&str> {
+        None
     }
 
     /// The script that an `include` names.

@@ -1,7 +1,8 @@
 //! The Sieve mail filtering language (RFC 5228) with the [`EXTENSIONS`].
 //!
 //! [`Script::compile`] checks a script. [`run`] evaluates scripts against a message and returns
-//! an [`Outcome`], which the caller carries out. The crate does no I/O and reads no clock.
+//! an [`Outcome`], which the caller carries out. [`evaluate`] also returns edited headers and
+//! notifications. The crate does no I/O and reads no clock.
 
 mod budget;
 mod compile;
@@ -9,7 +10,9 @@ mod date;
 mod error;
 mod input;
 mod limits;
+mod mailto;
 mod matching;
+mod notification;
 mod outcome;
 mod program;
 mod redirects;
@@ -26,10 +29,11 @@ mod value;
 pub use error::{CompileError, RuntimeError};
 pub use input::{Account, Environment, Message, NoAccount, Source};
 pub use limits::Limits;
-pub use outcome::{Action, Duplicate, Effect, Key, Origin, Outcome, Store};
+pub use notification::Notification;
+pub use outcome::{Action, Duplicate, Effect, Evaluation, Key, Origin, Outcome, Store};
 pub use redirects::redirects;
 pub use reply::Reply;
-pub use run::run;
+pub use run::{evaluate, run};
 pub use script::{EXTENSIONS, Include, Location, Needs, Script};
 pub use syntax::quote;
 pub use vacation::{ReplyBody, Suppressed, Vacation};

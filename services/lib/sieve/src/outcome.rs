@@ -1,10 +1,11 @@
 //! The result of a run.
 
 use std::fmt;
+use std::sync::Arc;
 
 use postino_types::EmailAddress;
 
-use crate::{RuntimeError, Suppressed, Vacation};
+use crate::{Notification, RuntimeError, Suppressed, Vacation};
 
 /// A hash that identifies a duplicate or vacation record within one account.
 pub type Key = [u8; 16];
@@ -35,9 +36,33 @@ pub struct Outcome {
     /// The error that ended the run. The failed script has no effect, later scripts did not run,
     /// and `actions` has a keep.
     pub error: Option<RuntimeError>,
-    /// The error is a `body` test without [`Message::whole`](crate::Message::whole). Run again
+    /// The error is a test of the body without [`Message::whole`](crate::Message::whole). Run again
     /// with the whole message.
     pub needs_body: bool,
+}
+
+/// An [`Outcome`] with the results of `editheader` and `enotify`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Evaluation {
+    /// The actions.
+    pub outcome: Outcome,
+    /// For each of [`Outcome::actions`], the header with its empty line that the stored or redirected
+    /// message has; `None` if it is unchanged. Trace fields and `Content-*` fields are never removed.
+    pub headers: Vec<Option<Arc<[u8]>>>,
+    /// The notifications, no two with the same recipient. [`Notification::check`] decides whether
+    /// they may be sent.
+    pub notifications: Vec<Notification>,
+}
+
+impl From<Outcome> for Evaluation {
+    fn from(outcome: Outcome) -> Self {
+        Self {
+            headers: vec![None; outcome.actions.len()],
+            notifications: Vec::new(),
+            outcome,
+        }
+    }
 }
 
 /// An effect and the command that caused it.

@@ -53,6 +53,42 @@ pub(crate) enum Operation {
         extended: bool,
     },
     Vacation(Box<VacationCommand>),
+    /// RFC 5463 section 5.
+    Error(Template),
+    ForEveryPart(Vec<Command>),
+    /// Leaves the innermost loop, and this many around it.
+    Break(usize),
+    ExtractText {
+        variable: Variable,
+        modifiers: Vec<Modifier>,
+        /// In characters.
+        first: usize,
+    },
+    AddHeader {
+        name: Template,
+        value: Template,
+        last: bool,
+    },
+    DeleteHeader(Box<DeleteHeader>),
+    Notify(Box<NotifyCommand>),
+}
+
+/// RFC 5293 section 5.
+#[derive(Debug)]
+pub(crate) struct DeleteHeader {
+    pub(crate) name: Template,
+    pub(crate) index: Option<Index>,
+    /// Without it, any value is deleted. Its `values` are unused.
+    pub(crate) patterns: Option<Compare>,
+}
+
+/// RFC 5435 section 3.
+#[derive(Debug)]
+pub(crate) struct NotifyCommand {
+    pub(crate) method: Template,
+    pub(crate) from: Option<Template>,
+    pub(crate) importance: Option<Template>,
+    pub(crate) message: Option<Template>,
 }
 
 #[derive(Debug)]
@@ -98,6 +134,7 @@ pub(crate) enum Modifier {
     UpperFirst,
     QuoteWildcard,
     QuoteRegex,
+    EncodeUrl,
     Length,
 }
 
@@ -107,7 +144,8 @@ pub(crate) enum Test {
     Not(Box<Test>),
     AllOf(Vec<Test>),
     AnyOf(Vec<Test>),
-    Exists(Vec<Template>),
+    Exists(Vec<Template>, Scope),
+    ValidNotifyMethod(Vec<Template>),
     SizeOver(u64),
     SizeUnder(u64),
     MailboxExists(Vec<Template>),
@@ -117,6 +155,47 @@ pub(crate) enum Test {
     },
     Duplicate(Box<DuplicateTest>),
     Compare(Box<Compare>),
+}
+
+impl Test {
+    /// The result, if it is the same for every message.
+    pub(crate) fn constant(&self) -> Option<bool> {
+        let (tests, decisive) = match self {
+            Self::Constant(result) => return Some(*result),
+            Self::Not(test) => return test.constant().map(|result| !result),
+            Self::AllOf(tests) => (tests, false),
+            Self::AnyOf(tests) => (tests, true),
+            _ => return None,
+        };
+        let mut result = Some(!decisive);
+        for test in tests {
+            match test.constant() {
+                Some(known) if known == decisive => return Some(decisive),
+                Some(_) => {}
+                None => result = None,
+            }
+        }
+        result
+    }
+}
+
+/// The headers that a test reads (RFC 5703 section 4).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    Message,
+    /// The part that a loop is at; outside loops, the message.
+    Part,
+    /// That part, and all parts inside it.
+    Subtree,
+}
+
+/// The piece of a MIME field that `header` compares (RFC 5703 section 4.1).
+#[derive(Debug)]
+pub(crate) enum MimeOption {
+    Type,
+    Subtype,
+    ContentType,
+    Parameters(Vec<Template>),
 }
 
 #[derive(Debug)]
@@ -152,6 +231,7 @@ pub(crate) enum Keys {
 #[derive(Debug)]
 pub(crate) enum Values {
     Header(Fields),
+    Mime(Fields, MimeOption),
     Address(Fields, AddressPart),
     Envelope(Vec<Template>, AddressPart),
     Strings(Vec<Template>),
@@ -165,6 +245,11 @@ pub(crate) enum Values {
     },
     SpamScore,
     SpamPercent,
+    Environment(Template),
+    NotifyCapability {
+        method: Template,
+        capability: Template,
+    },
 }
 
 impl Values {
@@ -183,6 +268,7 @@ impl Values {
 #[derive(Debug)]
 pub(crate) struct Fields {
     pub(crate) names: Vec<Template>,
+    pub(crate) scope: Scope,
     pub(crate) index: Option<Index>,
 }
 

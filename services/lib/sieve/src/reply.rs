@@ -28,7 +28,7 @@ pub struct Reply<'a> {
 /// Characters of a subject or display name that are kept.
 const MAX_PHRASE: usize = 256;
 /// Bytes of a line without its end (RFC 5322 section 2.1.1).
-const MAX_LINE: usize = 998;
+pub(crate) const MAX_LINE: usize = 998;
 /// No encoded part contains this: it is not base64, and text that has it is encoded.
 const BOUNDARY: &str = "=_alternative";
 
@@ -38,20 +38,9 @@ impl Vacation {
     pub fn compose(&self, reply: &Reply<'_>) -> Vec<u8> {
         let mut out = date_field(reply.now);
         out += &message_id_field(reply.unique, reply.host);
-        let name = self.from_name.as_deref().map(one_line);
-        out += &match name.filter(|name| !name.is_empty()) {
-            Some(name) if is_plain(&name) => {
-                format!("From: {} <{}>\r\n", crate::quote(&name), reply.from)
-            }
-            Some(name) => format!("From: {}\r\n <{}>\r\n", encoded_words(&name), reply.from),
-            None => format!("From: <{}>\r\n", reply.from),
-        };
+        out += &author_field(reply.from, self.from_name.as_deref());
         out += &format!("To: <{}>\r\n", reply.to);
-        let subject = one_line(&self.subject_for(reply.original));
-        out += &match is_plain(&subject) {
-            true => format!("Subject: {subject}\r\n"),
-            false => format!("Subject: {}\r\n", encoded_words(&subject)),
-        };
+        out += &text_field("Subject", &one_line(&self.subject_for(reply.original)));
         write_references(reply.original, &mut out);
         out += "Auto-Submitted: auto-replied\r\nX-Auto-Response-Suppress: All\r\n";
         out += "MIME-Version: 1.0\r\n";
@@ -76,7 +65,23 @@ impl Vacation {
     }
 }
 
-fn one_line(text: &str) -> String {
+pub(crate) fn author_field(address: &EmailAddress, name: Option<&str>) -> String {
+    match name.map(one_line).filter(|name| !name.is_empty()) {
+        Some(name) if is_plain(&name) => format!("From: {} <{address}>\r\n", crate::quote(&name)),
+        Some(name) => format!("From: {}\r\n <{address}>\r\n", encoded_words(&name)),
+        None => format!("From: <{address}>\r\n"),
+    }
+}
+
+/// A field whose value is the result of [`one_line`].
+pub(crate) fn text_field(name: &str, line: &str) -> String {
+    match is_plain(line) {
+        true => format!("{name}: {line}\r\n"),
+        false => format!("{name}: {}\r\n", encoded_words(line)),
+    }
+}
+
+pub(crate) fn one_line(text: &str) -> String {
     let words = text.split(char::is_control).filter(|word| !word.is_empty());
     let line = words.collect::<Vec<_>>().join(" ");
     line.trim().chars().take(MAX_PHRASE).collect()
@@ -88,7 +93,7 @@ fn is_plain(text: &str) -> bool {
 }
 
 /// RFC 2047, one word per line.
-fn encoded_words(mut text: &str) -> String {
+pub(crate) fn encoded_words(mut text: &str) -> String {
     let mut words = Vec::new();
     while !text.is_empty() {
         let (word, rest) = text.split_at(text.floor_char_boundary(39));
@@ -128,7 +133,7 @@ fn is_seven_bit(text: &str) -> bool {
     text.is_ascii() && !text.contains('\0') && text.lines().all(|line| line.len() <= MAX_LINE)
 }
 
-fn write_text(subtype: &str, text: &str, out: &mut String) {
+pub(crate) fn write_text(subtype: &str, text: &str, out: &mut String) {
     *out += &format!("Content-Type: text/{subtype}; charset=utf-8\r\n");
     let text = with_crlf(text);
     if is_seven_bit(&text) && !text.contains(BOUNDARY) {

@@ -13,14 +13,22 @@ pub const EXTENSIONS: &[&str] = &[
     "copy",
     "date",
     "duplicate",
+    "editheader",
     "encoded-character",
+    "enotify",
     "envelope",
+    "environment",
     "ereject",
+    "extracttext",
     "fileinto",
+    "foreverypart",
+    "ihave",
     "imap4flags",
+    "imapflags",
     "include",
     "index",
     "mailbox",
+    "mime",
     "regex",
     "reject",
     "relational",
@@ -44,12 +52,13 @@ pub struct Script {
     pub(crate) variables: usize,
     /// Whether the script reads match variables.
     pub(crate) captures: bool,
+    pub(crate) later_addition: Option<CompileError>,
 }
 
 /// What a script may ask for when it runs. Included scripts have their own needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Needs {
-    /// It has a `body` test.
+    /// It reads the body or its parts.
     pub body: bool,
     /// It has a `mailboxexists` or `specialuse_exists` test.
     pub mailboxes: bool,
@@ -92,5 +101,11 @@ impl Script {
     /// What the script may ask for when it runs.
     pub fn needs(&self) -> &Needs {
         &self.needs
+    }
+
+    /// The first use of an extension or a syntax that the first release of this crate refuses. The
+    /// cause only names it. A process of that release must not be given such a script.
+    pub fn later_addition(&self) -> Option<&CompileError> {
+        self.later_addition.as_ref()
     }
 }

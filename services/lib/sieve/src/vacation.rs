@@ -119,7 +119,7 @@ impl Vacation {
 }
 
 /// The address without its detail, in a form that compares equal across case and IDNA spellings.
-fn base_address(address: &str, separators: &str) -> String {
+pub(crate) fn base_address(address: &str, separators: &str) -> String {
     let (local, domain) = address.rsplit_once('@').unwrap_or((address, ""));
     let user = local.split(|c| separators.contains(c)).next();
     let user = user.filter(|user| !user.is_empty()).unwrap_or(local);
@@ -152,19 +152,29 @@ fn is_system_address(address: &str) -> bool {
             .any(|suffix| user.ends_with(suffix))
 }
 
+fn words(field: &Field<'_>) -> Vec<String> {
+    let value = String::from_utf8_lossy(field.raw).to_ascii_lowercase();
+    let words = value.split(|c: char| c.is_whitespace() || ",;()".contains(c));
+    let words = words.filter(|word| !word.is_empty()).map(str::to_owned);
+    words.collect()
+}
+
+/// RFC 3834 section 5.
+pub(crate) fn is_auto_submitted(field: &Field<'_>) -> bool {
+    field.is("Auto-Submitted") && words(field).first().is_none_or(|word| word != "no")
+}
+
 /// RFC 3834 section 2, RFC 5230 section 4.6.
 fn forbids_reply(field: &Field<'_>) -> Option<Suppressed> {
-    let words = || {
-        let value = String::from_utf8_lossy(field.raw).to_ascii_lowercase();
-        let words = value.split(|c: char| c.is_whitespace() || ",;()".contains(c));
-        let words = words.filter(|word| !word.is_empty()).map(str::to_owned);
-        words.collect::<Vec<_>>()
+    let has = |wanted: &[&str]| {
+        words(field)
+            .iter()
+            .any(|word| wanted.contains(&word.as_str()))
     };
-    let has = |wanted: &[&str]| words().iter().any(|word| wanted.contains(&word.as_str()));
     let is_list_field = (field.name.get(..5)).is_some_and(|n| n.eq_ignore_ascii_case(b"List-"));
     if is_list_field || field.is("Precedence") && has(&["bulk", "list", "junk"]) {
         Some(Suppressed::List)
-    } else if field.is("Auto-Submitted") && words().first().is_none_or(|word| word != "no")
+    } else if is_auto_submitted(field)
         || field.is("X-Auto-Response-Suppress") && has(&["all", "oof"])
         || field.is("Content-Type") && has(&["multipart/report"])
     {

@@ -295,6 +295,8 @@ const TABLE: &[Row] = &[
             "ChangeAccountScripts",
             "GetDomainScripts",
             "SetDomainScript",
+            "GetGlobalScripts",
+            "SetGlobalScript",
         ],
         &[ADMIN, STORE],
     ),

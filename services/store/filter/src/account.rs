@@ -1,6 +1,7 @@
 //! The facts about an account that a run of its scripts reads.
 
 use std::cell::{Cell, OnceCell};
+use std::net::{IpAddr, SocketAddr};
 
 use postino_proto::store::v1::SpecialUse;
 use postino_sieve::{Key, Location, Script};
@@ -9,6 +10,7 @@ use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::sieve;
 use postino_types::MailboxName;
 
+use super::evaluate::Delivery;
 use super::library::Compiled;
 
 /// An account in a snapshot. A read that fails counts as "absent" until [`Self::finish`] reports it.
@@ -17,7 +19,9 @@ pub(super) struct Facts<'a, 's> {
     space: Space,
     account: u64,
     scripts: &'a Compiled,
-    now_ms: u64,
+    delivery: &'a Delivery,
+    address: &'a str,
+    remote_ip: OnceCell<String>,
     mailboxes: OnceCell<Vec<(u64, MailboxRow)>>,
     failure: Cell<Option<DbError>>,
 }
@@ -26,16 +30,18 @@ impl<'a, 's> Facts<'a, 's> {
     pub(super) fn new(
         snapshot: &'a Snapshot<'s>,
         space: Space,
-        account: u64,
+        (account, address): (u64, &'a str),
         scripts: &'a Compiled,
-        now_ms: u64,
+        delivery: &'a Delivery,
     ) -> Self {
         Self {
             snapshot,
             space,
             account,
             scripts,
-            now_ms,
+            delivery,
+            address,
+            remote_ip: OnceCell::new(),
             mailboxes: OnceCell::new(),
             failure: Cell::new(None),
         }
@@ -114,13 +120,37 @@ impl postino_sieve::Account for Facts<'_, '_> {
             self.account,
             key,
         ));
-        found.is_some_and(|expires_ms| expires_ms > self.now_ms)
+        found.is_some_and(|expires_ms| expires_ms > self.delivery.now_ms)
     }
 
     fn script(&self, location: Location, name: &str) -> Option<&Script> {
-        self.scripts
-            .scripts
-            .get(name)
-            .filter(|_| location == Location::Personal)
+        let compiled = match location {
+            Location::Personal => self.scripts,
+            Location::Global => self.delivery.global.as_deref()?,
+        };
+        compiled.scripts.get(name)
+    }
+
+    fn environment_item(&self, name: &str) -> Option<&str> {
+        let origin = self.delivery.envelope.origin.as_ref();
+        match name {
+            "domain" => self.address.rsplit_once('@').map(|(_, domain)| domain),
+            "host" => origin
+                .map(|it| it.ingress.as_str())
+                .filter(|it| !it.is_empty()),
+            // The client's name is not verified (RFC 5183 section 4.1).
+            "remote-host" => Some(""),
+            "remote-ip" => {
+                let client = origin?.client_address.parse::<SocketAddr>().ok()?;
+                Some(
+                    self.remote_ip
+                        .get_or_init(|| match client.ip().to_canonical() {
+                            IpAddr::V4(address) => address.to_string(),
+                            IpAddr::V6(address) => format!("IPv6:{address}"),
+                        }),
+                )
+            }
+            _ => None,
+        }
     }
 }

@@ -1,11 +1,13 @@
-//! `Sieve`: operators manage the scripts of accounts and domains.
+//! `Sieve`: operators manage the scripts of accounts and domains, and the global ones.
 
 use postino_client::Channel;
 use postino_proto::admin::v1::sieve_client::SieveClient;
 use postino_proto::admin::v1::sieve_server::Sieve;
 use postino_proto::admin::v1::{
     ChangeAccountScriptsRequest, DomainScripts, GetAccountScriptRequest, GetDomainScriptsRequest,
-    ListAccountScriptsRequest, ScriptStage, SetDomainScriptRequest, SetDomainScriptResponse,
+    GetGlobalScriptsRequest, GlobalScripts, ListAccountScriptsRequest, ScriptStage,
+    SetDomainScriptRequest, SetDomainScriptResponse, SetGlobalScriptRequest,
+    SetGlobalScriptResponse,
 };
 use postino_proto::store::v1::{
     Account, ChangeScriptsRequest, ChangeScriptsResponse, GetScriptRequest, GetScriptResponse,
@@ -19,7 +21,7 @@ use postino_store_request::records::SharedRecords;
 use prost::Message;
 use tonic::{Request, Response, Status};
 
-use super::FilterService;
+use super::{FilterService, global};
 
 impl FilterService {
     fn sieve_at(&self, endpoint: &str) -> Result<SieveClient<Channel>, Status> {
@@ -92,6 +94,23 @@ impl Sieve for FilterService {
         Ok(Response::new(self.stored_scripts(&domain).await?.0))
     }
 
+    async fn get_global_scripts(
+        &self,
+        request: Request<GetGlobalScriptsRequest>,
+    ) -> Result<Response<GlobalScripts>, Status> {
+        let (_, _) = control_or_forward!(self, request, sieve_at.get_global_scripts);
+        Ok(Response::new(global::stored(&self.shards).await?.0))
+    }
+
+    async fn set_global_script(
+        &self,
+        request: Request<SetGlobalScriptRequest>,
+    ) -> Result<Response<SetGlobalScriptResponse>, Status> {
+        let (_, request) = control_or_forward!(self, request, sieve_at.set_global_script);
+        let refusal = global::set(&self.shards, request).await?.err();
+        Ok(Response::new(SetGlobalScriptResponse { refusal }))
+    }
+
     async fn set_domain_script(
         &self,
         request: Request<SetDomainScriptRequest>,
@@ -99,7 +118,8 @@ impl Sieve for FilterService {
         let (group, request) = control_or_forward!(self, request, sieve_at.set_domain_script);
         let domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         let source = request.source.clone();
-        let checked = tokio::task::spawn_blocking(move || super::check_source(&source));
+        let level = self.shards.level(group.shard());
+        let checked = tokio::task::spawn_blocking(move || super::check_source(&source, level));
         let refusal = checked.await.map_err(internal)?.err();
         if refusal.is_some() {
             return Ok(Response::new(SetDomainScriptResponse { refusal }));

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use postino_clock::now_ms;
-use postino_proto::mail::v1::{EmailContent, Envelope};
+use postino_proto::mail::v1::Envelope;
 use postino_proto::sieve::REJECTED;
 use postino_proto::store::v1::{
     AcceptCommand, DeliverCommand, DeliverTarget, FilterReport, GetLetterRequest, LookupRequest,
 };
 use postino_store_cluster::shards::{broken, internal};
 use postino_store_db::{Family, Snapshot, Space};
+use postino_store_state::levels;
 use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::{Rows, sieve, spool};
 use postino_telemetry::mark;
@@ -49,12 +50,12 @@ impl FilterService {
         let recipients: Vec<u32> = jobs.iter().map(|job| job.recipient).collect();
         let envelope = Envelope::decode(command.envelope.clone()).map_err(internal)?;
         let may_refuse = command.recipients == 1 && envelope.screening.is_some();
-        let content = Content {
-            inline: body.clone().unwrap_or_default(),
-            source: command.body.clone().unwrap_or_default(),
-            size: command.size,
-            header_size: header_size(&command.email, command.size)?,
-        };
+        let content = Content::new(
+            body.clone(),
+            command.body.clone(),
+            command.size,
+            command.email.clone(),
+        )?;
         let delivery = self.delivery(id, envelope, content, jobs).await;
         if let Err(status) = self
             .add_plans(id.shard(), delivery, &mut command.local, body)
@@ -150,12 +151,12 @@ impl FilterService {
                 .unwrap_or_default(),
         };
         let is_doubtful = envelope.spam || envelope.screening.is_some_and(|it| it.may_be_forged);
-        let content = Content {
-            inline: body.clone().unwrap_or_default(),
-            source: command.body.clone().unwrap_or_default(),
+        let content = Content::new(
+            body.clone(),
+            command.body.clone(),
             size,
-            header_size: header_size(&command.email, size)?,
-        };
+            command.email.clone(),
+        )?;
         let delivery = self.delivery(id, envelope, content, jobs).await;
         self.add_plans(shard, delivery, &mut command.targets, body)
             .await?;
@@ -253,6 +254,7 @@ impl FilterService {
             envelope,
             content,
             jobs,
+            global: None,
             library: Arc::clone(&self.sieve),
             is_spoofed,
             hourly_limit: self.config.sieve_hourly_limit,
@@ -261,14 +263,16 @@ impl FilterService {
         }
     }
 
-    /// Gives each job's target its plan, or removes the target. Replies join `body`.
+    /// Gives each job's target its plan, or removes the target. Replies and edited headers join `body`.
     async fn add_plans(
         &self,
         shard: ShardId,
-        delivery: Delivery,
+        mut delivery: Delivery,
         targets: &mut Vec<DeliverTarget>,
         body: &mut Option<Bytes>,
     ) -> Result<(), Status> {
+        let global = self.sieve.global(&self.shards).await;
+        delivery.global = global.map_err(|status| Status::unavailable(status.message()))?;
         let delivery = Arc::new(delivery);
         let span = |job: &Job| {
             tracing::info_span!(
@@ -280,6 +284,16 @@ impl FilterService {
         };
         let spans: Vec<_> = delivery.jobs.iter().map(span).collect();
         let Evaluated { verdicts, replies } = self.evaluate(shard, &delivery).await?;
+        // A domain's script may edit headers a moment before this shard's level has risen.
+        let has_edits = verdicts
+            .iter()
+            .flatten()
+            .any(|it| !it.plan.edits.is_empty());
+        if has_edits && self.shards.level(shard) < levels::SIEVE_ADDITIONS {
+            return Err(Status::unavailable(
+                "editheader waits for the shard's feature level to rise",
+            ));
+        }
         let mut verdicts = verdicts.into_iter();
         for (job, span) in delivery.jobs.iter().zip(spans) {
             let verdict = verdicts.next();
@@ -327,12 +341,6 @@ impl FilterService {
         });
         slow.await
     }
-}
-
-/// Bytes of the accepted message's header. Delivery changes the header only.
-fn header_size(email: &Bytes, size: u64) -> Result<u64, Status> {
-    let email = EmailContent::decode(email.clone()).map_err(internal)?;
-    Ok(size.saturating_sub(email.size.saturating_sub(email.header_size)))
 }
 
 fn rejection(target: &DeliverTarget) -> Option<&str> {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::FilterPlan;
 use postino_proto::{Fault, FaultKind};
-use postino_sieve::{Action, Effect, Environment, Limits, Message, Outcome, Source};
+use postino_sieve::{Action, Effect, Environment, Evaluation, Limits, Message, Outcome, Source};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{Family, Snapshot, Space};
 use postino_store_state::model::{Rows, account, spool};
@@ -16,6 +16,7 @@ use tonic::Status;
 
 use super::account::Facts;
 use super::content::Content;
+use super::edits::Edits;
 use super::library::{AFTER, BEFORE, Compiled, Library};
 use super::plan::Planner;
 
@@ -50,6 +51,8 @@ pub(super) struct Delivery {
     pub(super) envelope: Envelope,
     pub(super) content: Content,
     pub(super) jobs: Vec<Job>,
+    /// The scripts of `include :global`.
+    pub(super) global: Option<Arc<Compiled>>,
     pub(super) library: Arc<Library>,
     /// The message fails DMARC, and would pass it when sent on from here.
     pub(super) is_spoofed: bool,
@@ -69,7 +72,7 @@ pub(super) struct Verdict {
 pub(super) struct Evaluated {
     /// `None` for a recipient that already has the message, or whose account is not here.
     pub(super) verdicts: Vec<Option<Verdict>>,
-    /// The vacation replies, which follow the command's own body.
+    /// The vacation replies, notifications and edited headers, which follow the command's own body.
     pub(super) replies: Vec<u8>,
 }
 
@@ -129,7 +132,7 @@ impl Delivery {
                 .load(snapshot, space, job.account, state.version)
                 .map_err(broken)?,
         };
-        let facts = Facts::new(snapshot, space, job.account, &own, self.now_ms);
+        let facts = Facts::new(snapshot, space, (job.account, &row.address), &own, self);
         let addresses = [row.address.as_str()];
         let environment = Environment {
             spam_percent: match self.envelope.spam {
@@ -153,21 +156,26 @@ impl Delivery {
         let sent_by = self.envelope.script.as_ref();
         let is_returned =
             sent_by.is_some_and(|it| it.account == job.account && !it.redirected_by.is_empty());
-        let (mut outcome, mut error) = match is_returned {
+        let (mut evaluation, mut error) = match is_returned {
             true => (kept(), None),
             false => run(job, &own, &message, &environment, pace),
         };
         if pace == Pace::Quick && error.is_some() {
             return Ok(None);
         }
-        if outcome.needs_body {
+        if evaluation.outcome.needs_body {
             let whole = [&top[..], &self.content.whole(snapshot, space)?[..]].concat();
             let message = Message {
                 whole: Some(&whole),
                 ..message
             };
-            (outcome, error) = run(job, &own, &message, &environment, pace);
+            (evaluation, error) = run(job, &own, &message, &environment, pace);
         }
+        let edits = Edits::new(&evaluation, &self.content, &top, &original);
+        let edits = edits.unwrap_or_else(|cause| {
+            (evaluation, error) = (kept(), Some(cause));
+            Edits::default()
+        });
         let planner = Planner {
             delivery: self,
             job,
@@ -177,9 +185,10 @@ impl Delivery {
             message: &message,
             environment: &environment,
             original: &original,
+            edits: &edits,
             sent: state.sent_at(self.now_ms),
         };
-        let mut plan = planner.plan(outcome, error.as_deref(), own.vacation.as_ref(), replies);
+        let mut plan = planner.plan(evaluation, error.as_deref(), own.vacation.as_ref(), replies);
         plan.version = state.version;
         facts.finish().map_err(broken)?;
         Ok(Some(Some(Verdict { plan, error })))
@@ -217,7 +226,7 @@ fn run(
     message: &Message<'_>,
     environment: &Environment<'_>,
     pace: Pace,
-) -> (Outcome, Option<String>) {
+) -> (Evaluation, Option<String>) {
     let domain = job.domain.as_deref();
     let order = [
         (domain, BEFORE),
@@ -238,35 +247,35 @@ fn run(
         limits.steps = QUICK_STEPS;
     }
     let invalid = domain.and_then(|it| it.error.as_ref());
-    let running = AssertUnwindSafe(|| postino_sieve::run(&sources, message, environment, &limits));
+    let running =
+        AssertUnwindSafe(|| postino_sieve::evaluate(&sources, message, environment, &limits));
     let ran = match invalid {
         Some(error) => Err(error.clone()),
         None => catch_unwind(running).map_err(|_| "internal error".to_owned()),
     };
     match ran {
-        Ok(outcome) => {
-            let error = outcome.error.as_ref().map(ToString::to_string);
-            (outcome, error.or_else(|| own.error.clone()))
+        Ok(evaluation) => {
+            let error = evaluation.outcome.error.as_ref().map(ToString::to_string);
+            (evaluation, error.or_else(|| own.error.clone()))
         }
         Err(error) => (kept(), Some(error)),
     }
 }
 
 /// The implicit keep alone.
-fn kept() -> Outcome {
-    Outcome {
+fn kept() -> Evaluation {
+    Evaluation::from(Outcome {
         actions: vec![Action {
             effect: Effect::Keep { flags: Vec::new() },
             origin: None,
         }],
         ..Outcome::default()
-    }
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use postino_proto::store::v1::BodySource;
     use postino_sieve::NoAccount;
     use postino_store_db::{Db, DbSettings};
     use postino_store_state::model::encode;
@@ -293,7 +302,8 @@ mod tests {
         own.active.push_str("main");
         let message = Message::new(b"Subject: a\r\n\r\n", "ann@remote.test", "bob@example.org");
         let environment = Environment::new(0, &NoAccount);
-        let (outcome, error) = run(&job(), &own, &message, &environment, Pace::Slow);
+        let (Evaluation { outcome, .. }, error) =
+            run(&job(), &own, &message, &environment, Pace::Slow);
         let effects = outcome.actions.iter().map(|it| it.effect.to_string());
         let effects: Vec<String> = effects.collect();
         assert_eq!(effects, [r#"fileinto "Before""#, r#"fileinto "After""#]);
@@ -316,13 +326,9 @@ mod tests {
         let delivery = Delivery {
             id: QueueId::mint(shard, 1_000, 1).unwrap(),
             envelope: Envelope::default(),
-            content: Content {
-                inline: Bytes::new(),
-                source: BodySource::default(),
-                size: 0,
-                header_size: 0,
-            },
+            content: Content::new(None, None, 0, Bytes::new()).unwrap(),
             jobs: vec![job()],
+            global: None,
             library: Arc::default(),
             is_spoofed: false,
             hourly_limit: 0,

@@ -6,9 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use postino_cache::Cache;
+use postino_client::Channel;
 use postino_proto::admin::v1::sieve_client::SieveClient;
-use postino_proto::admin::v1::{DomainScripts, GetDomainScriptsRequest};
-use postino_proto::store::v1::{RecordKind, ScriptKey, VacationResponse};
+use postino_proto::admin::v1::{
+    DomainScripts, GetDomainScriptsRequest, GetGlobalScriptsRequest, GlobalScripts,
+};
+use postino_proto::store::v1::{RecordKind, VacationResponse};
 use postino_sieve::{Limits, Location, Script};
 use postino_store_cluster::shards::{Shards, broken, internal};
 use postino_store_db::{DbError, Space};
@@ -20,6 +23,8 @@ use prost::Message;
 use tokio::sync::Semaphore;
 use tonic::{Code, Status};
 
+use super::global;
+
 /// Estimated bytes of compiled scripts in each cache.
 const MEMORY: u64 = 64 << 20;
 /// How long a lookup of a domain's scripts is remembered.
@@ -27,7 +32,7 @@ const DOMAIN_TTL: Duration = Duration::from_millis(500);
 /// Evaluations on blocking threads at once. Each may hold a message body.
 const SLOW_RUNS: usize = 4;
 
-/// The scripts of an account or a domain.
+/// The scripts of an account or a domain, or the global ones.
 #[derive(Default)]
 pub(super) struct Compiled {
     pub(super) scripts: HashMap<String, Script>,
@@ -72,11 +77,12 @@ impl Compiled {
             );
             let script = compiled.scripts.get(&info.name);
             for include in script.iter().flat_map(|script| &script.needs().includes) {
-                if include.location == Location::Personal
-                    && let Some(found) = set.find(&ScriptKey::named(include.name.as_str()))
-                    && !wanted.contains(&found)
-                {
-                    wanted.push(found);
+                // A global script may include any of the account's.
+                let is_global = include.location == Location::Global;
+                for found in &set.scripts {
+                    if (is_global || found.name == include.name) && !wanted.contains(&found) {
+                        wanted.push(found);
+                    }
                 }
             }
         }
@@ -93,6 +99,14 @@ impl Compiled {
         compiled
     }
 
+    fn of_site(scripts: &GlobalScripts) -> Self {
+        let mut compiled = Self::default();
+        for script in &scripts.scripts {
+            compiled.add(&script.name, &script.source);
+        }
+        compiled
+    }
+
     fn weight(&self) -> u32 {
         u32::try_from(self.weight + 1024).unwrap_or(u32::MAX)
     }
@@ -104,6 +118,7 @@ pub(super) struct Library {
     accounts: Cache<(u64, u64), Arc<Compiled>>,
     /// By the hash of their sources.
     shared: Cache<blake3::Hash, Arc<Compiled>>,
+    /// By the key of their record.
     domains: Cache<String, Option<Arc<Compiled>>>,
     pub(super) slow_runs: Arc<Semaphore>,
     /// Runs that ended well, and with an error.
@@ -163,13 +178,39 @@ impl Library {
             return Ok(known);
         }
         let scripts = Box::pin(read_domain(shards, domain.to_owned())).await?;
+        let encoded = scripts.encode_to_vec();
+        self.remember(domain, &encoded, move || Compiled::of_domain(&scripts))
+            .await
+    }
+
+    /// The global scripts.
+    pub(super) async fn global(&self, shards: &Shards) -> Result<Option<Arc<Compiled>>, Status> {
+        if let Some(known) = self.domains.get(global::KEY) {
+            return Ok(known);
+        }
+        let scripts = Box::pin(read_global(shards)).await?;
+        let encoded = scripts.encode_to_vec();
+        self.remember(global::KEY, &encoded, move || Compiled::of_site(&scripts))
+            .await
+    }
+
+    /// Notes the scripts of a record, and compiles them unless that was done before.
+    async fn remember(
+        &self,
+        key: &str,
+        record: &[u8],
+        compile: impl FnOnce() -> Compiled + Send + 'static,
+    ) -> Result<Option<Arc<Compiled>>, Status> {
         let mut found = None;
-        if scripts != DomainScripts::default() {
-            let (shared, hash) = (self.shared.clone(), blake3::hash(&scripts.encode_to_vec()));
+        if !record.is_empty() {
+            let hash = blake3::Hasher::new()
+                .update(&[u8::from(key == global::KEY)])
+                .update(record)
+                .finalize();
+            let shared = self.shared.clone();
             found = shared.get(&hash);
             if found.is_none() {
-                let compile =
-                    move || shared.get_with(&hash, || Arc::new(Compiled::of_domain(&scripts)));
+                let compile = move || shared.get_with(&hash, || Arc::new(compile()));
                 found = Some(
                     tokio::task::spawn_blocking(compile)
                         .await
@@ -177,7 +218,7 @@ impl Library {
                 );
             }
         }
-        self.domains.insert(domain.to_owned(), found.clone());
+        self.domains.insert(key.to_owned(), found.clone());
         Ok(found)
     }
 
@@ -194,20 +235,50 @@ impl Library {
     }
 }
 
-/// Reads this node's replica of the control group without a barrier, so that deliveries go on while
-/// that group has no leader. A node without a current replica asks the leader.
-async fn read_domain(shards: &Shards, domain: String) -> Result<DomainScripts, Status> {
+/// Reads a record from this node's replica of the control group without a barrier, so that deliveries
+/// go on while that group has no leader. `None` if the node has no current replica.
+async fn read_replica<T: Message + Default>(
+    shards: &Shards,
+    key: String,
+) -> Result<Option<T>, Status> {
     let control = ShardId::CONTROL;
-    if shards.replica(control).is_ok() && shards.level(control) >= levels::SIEVE {
-        let record = shards.look_small(control, move |snapshot, space| {
-            records::find(snapshot, space, (RecordKind::Sieve, &domain), 0).map_err(broken)
-        });
-        return DomainScripts::decode(record.await?.unwrap_or_default().value).map_err(internal);
+    if shards.replica(control).is_err() || shards.level(control) < levels::SIEVE {
+        return Ok(None);
     }
-    let mut leader = SieveClient::new(shards.leader_channel(&shards.group(control)?)?);
+    let record = shards.look_small(control, move |snapshot, space| {
+        records::find(snapshot, space, (RecordKind::Sieve, &key), 0).map_err(broken)
+    });
+    T::decode(record.await?.unwrap_or_default().value)
+        .map(Some)
+        .map_err(internal)
+}
+
+fn leader(shards: &Shards) -> Result<SieveClient<Channel>, Status> {
+    let control = shards.group(ShardId::CONTROL)?;
+    shards.leader_channel(&control).map(SieveClient::new)
+}
+
+async fn read_domain(shards: &Shards, domain: String) -> Result<DomainScripts, Status> {
+    if let Some(scripts) = read_replica(shards, domain.clone()).await? {
+        return Ok(scripts);
+    }
     let request = shards.onward(GetDomainScriptsRequest { domain });
-    match leader.get_domain_scripts(request).await {
+    match leader(shards)?.get_domain_scripts(request).await {
         Err(status) if status.code() == Code::NotFound => Ok(DomainScripts::default()),
+        found => Ok(found?.into_inner()),
+    }
+}
+
+async fn read_global(shards: &Shards) -> Result<GlobalScripts, Status> {
+    if let Some(scripts) = read_replica(shards, global::KEY.to_owned()).await? {
+        return Ok(scripts);
+    }
+    let request = shards.onward(GetGlobalScriptsRequest {});
+    match leader(shards)?.get_global_scripts(request).await {
+        // A leader of the previous release has no global scripts, and no access rule for this call.
+        Err(status) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
+            Ok(GlobalScripts::default())
+        }
         found => Ok(found?.into_inner()),
     }
 }

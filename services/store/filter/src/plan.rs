@@ -1,23 +1,25 @@
 //! Turns the outcome of a recipient's scripts into the plan that apply carries out.
 
+mod notify;
+mod redirect;
+
 use bytes::Bytes;
-use postino_message::{claims_domain_of, fields};
-use postino_proto::mail::v1::{Envelope, Notify, Origin, Recipient, ScriptOrigin};
+use postino_proto::mail::v1::{Envelope, Origin, Recipient, ScriptOrigin};
 use postino_proto::store::v1::{
     FilterPlan, PlannedCopy, PlannedMessage, RecordCheck, VacationResponse,
 };
 use postino_sieve::{
-    Account as _, Action, Effect, Environment, Message, Outcome, Reply, ReplyBody, Store, Vacation,
+    Account as _, Action, Effect, Environment, Evaluation, Message, Reply, ReplyBody, Store,
+    Vacation,
 };
 use postino_store_state::model::mailbox::MailboxRow;
 use postino_types::{EmailAddress, Flag, MailboxName, QueueId, ShardId};
 use prost::Message as _;
 
 use super::account::{Facts, special_use};
+use super::edits::Edits;
 use super::evaluate::{Delivery, Job};
 
-/// Accounts of this cluster that may redirect one message in a row.
-const MAX_HOPS: usize = 8;
 /// Bytes of a summary, and of a rejection's text, which must fit an SMTP reply line.
 const MAX_SUMMARY: usize = 800;
 const MAX_REJECTION: usize = 400;
@@ -40,20 +42,27 @@ pub(super) struct Planner<'a, 's> {
     pub(super) environment: &'a Environment<'a>,
     /// The header as it was accepted.
     pub(super) original: &'a [u8],
+    pub(super) edits: &'a Edits,
     /// Recipients that the account's scripts have sent to in this hour.
     pub(super) sent: u32,
 }
 
 impl Planner<'_, '_> {
-    /// The plan, without its version. A reply is appended to `replies`.
+    /// The plan, without its version. Its replies, notifications and headers are appended to `replies`.
     pub(super) fn plan(
         &self,
-        outcome: Outcome,
+        evaluation: Evaluation,
         error: Option<&str>,
         response: Option<&VacationResponse>,
         replies: &mut Vec<u8>,
     ) -> FilterPlan {
+        let Evaluation {
+            outcome,
+            notifications,
+            ..
+        } = evaluation;
         let mut plan = FilterPlan {
+            edits: self.edits.planned(&self.delivery.content, replies),
             mailbox_limit: self.delivery.mailbox_limit,
             ..FilterPlan::default()
         };
@@ -61,16 +70,26 @@ impl Planner<'_, '_> {
         let (mut targets, mut must_keep) = (Vec::new(), false);
         let mut response = response.and_then(|it| self.response(it));
         let mut vacation = None;
-        for Action { effect, origin } in outcome.actions {
+        for (index, Action { effect, origin }) in outcome.actions.into_iter().enumerate() {
+            let edit = self.edits.number(index);
             let mut note = match origin {
                 Some(origin) => format!("{effect} by {origin}"),
                 None => format!("implicit {effect}"),
             };
+            if edit > 0 {
+                note += " with an edited header";
+            }
             match effect {
-                Effect::Keep { flags } => plan.copies.push(self.keep(&flags)),
-                Effect::FileInto(store) => plan.copies.push(self.file_into(&store, &mut note)),
-                Effect::Redirect(to) => match self.forbids_redirect(&to, targets.len()) {
-                    None => targets.push(to),
+                Effect::Keep { flags } => plan.copies.push(PlannedCopy {
+                    edit,
+                    ..self.keep(&flags)
+                }),
+                Effect::FileInto(store) => plan.copies.push(PlannedCopy {
+                    edit,
+                    ..self.file_into(&store, &mut note)
+                }),
+                Effect::Redirect(to) => match self.forbids_redirect(&to, edit, targets.len()) {
+                    None => targets.push((edit, to)),
                     Some(why) => {
                         note += &format!(" (not sent: {why})");
                         must_keep = true;
@@ -103,8 +122,7 @@ impl Planner<'_, '_> {
         if must_keep && may_keep && plan.copies.is_empty() {
             plan.copies.push(self.keep(&[]));
         }
-        let redirect = self.redirect(&targets, may_keep && plan.copies.is_empty());
-        plan.messages.extend(redirect);
+        plan.messages = self.redirects(&targets, may_keep && plan.copies.is_empty());
         plan.checks
             .extend(outcome.duplicates.iter().map(|it| RecordCheck {
                 key: Bytes::copy_from_slice(&it.key),
@@ -122,6 +140,9 @@ impl Planner<'_, '_> {
             }
             (None, Some((by, why))) => notes.push(format!("vacation by {by} (not sent: {why})")),
             (None, None) => {}
+        }
+        for notification in &notifications {
+            notes.push(self.notify(notification, &mut plan, replies));
         }
         plan.summary = notes.join("; ").replace(char::is_control, " ");
         plan.summary
@@ -173,64 +194,6 @@ impl Planner<'_, '_> {
     fn is_over_limit(&self, planned: usize) -> bool {
         let limit = u64::from(self.delivery.hourly_limit);
         limit != 0 && u64::from(self.sent) + planned as u64 >= limit
-    }
-
-    fn forbids_redirect(&self, to: &EmailAddress, planned: usize) -> Option<&'static str> {
-        let envelope = &self.delivery.envelope;
-        let delivered = fields(self.original).filter(|field| field.is("Delivered-To"));
-        let delivered = delivered.map(|field| String::from_utf8_lossy(field.raw).into_owned());
-        let mut visited = delivered.chain(envelope.redirected_by().iter().cloned());
-        let to = to.to_string();
-        let is_end = |address: String| {
-            let address = address.trim().trim_matches(['<', '>']);
-            address.eq_ignore_ascii_case(&to) || address.eq_ignore_ascii_case(self.address)
-        };
-        // RFC 5228 section 4.2.
-        if to.eq_ignore_ascii_case(self.address)
-            || envelope.redirected_by().len() >= MAX_HOPS
-            || visited.any(is_end)
-        {
-            Some("mail loop")
-        } else if envelope.spam {
-            Some("the message is spam")
-        } else if self.delivery.is_spoofed {
-            Some("the message fails DMARC")
-        } else {
-            self.is_over_limit(planned).then_some(OVER_LIMIT)
-        }
-    }
-
-    /// One message for all targets.
-    fn redirect(&self, targets: &[EmailAddress], only_copy: bool) -> Option<PlannedMessage> {
-        if targets.is_empty() {
-            return None;
-        }
-        let old = &self.delivery.envelope;
-        let asked = old.recipient(self.job.recipient).and_then(|to| to.notify);
-        let notify = asked.map(|notify| Notify {
-            success: false,
-            ..notify
-        });
-        let mut script = self.origin();
-        script.redirected_by = [&[self.address.to_owned()][..], old.redirected_by()].concat();
-        script.keep_sender = claims_domain_of(fields(self.original), self.address);
-        script.only_copy = only_copy;
-        // As with forwarding, a bounce names the address that the sender used, and not the target.
-        let recipient = |to: &EmailAddress| Recipient {
-            notify,
-            original: self.message.recipient.to_owned(),
-            ..bare(to)
-        };
-        let envelope = Envelope {
-            recipients: targets.iter().map(recipient).collect(),
-            release_ms: 0,
-            accepted_ms: self.delivery.now_ms,
-            delivery_fields: Vec::new(),
-            forward_path: String::new(),
-            script: Some(script),
-            ..old.clone()
-        };
-        Some(planned(self.mint(), &envelope))
     }
 
     /// The account's vacation response with its note, if it applies now.
@@ -296,25 +259,8 @@ impl Planner<'_, '_> {
             unique: &id,
             host: own.domain(),
         });
-        let envelope = Envelope {
-            recipients: vec![bare(&to)],
-            eight_bit: !reply.is_ascii(),
-            accepted_ms: self.delivery.now_ms,
-            // The queue signs it as mail of this account.
-            origin: Some(Origin {
-                authenticated_account: self.job.account,
-                authenticated_address: self.address.to_owned(),
-                ..Origin::default()
-            }),
-            script: Some(self.origin()),
-            ..Envelope::default()
-        };
-        plan.messages.push(PlannedMessage {
-            offset: (self.delivery.content.inline.len() + replies.len()) as u64,
-            length: reply.len() as u64,
-            ..planned(id, &envelope)
-        });
-        replies.extend_from_slice(&reply);
+        plan.messages
+            .push(self.own_message(id, &[&to], &reply, replies));
         if vacation.seconds > 0 {
             plan.checks.push(RecordCheck {
                 key: Bytes::copy_from_slice(&key),
@@ -323,6 +269,40 @@ impl Planner<'_, '_> {
             });
         }
         Ok(())
+    }
+
+    /// A message from the account with a null sender. Its text is appended to `replies`.
+    fn own_message(
+        &self,
+        id: String,
+        to: &[&EmailAddress],
+        text: &[u8],
+        replies: &mut Vec<u8>,
+    ) -> PlannedMessage {
+        let envelope = Envelope {
+            recipients: to.iter().copied().map(bare).collect(),
+            eight_bit: !text.is_ascii(),
+            accepted_ms: self.delivery.now_ms,
+            origin: Some(self.as_account()),
+            script: Some(self.origin()),
+            ..Envelope::default()
+        };
+        let offset = (self.delivery.content.inline.len() + replies.len()) as u64;
+        replies.extend_from_slice(text);
+        PlannedMessage {
+            offset,
+            length: text.len() as u64,
+            ..planned(id, &envelope)
+        }
+    }
+
+    /// The queue signs a message with this origin as mail of the account.
+    fn as_account(&self) -> Origin {
+        Origin {
+            authenticated_account: self.job.account,
+            authenticated_address: self.address.to_owned(),
+            ..Origin::default()
+        }
     }
 
     fn origin(&self) -> ScriptOrigin {

@@ -308,6 +308,7 @@ audited! {
         acts {
             change_account_scripts(ChangeAccountScriptsRequest) -> ChangeScriptsResponse;
             set_domain_script(SetDomainScriptRequest) -> SetDomainScriptResponse;
+            set_global_script(SetGlobalScriptRequest) -> SetGlobalScriptResponse;
         }
         polls {
             get_account_script(GetAccountScriptRequest) -> GetScriptResponse;
@@ -315,6 +316,7 @@ audited! {
         others {
             list_account_scripts(ListAccountScriptsRequest) -> ScriptSet;
             get_domain_scripts(GetDomainScriptsRequest) -> DomainScripts;
+            get_global_scripts(GetGlobalScriptsRequest) -> GlobalScripts;
         }
     }
 }

@@ -18,7 +18,9 @@
 //! build does not know. A replica whose shard is beyond its build does not start, or halts.
 
 use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{Credential, DocumentKind, DocumentWrite, ImportRowsCommand};
+use postino_proto::store::v1::{
+    Credential, DeliverTarget, DocumentKind, DocumentWrite, ImportRowsCommand,
+};
 use postino_store_db::{Db, DbError, Family, Space};
 use postino_types::ShardId;
 
@@ -115,6 +117,8 @@ const ALIAS_MEMBERS: u32 = 9;
 pub const QUOTA_WARNINGS: u32 = 9;
 /// The level that brings Sieve scripts.
 pub const SIEVE: u32 = 8;
+/// The level that brings edited headers, global scripts, and the Sieve syntax that level 8 refuses.
+pub const SIEVE_ADDITIONS: u32 = 9;
 
 /// Lowers the highest level of a process; only in builds for tests, which run two builds side by
 /// side with it.
@@ -183,6 +187,8 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::WriteDocuments(command) if has_last_login(command) => LAST_LOGINS,
         Kind::SetMetadata(_) => METADATA,
         Kind::ChangeScripts(_) => SIEVE,
+        Kind::Accept(accept) if has_edits(&accept.local) => SIEVE_ADDITIONS,
+        Kind::Deliver(deliver) if has_edits(&deliver.targets) => SIEVE_ADDITIONS,
         Kind::SnoozeEmails(_) | Kind::WakeEmails(_) => SNOOZE_AND_PUSH,
         Kind::WriteDocuments(command) if command.writes.iter().any(|it| is_newer(it.kind)) => {
             SNOOZE_AND_PUSH
@@ -290,6 +296,13 @@ fn has_newer_documents(import: &ImportRowsCommand) -> bool {
     let mut tags = import.rows.iter().filter_map(|row| row.key.get(8..10));
     import.family == Family::Mailbox.name()
         && tags.any(|tags| tags[0] == documents::DOCUMENT && is_newer(tags[1].into()))
+}
+
+/// Older builds would deliver the message with its original header.
+fn has_edits(targets: &[DeliverTarget]) -> bool {
+    let destinations = targets.iter().flat_map(|target| &target.destination);
+    let mut plans = destinations.flat_map(|destination| &destination.plan);
+    plans.any(|plan| !plan.edits.is_empty())
 }
 
 /// Older builds refuse such a mailbox name when they apply a command.

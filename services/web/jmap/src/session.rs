@@ -95,7 +95,7 @@ fn account_capabilities(server: &Server) -> Value {
             "maxNumberScripts": MAX_SCRIPTS,
             "maxNumberRedirects": postino_sieve::Limits::default().redirects,
             "sieveExtensions": postino_sieve::EXTENSIONS,
-            "notificationMethods": null,
+            "notificationMethods": ["mailto"],
             "externalLists": null,
         },
         WEBMAIL: {},

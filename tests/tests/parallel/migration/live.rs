@@ -363,7 +363,7 @@ async fn sieve_scripts_follow_the_source() -> Result<()> {
     }
     let write = |name: &str, text: &str| fs::write(home.join(format!("sieve/{name}.sieve")), text);
     write("main", "keep;\n")?;
-    write("notify", "require \"enotify\";\n")?;
+    write("notify", "require \"vnd.dovecot.pipe\";\n")?;
     write("large", &"# comment\n".repeat(20_000))?;
     std::os::unix::fs::symlink("sieve/main.sieve", home.join(".dovecot.sieve"))?;
     let active = async || site.postino.done(&["sieve", "get", ALICE]).await;
@@ -374,7 +374,7 @@ async fn sieve_scripts_follow_the_source() -> Result<()> {
     let scripts = &report["accounts"][0]["scripts"];
     for (script, cause) in [
         (&scripts[0], "large: the script is over"),
-        (&scripts[1], "enotify"),
+        (&scripts[1], "vnd.dovecot.pipe"),
     ] {
         assert!(script["cause"].to_string().contains(cause), "{report:#}");
     }

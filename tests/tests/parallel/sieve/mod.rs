@@ -2,6 +2,7 @@
 
 mod commands;
 mod delivery;
+mod extensions;
 mod managesieve;
 mod reference;
 mod sending;

@@ -3,7 +3,8 @@
 use postino_proto::admin::v1::sieve_client::SieveClient;
 use postino_proto::admin::v1::{
     ChangeAccountScriptsRequest, DomainScripts, GetAccountScriptRequest, GetDomainScriptsRequest,
-    ListAccountScriptsRequest, SetDomainScriptRequest, SetDomainScriptResponse,
+    GetGlobalScriptsRequest, GlobalScripts, ListAccountScriptsRequest, SetDomainScriptRequest,
+    SetDomainScriptResponse, SetGlobalScriptRequest, SetGlobalScriptResponse,
 };
 use postino_proto::store::v1::{ChangeScriptsResponse, GetScriptResponse, ScriptSet};
 
@@ -38,5 +39,9 @@ impl AdminClient {
         get_domain_scripts(GetDomainScriptsRequest) -> DomainScripts, Always;
         /// Sets or removes one of them. The caller must look at the response's `refusal`.
         set_domain_script(SetDomainScriptRequest) -> SetDomainScriptResponse, Always;
+        /// The scripts that `include :global` names.
+        get_global_scripts(GetGlobalScriptsRequest) -> GlobalScripts, Always;
+        /// Sets or removes one of them. The caller must look at the response's `refusal`.
+        set_global_script(SetGlobalScriptRequest) -> SetGlobalScriptResponse, Always;
     }
 }

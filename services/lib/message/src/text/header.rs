@@ -77,7 +77,7 @@ fn file_name((name, value): &Parameter) -> Option<String> {
 }
 
 /// `charset'language'text` with percent escapes (RFC 2231 section 4).
-fn extended_value(value: &[u8]) -> String {
+pub(crate) fn extended_value(value: &[u8]) -> String {
     let pieces: Vec<&[u8]> = value.splitn(3, |octet| *octet == b'\'').collect();
     let (charset, escaped) = match pieces[..] {
         [charset, _, escaped] => (charset, escaped),

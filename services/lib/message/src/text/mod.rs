@@ -19,6 +19,7 @@ mod tests;
 pub use accents::remove_accents;
 pub use casemap::{casemap, push_casemap};
 pub use collation::sort_key;
+pub(crate) use header::extended_value;
 pub use header::{MAX_HEADER, push_field_text};
 pub use html::HtmlText;
 pub use passage::{Passage, PassageReader, Scope, passages};

@@ -31,6 +31,11 @@ impl Compiler {
             "setflag" => self.flags(arguments, FlagChange::Set),
             "addflag" => self.flags(arguments, FlagChange::Add),
             "removeflag" => self.flags(arguments, FlagChange::Remove),
+            "mark" => self.mark(arguments, FlagChange::Add),
+            "unmark" => self.mark(arguments, FlagChange::Remove),
+            "addheader" => self.add_header(arguments),
+            "deleteheader" => self.delete_header(arguments),
+            "notify" => self.notify(arguments),
             name => Err(arguments.at.error(format!("unknown command \"{name}\""))),
         }
     }
@@ -51,8 +56,22 @@ impl Compiler {
         self.checked(literal, |text| value::special_use(text).map(drop))
     }
 
-    fn address(&mut self, literal: &Literal) -> Result<Template> {
-        self.checked(literal, |text| value::address(text).map(drop))
+    pub(super) fn address(&mut self, literal: &Literal) -> Result<Template> {
+        let template = self.checked(literal, |text| value::address(text).map(drop))?;
+        let text = template.constant();
+        if text.is_some_and(|text| value::plain_address(text).is_err()) {
+            self.note_addition(literal.at, "an address with a comment or white space");
+        }
+        Ok(template)
+    }
+
+    fn mark(&self, arguments: &Arguments, change: FlagChange) -> Result<Operation> {
+        self.need("imapflags", arguments.at)?;
+        Ok(Operation::Flags {
+            change,
+            variable: Variable::Flags,
+            flags: vec![Template::Constant("\\Flagged".to_owned())],
+        })
     }
 
     fn keep(&mut self, arguments: &mut Arguments) -> Result<Operation> {

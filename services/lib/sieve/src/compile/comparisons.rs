@@ -1,6 +1,7 @@
 //! Tests that compare values with keys.
 
 use super::arguments::Tag;
+use super::parts::MimeTags;
 use super::{Arguments, Compiler, Result};
 use crate::error::shown;
 use crate::matching::{Comparator, MatchType, Method, Pattern, Relation};
@@ -13,7 +14,7 @@ use crate::{date, value};
 const MAX_STATES: usize = 32_768;
 
 #[derive(Clone, Copy)]
-enum Kind {
+pub(super) enum Kind {
     Header,
     Address,
     Envelope,
@@ -23,11 +24,15 @@ enum Kind {
     Date,
     CurrentDate,
     Spam,
+    Environment,
+    NotifyCapability,
+    /// The command, which takes the same tags as a test.
+    DeleteHeader,
 }
 
 /// The tagged arguments of all kinds.
 #[derive(Default)]
-struct Tags {
+pub(super) struct Tags {
     match_type: Option<MatchType>,
     comparator: Option<Comparator>,
     part: Option<AddressPart>,
@@ -36,10 +41,11 @@ struct Tags {
     transform: Option<Transform>,
     zone: Option<Zone>,
     percent: Option<()>,
+    mime: MimeTags,
 }
 
 impl Tags {
-    fn method(&self, at: Position) -> Result<Method> {
+    pub(super) fn method(&self, at: Position) -> Result<Method> {
         use MatchType::{Contains, Matches, Regex};
         let match_type = self.match_type.unwrap_or(MatchType::Is);
         let comparator = self.comparator.unwrap_or(Comparator::AsciiCasemap);
@@ -57,7 +63,7 @@ impl Tags {
         }
     }
 
-    fn index(&self, at: Position) -> Result<Option<Index>> {
+    pub(super) fn index(&self, at: Position) -> Result<Option<Index>> {
         match (self.index, self.last) {
             (Some(index), None) => Ok(Some(Index::FromFirst(index))),
             (Some(index), Some(())) => Ok(Some(Index::FromLast(index))),
@@ -79,6 +85,8 @@ impl Compiler {
             "date" => (Kind::Date, Some("date")),
             "currentdate" => (Kind::CurrentDate, Some("date")),
             "spamtest" => (Kind::Spam, Some("spamtest")),
+            "environment" => (Kind::Environment, Some("environment")),
+            "notify_method_capability" => (Kind::NotifyCapability, Some("enotify")),
             name => return Err(arguments.at.error(format!("unknown test \"{name}\""))),
         };
         if let Some(extension) = extension {
@@ -99,7 +107,7 @@ impl Compiler {
         })
     }
 
-    fn comparison_tag(
+    pub(super) fn comparison_tag(
         &mut self,
         kind: Kind,
         tag: &Tag,
@@ -110,7 +118,7 @@ impl Compiler {
             "regex" => Some("regex"),
             "value" | "count" => Some("relational"),
             "user" | "detail" => Some("subaddress"),
-            "index" | "last" => Some("index"),
+            "index" | "last" if !matches!(kind, Kind::DeleteHeader) => Some("index"),
             "percent" => Some("spamtestplus"),
             _ => None,
         };
@@ -131,12 +139,14 @@ impl Compiler {
             ("domain", Kind::Address | Kind::Envelope) => tag.fill(part, AddressPart::Domain),
             ("user", Kind::Address | Kind::Envelope) => tag.fill(part, AddressPart::User),
             ("detail", Kind::Address | Kind::Envelope) => tag.fill(part, AddressPart::Detail),
-            ("index", Kind::Header | Kind::Address | Kind::Date) => {
+            ("index", Kind::Header | Kind::Address | Kind::Date | Kind::DeleteHeader) => {
                 let index = arguments.number("the index")?.checked_sub(1);
                 let index = index.ok_or_else(|| tag.at.error(":index counts from 1"))?;
                 tag.fill(&mut tags.index, index.try_into().unwrap_or(usize::MAX))
             }
-            ("last", Kind::Header | Kind::Address | Kind::Date) => tag.fill(&mut tags.last, ()),
+            ("last", Kind::Header | Kind::Address | Kind::Date | Kind::DeleteHeader) => {
+                tag.fill(&mut tags.last, ())
+            }
             ("raw", Kind::Body) => tag.fill(&mut tags.transform, Transform::Raw),
             ("text", Kind::Body) => tag.fill(&mut tags.transform, Transform::Text),
             ("content", Kind::Body) => {
@@ -148,6 +158,10 @@ impl Compiler {
                 let zone = arguments.string("the time zone")?;
                 let zone = self.checked(&zone, |text| date::zone(text).map(drop))?;
                 tag.fill(&mut tags.zone, Zone::Given(zone))
+            }
+            ("mime" | "anychild", Kind::Header | Kind::Address)
+            | ("type" | "subtype" | "contenttype" | "param", Kind::Header) => {
+                self.mime_tag(tag, arguments, &mut tags.mime)
             }
             ("percent", Kind::Spam) => tag.fill(&mut tags.percent, ()),
             _ => Err(arguments.unknown(tag)),
@@ -172,12 +186,19 @@ impl Compiler {
     fn values(&mut self, kind: Kind, tags: Tags, arguments: &mut Arguments) -> Result<Values> {
         let index = tags.index(arguments.at)?;
         let part = tags.part.unwrap_or(AddressPart::All);
+        let scope = self.scope(&tags.mime, arguments.at)?;
         Ok(match kind {
-            Kind::Header | Kind::Address => {
+            Kind::Header | Kind::Address | Kind::DeleteHeader => {
                 let names = self.list(arguments, "the header names")?;
-                match kind {
-                    Kind::Header => Values::Header(Fields { names, index }),
-                    _ => Values::Address(Fields { names, index }, part),
+                let fields = Fields {
+                    names,
+                    scope,
+                    index,
+                };
+                match (kind, tags.mime.option) {
+                    (Kind::Address, _) => Values::Address(fields, part),
+                    (_, Some(option)) => Values::Mime(fields, option),
+                    (_, None) => Values::Header(fields),
                 }
             }
             Kind::Envelope => {
@@ -201,6 +222,7 @@ impl Compiler {
                 field: match kind {
                     Kind::Date => Some(Fields {
                         names: vec![self.string(arguments, "the header name")?],
+                        scope,
                         index: index.or(Some(Index::FromFirst(0))),
                     }),
                     _ => None,
@@ -210,10 +232,20 @@ impl Compiler {
             },
             Kind::Spam if tags.percent.is_some() => Values::SpamPercent,
             Kind::Spam => Values::SpamScore,
+            Kind::Environment => Values::Environment(self.string(arguments, "the item name")?),
+            Kind::NotifyCapability => Values::NotifyCapability {
+                method: self.string(arguments, "the URI")?,
+                capability: self.string(arguments, "the capability")?,
+            },
         })
     }
 
-    fn keys(&mut self, literals: &[Literal], method: Method, values: &Values) -> Result<Keys> {
+    pub(super) fn keys(
+        &mut self,
+        literals: &[Literal],
+        method: Method,
+        values: &Values,
+    ) -> Result<Keys> {
         let mut templates = Vec::new();
         let mut patterns = Vec::new();
         for literal in literals {

@@ -1,6 +1,7 @@
 //! Tests that have no match type (RFC 5228 section 5, RFC 5490, RFC 7352, RFC 8579).
 
 use super::actions::DAY;
+use super::parts::MimeTags;
 use super::{Arguments, Compiler, Result};
 use crate::program::{DuplicateTest, Test, UniqueId};
 use crate::syntax::Node;
@@ -17,9 +18,14 @@ impl Compiler {
             "true" => Test::Constant(true),
             "false" => Test::Constant(false),
             "not" => Test::Not(Box::new(self.test(arguments.test()?)?)),
-            "allof" => Test::AllOf(self.tests(&mut arguments)?),
-            "anyof" => Test::AnyOf(self.tests(&mut arguments)?),
-            "exists" => Test::Exists(self.list(&mut arguments, "the header names")?),
+            "allof" => Test::AllOf(self.tests(&mut arguments, false)?),
+            "anyof" => Test::AnyOf(self.tests(&mut arguments, true)?),
+            "exists" => self.exists(&mut arguments)?,
+            "ihave" => self.ihave(&mut arguments)?,
+            "valid_notify_method" => {
+                self.need("enotify", arguments.at)?;
+                Test::ValidNotifyMethod(self.list(&mut arguments, "the URIs")?)
+            }
             "size" => size(&mut arguments)?,
             "mailboxexists" => {
                 self.need("mailbox", arguments.at)?;
@@ -34,9 +40,33 @@ impl Compiler {
         Ok(test)
     }
 
-    fn tests(&mut self, arguments: &mut Arguments) -> Result<Vec<Test>> {
-        let tests = arguments.tests()?;
-        tests.into_iter().map(|node| self.test(node)).collect()
+    /// A test with the result `decisive` ends the evaluation of the list.
+    fn tests(&mut self, arguments: &mut Arguments, decisive: bool) -> Result<Vec<Test>> {
+        let mut tests = Vec::new();
+        for node in arguments.tests()? {
+            let test = self.test(node)?;
+            let is_last = self.skips_dead_code() && test.constant() == Some(decisive);
+            tests.push(test);
+            if is_last {
+                break;
+            }
+        }
+        Ok(tests)
+    }
+
+    fn exists(&mut self, arguments: &mut Arguments) -> Result<Test> {
+        let mut tags = MimeTags::default();
+        while let Some(tag) = arguments.tag() {
+            match tag.name.as_str() {
+                "mime" | "anychild" => self.mime_tag(&tag, arguments, &mut tags)?,
+                _ => return Err(arguments.unknown(&tag)),
+            }
+        }
+        let scope = self.scope(&tags, arguments.at)?;
+        Ok(Test::Exists(
+            self.list(arguments, "the header names")?,
+            scope,
+        ))
     }
 
     fn special_use_exists(&mut self, arguments: &mut Arguments) -> Result<Test> {

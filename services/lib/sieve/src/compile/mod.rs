@@ -1,10 +1,13 @@
 //! Checks parsed commands and turns them into a program. This file has the control commands
-//! (RFC 5228 section 3, RFC 6609).
+//! (RFC 5228 section 3, RFC 5463, RFC 6609).
 
 mod actions;
 mod arguments;
 mod comparisons;
 mod conditions;
+mod headers;
+mod notify;
+mod parts;
 mod strings;
 
 use std::collections::HashMap;
@@ -18,6 +21,18 @@ use crate::template::Variable;
 use crate::{CompileError, EXTENSIONS, Include, Limits, Location, Needs, Script};
 
 type Result<T> = std::result::Result<T, CompileError>;
+
+/// See [`Script::later_addition`].
+const LATER_EXTENSIONS: [&str; 8] = [
+    "editheader",
+    "enotify",
+    "environment",
+    "extracttext",
+    "foreverypart",
+    "ihave",
+    "imapflags",
+    "mime",
+];
 
 pub(crate) fn script(nodes: Vec<Node>, limits: &Limits) -> Result<Script> {
     let mut compiler = Compiler {
@@ -34,6 +49,7 @@ pub(crate) fn script(nodes: Vec<Node>, limits: &Limits) -> Result<Script> {
         rules: compiler.rules,
         variables: compiler.variables.len(),
         captures: compiler.captures,
+        later_addition: compiler.later_addition,
     })
 }
 
@@ -48,28 +64,82 @@ struct Compiler {
     captures: bool,
     /// The states of all regular expressions so far.
     states: usize,
+    /// The names of the enclosing `foreverypart` loops, outermost first.
+    loops: Vec<Option<String>>,
+    later_addition: Option<CompileError>,
+}
+
+fn supported(name: &str) -> Option<&'static str> {
+    EXTENSIONS.iter().copied().find(|known| *known == name)
+}
+
+/// Whether no command after these can run.
+fn ends(commands: &[Command]) -> bool {
+    match commands.last().map(|command| &command.operation) {
+        Some(Operation::Stop | Operation::Return | Operation::Error(_)) => true,
+        Some(Operation::If(branches)) => {
+            let mut possible = branches
+                .iter()
+                .filter(|it| it.test.constant() != Some(false));
+            is_exhaustive(branches) && possible.all(|branch| ends(&branch.block))
+        }
+        _ => false,
+    }
+}
+
+/// Whether one of the branches always runs, so that no further one can.
+fn is_exhaustive(branches: &[Branch]) -> bool {
+    let last = branches.last();
+    last.is_some_and(|branch| branch.test.constant() == Some(true))
 }
 
 impl Compiler {
     fn require(&mut self, mut arguments: Arguments) -> Result<()> {
         for name in arguments.list("the extensions")? {
-            let Some(&extension) = EXTENSIONS.iter().find(|known| **known == name.text) else {
-                let mut cause = format!("the extension {} is not supported", shown(&name.text));
-                if name.text == "imapflags" {
-                    cause.push_str(r#"; use "imap4flags""#);
-                }
+            let Some(extension) = supported(&name.text) else {
+                let cause = format!("the extension {} is not supported", shown(&name.text));
                 return Err(name.at.error(cause));
             };
-            let implied = match extension {
-                "vacation-seconds" => "vacation", // RFC 6131 section 2
-                "spamtestplus" => "spamtest",     // RFC 5235 section 3.2
-                other => other,
-            };
-            if !self.has(extension) {
-                self.extensions.extend([extension, implied]);
+            if LATER_EXTENSIONS.contains(&extension) {
+                self.note_addition(name.at, format!("the extension \"{extension}\""));
             }
+            self.enable(extension);
         }
         arguments.finish()
+    }
+
+    fn enable(&mut self, extension: &'static str) {
+        let implied = match extension {
+            "vacation-seconds" => "vacation", // RFC 6131 section 2
+            "spamtestplus" => "spamtest",     // RFC 5235 section 3.2
+            "imapflags" => "imap4flags",      // a draft of RFC 5232
+            other => other,
+        };
+        if !self.has(extension) {
+            self.extensions.extend([extension, implied]);
+        }
+    }
+
+    fn note_addition(&mut self, at: Position, what: impl Into<String>) {
+        self.later_addition.get_or_insert_with(|| at.error(what));
+    }
+
+    /// RFC 5463 section 4. The extensions are available in the rest of the script.
+    fn ihave(&mut self, arguments: &mut Arguments) -> Result<Test> {
+        self.need("ihave", arguments.at)?;
+        // These two change how strings are read, so only `require` enables them.
+        let available = |name: &str| {
+            supported(name).filter(|name| !matches!(*name, "variables" | "encoded-character"))
+        };
+        let names = arguments.list("the extensions")?;
+        let found: Option<Vec<_>> = names.iter().map(|name| available(&name.text)).collect();
+        found.iter().flatten().for_each(|name| self.enable(name));
+        Ok(Test::Constant(found.is_some()))
+    }
+
+    /// Whether code that cannot run is left unchecked, since it may be meant for another server.
+    fn skips_dead_code(&self) -> bool {
+        self.has("ihave")
     }
 
     fn has(&self, extension: &str) -> bool {
@@ -108,8 +178,13 @@ impl Compiler {
                     return Err(arguments.at.error(cause));
                 };
                 let rule = named.or(previous);
-                branches.push(self.branch(&mut arguments, Place { line, rule })?);
                 open_if = (arguments.name == "elsif").then_some(rule);
+                if self.skips_dead_code() && is_exhaustive(branches) {
+                    continue;
+                }
+                branches.push(self.branch(&mut arguments, Place { line, rule })?);
+            } else if self.skips_dead_code() && ends(&commands) {
+                break;
             } else {
                 let rule = named.or(rule);
                 let place = Place { line, rule };
@@ -127,7 +202,11 @@ impl Compiler {
             "else" => Test::Constant(true),
             _ => self.test(arguments.test()?)?,
         };
-        let block = self.block(arguments.block()?, place.rule)?;
+        let mut nodes = arguments.block()?;
+        if self.skips_dead_code() && test.constant() == Some(false) {
+            nodes.clear();
+        }
+        let block = self.block(nodes, place.rule)?;
         Ok(Branch { place, test, block })
     }
 
@@ -142,6 +221,13 @@ impl Compiler {
             "include" => self.include(arguments)?,
             "global" => return self.global(arguments).map(|()| None),
             "set" => self.set(arguments)?,
+            "error" => {
+                self.need("ihave", at)?;
+                Operation::Error(self.string(arguments, "the message")?)
+            }
+            "foreverypart" => self.for_every_part(arguments, place)?,
+            "break" => self.leave_loop(arguments)?,
+            "extracttext" => self.extract_text(arguments)?,
             _ => self.action(arguments)?,
         }))
     }

@@ -1,10 +1,14 @@
 //! String arguments and variables (RFC 5229, RFC 6609 section 3.4).
 
+use super::arguments::Tag;
 use super::{Arguments, Compiler, Result};
 use crate::error::shown;
 use crate::program::{Modifier, Operation};
 use crate::syntax::Literal;
 use crate::template::{Template, Variable, decode_characters, is_variable_name};
+
+/// One modifier per precedence, the highest first (RFC 5229 section 4.1, RFC 5435 section 6).
+pub(super) type Modifiers = [Option<Modifier>; 5];
 
 impl Compiler {
     pub(super) fn template(&mut self, literal: &Literal) -> Result<Template> {
@@ -112,27 +116,38 @@ impl Compiler {
 
     pub(super) fn set(&mut self, arguments: &mut Arguments) -> Result<Operation> {
         self.need("variables", arguments.at)?;
-        // One modifier per precedence, the highest first (RFC 5229 section 4.1).
-        let mut modifiers = [None; 4];
+        let mut modifiers = Modifiers::default();
         while let Some(tag) = arguments.tag() {
-            let (rank, modifier) = match tag.name.as_str() {
-                "lower" => (0, Modifier::Lower),
-                "upper" => (0, Modifier::Upper),
-                "lowerfirst" => (1, Modifier::LowerFirst),
-                "upperfirst" => (1, Modifier::UpperFirst),
-                "quotewildcard" => (2, Modifier::QuoteWildcard),
-                "quoteregex" => self
-                    .need("regex", tag.at)
-                    .map(|()| (2, Modifier::QuoteRegex))?,
-                "length" => (3, Modifier::Length),
-                _ => return Err(arguments.unknown(&tag)),
-            };
-            tag.fill(&mut modifiers[rank], modifier)?;
+            self.modifier(&tag, arguments, &mut modifiers)?;
         }
         Ok(Operation::Set {
             variable: self.variable(&arguments.string("the variable name")?)?,
             modifiers: modifiers.into_iter().flatten().collect(),
             value: self.string(arguments, "the value")?,
         })
+    }
+
+    pub(super) fn modifier(
+        &self,
+        tag: &Tag,
+        arguments: &Arguments,
+        modifiers: &mut Modifiers,
+    ) -> Result<()> {
+        let (rank, modifier) = match tag.name.as_str() {
+            "lower" => (0, Modifier::Lower),
+            "upper" => (0, Modifier::Upper),
+            "lowerfirst" => (1, Modifier::LowerFirst),
+            "upperfirst" => (1, Modifier::UpperFirst),
+            "quotewildcard" => (2, Modifier::QuoteWildcard),
+            "quoteregex" => self
+                .need("regex", tag.at)
+                .map(|()| (2, Modifier::QuoteRegex))?,
+            "encodeurl" => self
+                .need("enotify", tag.at)
+                .map(|()| (3, Modifier::EncodeUrl))?,
+            "length" => (4, Modifier::Length),
+            _ => return Err(arguments.unknown(tag)),
+        };
+        tag.fill(&mut modifiers[rank], modifier)
     }
 }

@@ -1,12 +1,17 @@
 //! Collects actions, merges repeated ones and finds conflicts (RFC 5228 section 2.10).
 
+use std::rc::Rc;
+use std::sync::Arc;
+
+use super::header::Header;
 use super::{Result, Run};
 use crate::budget::STORED_BYTE;
 use crate::error::Fault;
 use crate::program::{FileInto, VacationCommand};
 use crate::template::Template;
 use crate::{
-    Action, Duplicate, Effect, Origin, Outcome, ReplyBody, Store, Suppressed, Vacation, value,
+    Action, Duplicate, Effect, Evaluation, Message, Notification, Origin, Outcome, ReplyBody,
+    Store, Suppressed, Vacation, value,
 };
 
 /// The cost of recording an action, in bytes stored.
@@ -14,8 +19,14 @@ const ACTION_BYTES: usize = 64;
 
 /// The decisions of the scripts so far.
 #[derive(Clone)]
-pub(super) struct Actions {
+pub(super) struct Actions<'m> {
     list: Vec<Action>,
+    /// For each of `list`, the edited header when it first ran (RFC 5293 section 7).
+    headers: Vec<Option<Arc<[u8]>>>,
+    /// The header and the size of the message after the edits so far.
+    pub(super) header: Rc<Header<'m>>,
+    pub(super) size: u64,
+    pub(super) notifications: Vec<Notification>,
     /// How many of `list` come from earlier scripts.
     inherited: usize,
     pub(super) duplicates: Vec<Duplicate>,
@@ -30,10 +41,14 @@ pub(super) struct Actions {
     suppressed: Option<(Origin, Suppressed)>,
 }
 
-impl Default for Actions {
-    fn default() -> Self {
+impl<'m> Actions<'m> {
+    pub(super) fn new(message: &Message<'m>) -> Self {
         Self {
             list: Vec::new(),
+            headers: Vec::new(),
+            header: Rc::new(Header::new(message.header)),
+            size: message.size,
+            notifications: Vec::new(),
             inherited: 0,
             duplicates: Vec::new(),
             inherited_duplicates: 0,
@@ -44,13 +59,14 @@ impl Default for Actions {
             suppressed: None,
         }
     }
-}
 
-impl Actions {
     /// The state that the next script starts with. `self` remains for the case that it fails.
     pub(super) fn for_next_script(&self) -> Self {
         let mut next = self.clone();
-        next.list.retain(|action| !is_keep(&action.effect));
+        if let Some(keep) = next.list.iter().position(|action| is_keep(&action.effect)) {
+            next.list.remove(keep);
+            next.headers.remove(keep);
+        }
         next.inherited = next.list.len();
         next.inherited_duplicates = next.duplicates.len();
         (next.implicit_keep, next.vacation, next.discard) = (true, false, None);
@@ -65,7 +81,7 @@ impl Actions {
         self.implicit_keep || self.has(is_keep)
     }
 
-    pub(super) fn finish(mut self) -> Outcome {
+    pub(super) fn finish(mut self) -> Evaluation {
         if self.implicit_keep && !self.has(is_keep) {
             let flags = self.flags.split_ascii_whitespace().map(str::to_owned);
             self.list.push(Action {
@@ -81,11 +97,17 @@ impl Actions {
                 origin: self.discard,
             });
         }
-        Outcome {
-            actions: self.list,
-            duplicates: self.duplicates,
-            suppressed: self.suppressed,
-            ..Outcome::default()
+        // The implicit keep has all edits.
+        self.headers.resize(self.list.len(), self.header.edited());
+        Evaluation {
+            outcome: Outcome {
+                actions: self.list,
+                duplicates: self.duplicates,
+                suppressed: self.suppressed,
+                ..Outcome::default()
+            },
+            headers: self.headers,
+            notifications: self.notifications,
         }
     }
 
@@ -144,6 +166,7 @@ impl Run<'_, '_> {
         };
         let origin = Some(self.frame.origin());
         actions.list.push(Action { effect, origin });
+        actions.headers.push(actions.header.edited());
         let own = &actions.list[actions.inherited..];
         let is_redirect = |action: &&Action| matches!(action.effect, Effect::Redirect(_));
         if own.iter().filter(is_redirect).count() > limits.redirects {
@@ -228,7 +251,12 @@ impl Run<'_, '_> {
                 false => ReplyBody::Text(reason),
             },
         };
-        let verdict = vacation.check(self.message, self.environment);
+        let edited = self.actions.header.edited();
+        let message = Message {
+            header: edited.as_deref().unwrap_or(self.message.header),
+            ..*self.message
+        };
+        let verdict = vacation.check(&message, self.environment);
         self.actions.suppressed = verdict.err().map(|reason| (self.frame.origin(), reason));
         match self.actions.suppressed {
             Some(_) => Ok(()),

@@ -1,12 +1,14 @@
-//! The message's body for `body` tests (RFC 5173). Each part is decoded at most once.
+//! The message's body for `body` tests (RFC 5173) and MIME loops. Each part is decoded at most once.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
+use std::ops::Range;
 
 use postino_message::decode::TextDecoder;
 use postino_message::{ByteRange, ContentType, Kind, ScannedPart, Scanner};
 
 use super::Result;
+use super::header::Header;
 use crate::budget::Budget;
 use crate::error::Fault;
 use crate::matching::Comparison;
@@ -17,12 +19,13 @@ const DECODED_BYTE: usize = 2;
 
 pub(super) struct Body<'m> {
     whole: Option<&'m [u8]>,
-    parts: OnceCell<Vec<Part>>,
+    parts: OnceCell<Vec<Part<'m>>>,
     raw: OnceCell<Cow<'m, str>>,
 }
 
-struct Part {
+struct Part<'m> {
     scanned: ScannedPart,
+    header: Header<'m>,
     decoded: OnceCell<String>,
     without_markup: OnceCell<String>,
 }
@@ -44,8 +47,15 @@ impl<'m> Body<'m> {
             .unwrap_or_default()
     }
 
+    /// The parts, for a test that reads all of them.
+    fn parts(&self, budget: &Budget) -> Result<&[Part<'m>]> {
+        let parts = self.scanned(budget)?;
+        budget.spend_each(parts.len(), 8)?;
+        Ok(parts)
+    }
+
     /// The message and all its parts; none if it is only a header (section 4).
-    fn parts(&self, budget: &Budget) -> Result<&[Part]> {
+    fn scanned(&self, budget: &Budget) -> Result<&[Part<'m>]> {
         let whole = self.whole.ok_or(Fault::NeedsBody)?;
         let parts = cached(&self.parts, whole.len(), budget, || {
             let mut scanner = Scanner::new(postino_message::Limits::default());
@@ -57,14 +67,53 @@ impl<'m> Body<'m> {
                 return Vec::new();
             }
             let parts = structure.parts.into_iter().map(|scanned| Part {
+                header: Header::new(self.bytes(scanned.header)),
                 scanned,
                 decoded: OnceCell::new(),
                 without_markup: OnceCell::new(),
             });
             parts.collect()
         })?;
-        budget.spend_each(parts.len(), 8)?;
         Ok(parts)
+    }
+
+    /// The indexes of a part and of all parts inside it, depth first. The message is part 0.
+    pub(super) fn subtree(&self, index: usize, budget: &Budget) -> Result<Range<usize>> {
+        let parts = self.scanned(budget)?;
+        let mut last = index;
+        while let Some(&child) = parts
+            .get(last)
+            .and_then(|part| part.scanned.children.last())
+        {
+            last = child;
+        }
+        Ok(index..last + 1)
+    }
+
+    /// The header of a part that [`Self::subtree`] has named.
+    pub(super) fn header(&self, index: usize) -> Option<&Header<'m>> {
+        Some(&self.parts.get()?.get(index)?.header)
+    }
+
+    /// The text of a part, HTML without its markup; empty if the part holds other parts.
+    pub(super) fn text(&self, index: usize, budget: &Budget) -> Result<&str> {
+        match self.scanned(budget)?.get(index) {
+            Some(part) if part.scanned.kind == Kind::Leaf => self.readable(part, budget),
+            _ => Ok(""),
+        }
+    }
+
+    fn readable<'p>(&self, part: &'p Part<'m>, budget: &Budget) -> Result<&'p str> {
+        let text = self.decoded(part, budget)?;
+        if !is_html(&part.scanned.fields.content_type) {
+            return Ok(text);
+        }
+        Ok(cached(
+            &part.without_markup,
+            4 * text.len(),
+            budget,
+            || html_text(text),
+        )?)
     }
 
     /// Section 5.1.
@@ -83,12 +132,8 @@ impl<'m> Body<'m> {
             let kind = &part.scanned.fields.content_type;
             if to.is_decided() {
                 break;
-            } else if kind.is("text", "html") || kind.is("application", "xhtml+xml") {
-                let html = self.decoded(part, budget)?;
-                let text = || html_text(html);
-                to.offer(cached(&part.without_markup, 4 * html.len(), budget, text)?)?;
-            } else if kind.media == "text" {
-                to.offer(self.decoded(part, budget)?)?;
+            } else if kind.media == "text" || is_html(kind) {
+                to.offer(self.readable(part, budget)?)?;
             }
         }
         Ok(())
@@ -146,7 +191,7 @@ impl<'m> Body<'m> {
         [prologue, epilogue.unwrap_or_default()]
     }
 
-    fn decoded<'p>(&self, part: &'p Part, budget: &Budget) -> Result<&'p str> {
+    fn decoded<'p>(&self, part: &'p Part<'m>, budget: &Budget) -> Result<&'p str> {
         let (fields, bytes) = (&part.scanned.fields, self.bytes(part.scanned.body));
         let text = cached(&part.decoded, bytes.len(), budget, || {
             let charset = fields.content_type.charset().unwrap_or_default();
@@ -176,6 +221,10 @@ fn cached<'c, T>(
 fn without_last_line(text: &[u8]) -> &[u8] {
     let last = text.split_inclusive(|byte| *byte == b'\n').next_back();
     &text[..text.len() - last.map_or(0, <[u8]>::len)]
+}
+
+fn is_html(kind: &ContentType) -> bool {
+    kind.is("text", "html") || kind.is("application", "xhtml+xml")
 }
 
 fn has_type(kind: &ContentType, wanted: &str) -> bool {

@@ -6,7 +6,7 @@ use super::{Result, Run};
 use crate::budget::{OPERATION, STORED_BYTE};
 use crate::matching::{Captures, Comparison, Pattern};
 use crate::outcome::key;
-use crate::program::{Compare, DuplicateTest, Keys, Test, UniqueId, Values};
+use crate::program::{Compare, DuplicateTest, Keys, Scope, Test, UniqueId, Values};
 use crate::template::Template;
 use crate::{Duplicate, value};
 
@@ -23,20 +23,33 @@ impl Run<'_, '_> {
             Test::Not(test) => Ok(!self.test(test)?),
             Test::AllOf(tests) => all(tests, |test| self.test(test)),
             Test::AnyOf(tests) => Ok(!all(tests, |test| Ok(!self.test(test)?))?),
-            Test::Exists(names) => all(names, |name| {
-                let name = self.expand(name)?;
-                Ok(self.header.named(&name, self.budget)?.next().is_some())
-            }),
-            Test::SizeOver(limit) => Ok(self.message.size > *limit),
-            Test::SizeUnder(limit) => Ok(self.message.size < *limit),
+            Test::Exists(names, scope) => self.exists(names, *scope),
+            Test::ValidNotifyMethod(uris) => all(uris, |uri| Ok(self.mailto(uri)?.is_ok())),
+            Test::SizeOver(limit) => Ok(self.actions.size > *limit),
+            Test::SizeUnder(limit) => Ok(self.actions.size < *limit),
             Test::MailboxExists(names) => all(names, |name| Ok(self.mailbox(name)?.is_some())),
             Test::SpecialUseExists {
                 mailbox,
                 attributes,
             } => self.special_use_exists(mailbox.as_ref(), attributes),
             Test::Duplicate(test) => self.duplicate(test),
-            Test::Compare(test) => self.compare(test),
+            Test::Compare(test) if !self.is_answerable(&test.values)? => Ok(false),
+            Test::Compare(test) => self.compare_with(test, |run, to| run.offer(&test.values, to)),
         }
+    }
+
+    /// Whether one header has all the fields (RFC 5703 section 4.3).
+    fn exists(&self, names: &[Template], scope: Scope) -> Result<bool> {
+        for header in self.headers(scope)? {
+            let has = |name: &Template| {
+                let name = self.expand(name)?;
+                Ok(header.named(&name, self.budget)?.next().is_some())
+            };
+            if all(names, has)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The name of the mailbox, if it exists.
@@ -71,7 +84,7 @@ impl Run<'_, '_> {
             UniqueId::Value(id) => self.expand(id)?,
             UniqueId::Header(name) => {
                 let name = self.expand(name)?;
-                let field = self.header.named(&name, self.budget)?.next();
+                let field = self.actions.header.named(&name, self.budget)?.next();
                 match field.map(|field| field.text(self.budget)).transpose()? {
                     None | Some("") => return Ok(false),
                     Some(id) => Cow::Borrowed(id),
@@ -101,7 +114,12 @@ impl Run<'_, '_> {
         Ok(duplicate.seen)
     }
 
-    fn compare(&mut self, test: &Compare) -> Result<bool> {
+    /// Compares the test's keys with the values that `offer` supplies.
+    pub(super) fn compare_with(
+        &mut self,
+        test: &Compare,
+        offer: impl FnOnce(&Self, &mut Comparison<'_>) -> Result<()>,
+    ) -> Result<bool> {
         let expanded;
         let keys = match &test.keys {
             Keys::Constant(keys) => keys,
@@ -115,7 +133,7 @@ impl Run<'_, '_> {
         let mut captures = Captures::new();
         let slot = wanted.then_some(&mut captures);
         let mut comparison = Comparison::new(test.method, keys, self.budget, slot);
-        self.offer(&test.values, &mut comparison)?;
+        offer(self, &mut comparison)?;
         let matched = comparison.finish()?;
         if !captures.is_empty() {
             captures.iter_mut().for_each(|value| self.truncate(value));

@@ -3,8 +3,11 @@
 mod actions;
 mod body;
 mod conditions;
+mod edits;
 mod header;
 mod mailboxes;
+mod notify;
+mod parts;
 mod values;
 mod variables;
 
@@ -13,13 +16,15 @@ use std::ops::ControlFlow;
 
 use actions::Actions;
 use body::Body;
-use header::Header;
 
 use crate::budget::{Budget, OPERATION};
 use crate::error::{Fault, shown};
 use crate::matching::Captures;
 use crate::program::{Command, Operation, Place};
-use crate::{Environment, Include, Limits, Message, Origin, Outcome, RuntimeError, Script, Source};
+use crate::{
+    Environment, Evaluation, Include, Limits, Location, Message, Origin, Outcome, RuntimeError,
+    Script, Source,
+};
 
 type Result<T> = std::result::Result<T, Fault>;
 
@@ -27,22 +32,34 @@ type Result<T> = std::result::Result<T, Fault>;
 ///
 /// A script runs only if the one before it kept the message, explicitly or implicitly. That keep
 /// only passes the message on, with the flags set so far. Other actions add up.
+///
+/// The result leaves out edited headers and notifications: see [`evaluate`].
 pub fn run(
     scripts: &[Source<'_>],
     message: &Message<'_>,
     environment: &Environment<'_>,
     limits: &Limits,
 ) -> Outcome {
-    let (header, body) = (Header::new(message.header), Body::new(message.whole));
-    let mut actions = Actions::default();
+    evaluate(scripts, message, environment, limits).outcome
+}
+
+/// As [`run`], with edited headers and notifications. A script sees the edits of those before it.
+pub fn evaluate(
+    scripts: &[Source<'_>],
+    message: &Message<'_>,
+    environment: &Environment<'_>,
+    limits: &Limits,
+) -> Evaluation {
+    let body = Body::new(message.whole);
+    let mut actions = Actions::new(message);
     for source in scripts {
         let budget = Budget::new(limits.steps);
         let mut run = Run {
             message,
             environment,
             limits,
-            header: &header,
             body: &body,
+            part: None,
             budget: &budget,
             frame: Frame::new(*source),
             callers: Vec::new(),
@@ -55,11 +72,10 @@ pub fn run(
                 origin: run.frame.origin(),
                 cause: fault.to_string(),
             };
-            return Outcome {
-                error: Some(error),
-                needs_body: matches!(fault, Fault::NeedsBody),
-                ..actions.finish()
-            };
+            let mut evaluation = actions.finish();
+            evaluation.outcome.error = Some(error);
+            evaluation.outcome.needs_body = matches!(fault, Fault::NeedsBody);
+            return evaluation;
         }
         actions = run.actions;
         if !actions.keeps() {
@@ -74,8 +90,9 @@ struct Run<'a, 'm> {
     message: &'a Message<'a>,
     environment: &'a Environment<'a>,
     limits: &'a Limits,
-    header: &'a Header<'m>,
     body: &'a Body<'m>,
+    /// The part that the innermost loop is at, also in an included script.
+    part: Option<usize>,
     budget: &'a Budget,
     /// The running script. After a failure, it still tells the place.
     frame: Frame<'a>,
@@ -83,7 +100,7 @@ struct Run<'a, 'm> {
     callers: Vec<Frame<'a>>,
     included: Vec<&'a Include>,
     globals: HashMap<String, String>,
-    actions: Actions,
+    actions: Actions<'m>,
 }
 
 /// The state that an included script does not share.
@@ -114,10 +131,12 @@ impl<'a> Frame<'a> {
     }
 }
 
-/// The command that ends a script early.
+/// The command that ends a script or a loop early.
 enum Exit {
     Stop,
     Return,
+    /// See [`Operation::Break`].
+    Break(usize),
 }
 
 impl<'a> Run<'a, '_> {
@@ -157,8 +176,12 @@ impl<'a> Run<'a, '_> {
                 Some(found) => return self.include(script, found),
                 None if *optional => {}
                 None => {
+                    let kind = match script.location {
+                        Location::Personal => "included",
+                        Location::Global => "global",
+                    };
                     let name = shown(&script.name);
-                    return Err(format!("the included script {name} does not exist").into());
+                    return Err(format!("the {kind} script {name} does not exist").into());
                 }
             },
             Operation::Set {
@@ -180,6 +203,19 @@ impl<'a> Run<'a, '_> {
             }
             Operation::Reject { reason, extended } => self.reject(reason, *extended)?,
             Operation::Vacation(command) => self.vacation(command)?,
+            Operation::Error(text) => {
+                return Err(format!("the script reports {}", shown(&self.expand(text)?)).into());
+            }
+            Operation::ForEveryPart(block) => return self.for_every_part(block),
+            Operation::Break(more) => return Ok(ControlFlow::Break(Exit::Break(*more))),
+            Operation::ExtractText {
+                variable,
+                modifiers,
+                first,
+            } => self.extract_text(variable, modifiers, *first)?,
+            Operation::AddHeader { name, value, last } => self.add_header(name, value, *last)?,
+            Operation::DeleteHeader(command) => self.delete_header(command)?,
+            Operation::Notify(command) => self.notify(command)?,
         }
         Ok(ControlFlow::Continue(()))
     }

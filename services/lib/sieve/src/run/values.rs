@@ -11,13 +11,48 @@ use crate::template::Template;
 use crate::value::EnvelopePart;
 use crate::{date, value};
 
-impl<'a, 'm> Run<'a, 'm> {
+impl Run<'_, '_> {
+    /// A test of something unknown is false, even with `:count` (RFC 5183 section 4, RFC 5435
+    /// section 5).
+    pub(super) fn is_answerable(&self, values: &Values) -> Result<bool> {
+        Ok(match values {
+            Values::Environment(name) => self.environment_item(&self.expand(name)?).is_some(),
+            Values::NotifyCapability { method, capability } => {
+                self.mailto(method)?.is_ok()
+                    && self.expand(capability)?.eq_ignore_ascii_case("online")
+            }
+            _ => true,
+        })
+    }
+
+    /// RFC 5183 section 4.1.
+    fn environment_item(&self, name: &str) -> Option<&str> {
+        let known = || self.environment.account.environment_item(name);
+        match name {
+            "name" => Some("Postino"),
+            "version" => Some(env!("CARGO_PKG_VERSION")),
+            "location" => Some("MDA"),
+            "phase" => Some("during"),
+            "domain" => known().or(self.message.recipient.rsplit_once('@').map(|(_, it)| it)),
+            _ => known(),
+        }
+    }
+
     pub(super) fn offer(&self, values: &Values, to: &mut Comparison<'_>) -> Result<()> {
         let budget = self.budget;
         match values {
             Values::Header(fields) => {
                 self.each_field(fields, |field| to.offer(field.text(budget)?))
             }
+            Values::Mime(fields, option) => {
+                self.each_field(fields, |field| self.offer_mime(field, option, to))
+            }
+            Values::Environment(name) => match self.environment_item(&self.expand(name)?) {
+                None | Some("") => to.offer_uncounted(""),
+                Some(value) => to.offer(value),
+            },
+            // RFC 5436 section 2.2.
+            Values::NotifyCapability { .. } => to.offer("maybe"),
             Values::Address(fields, part) => self.each_field(fields, |field| {
                 let mut addresses = field.addresses(budget)?.iter();
                 addresses.try_for_each(|address| self.offer_address(address, *part, to))
@@ -80,16 +115,18 @@ impl<'a, 'm> Run<'a, 'm> {
     fn each_field(
         &self,
         fields: &Fields,
-        mut visit: impl FnMut(&'a HeaderField<'m>) -> Result<()>,
+        mut visit: impl FnMut(HeaderField<'_>) -> Result<()>,
     ) -> Result<()> {
         let mut candidates = Vec::new();
         for name in &fields.names {
             let name = self.expand(name)?;
-            for field in self.header.named(&name, self.budget)? {
-                self.budget.spend(STORED_BYTE * 8)?;
-                match fields.index {
-                    Some(_) => candidates.push(field),
-                    None => visit(field)?,
+            for header in self.headers(fields.scope)? {
+                for field in header.named(&name, self.budget)? {
+                    self.budget.spend(STORED_BYTE * 8)?;
+                    match fields.index {
+                        Some(_) => candidates.push(field),
+                        None => visit(field)?,
+                    }
                 }
             }
         }

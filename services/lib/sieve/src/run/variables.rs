@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use postino_types::Flag;
 
 use super::{Result, Run};
@@ -11,6 +12,12 @@ use crate::template::{Piece, Template, Variable};
 
 /// Flags in one list.
 const MAX_FLAGS: usize = 64;
+/// All but the unreserved characters of RFC 3986 section 2.3.
+const URL_ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 
 impl Run<'_, '_> {
     pub(super) fn expand<'t>(&self, template: &'t Template) -> Result<Cow<'t, str>> {
@@ -83,7 +90,15 @@ impl Run<'_, '_> {
         modifiers: &[Modifier],
         value: &Template,
     ) -> Result<()> {
-        let mut value = self.expand(value)?.into_owned();
+        self.assign(variable, modifiers, self.expand(value)?.into_owned())
+    }
+
+    pub(super) fn assign(
+        &mut self,
+        variable: &Variable,
+        modifiers: &[Modifier],
+        mut value: String,
+    ) -> Result<()> {
         for modifier in modifiers {
             self.budget.spend_each(value.len(), STORED_BYTE)?;
             modify(&mut value, *modifier);
@@ -153,6 +168,7 @@ fn modify(value: &mut String, modifier: Modifier) {
         Modifier::UpperFirst => first(value).make_ascii_uppercase(),
         Modifier::QuoteWildcard => *value = escape(value, "*?\\"),
         Modifier::QuoteRegex => *value = escape(value, "\\^$.|?*+()[]{}"),
+        Modifier::EncodeUrl => *value = utf8_percent_encode(value, URL_ENCODED).to_string(),
         Modifier::Length => *value = value.chars().count().to_string(),
     }
 }

@@ -103,7 +103,7 @@ fn a_script_passes_the_message_on_by_keeping_it() {
                 r#"fileinto "b"; include :global "x";"#,
                 "discard;",
             ],
-            r#"fileinto "a"; keep; error: the included script "x" does not exist"#,
+            r#"fileinto "a"; keep; error: the global script "x" does not exist"#,
         ),
     ];
     for (sources, expected) in sequences {

@@ -25,12 +25,12 @@ fn errors_name_line_column_and_cause() {
             r#"1:9: this needs require "fileinto""#,
         ),
         (
-            r#"require ["copy", "enotify"];"#,
-            r#"1:18: the extension "enotify" is not supported"#,
+            r#"require ["copy", "replace"];"#,
+            r#"1:18: the extension "replace" is not supported"#,
         ),
         (
-            r#"require "imapflags";"#,
-            r#"1:9: the extension "imapflags" is not supported; use "imap4flags""#,
+            r#"require "imap4flags"; mark;"#,
+            r#"1:23: this needs require "imapflags""#,
         ),
         (
             r#"keep; require "copy";"#,

@@ -2,7 +2,11 @@
 
 mod actions;
 mod conditions;
+mod editheader;
 mod errors;
+mod extensions;
+mod mime;
+mod notify;
 mod vacation;
 
 use crate::*;
@@ -68,6 +72,10 @@ impl Account for Fixture {
 
 impl Fixture {
     fn run(&self, sources: &[&str], message: &Message<'_>) -> Outcome {
+        self.evaluate(sources, message).outcome
+    }
+
+    fn evaluate(&self, sources: &[&str], message: &Message<'_>) -> Evaluation {
         let scripts: Vec<Script> = sources.iter().map(|source| compile(source)).collect();
         let named = ["first", "second", "third"].into_iter().zip(&scripts);
         let sources: Vec<_> = named
@@ -77,7 +85,7 @@ impl Fixture {
             spam_percent: self.spam_percent,
             ..Environment::new(NOW, self)
         };
-        run(&sources, message, &environment, &self.limits)
+        evaluate(&sources, message, &environment, &self.limits)
     }
 
     /// The effects on [`MAIL`], and the cause of an error.
@@ -94,4 +102,21 @@ fn summary(outcome: &Outcome) -> String {
 
 fn effects(source: &str) -> String {
     Fixture::default().effects(&[source])
+}
+
+/// The result of a test on [`MAIL`].
+fn is_true(test: &str) -> bool {
+    match effects(&format!("if {test} {{ discard; }}")).as_str() {
+        "discard" => true,
+        "keep" => false,
+        other => panic!("{test}: {other}"),
+    }
+}
+
+/// The cause of the compile error of a script that requires all extensions.
+fn refusal(source: &str) -> String {
+    let all: Vec<String> = EXTENSIONS.iter().map(|name| quote(name)).collect();
+    let source = format!("require [{}]; {source}", all.join(","));
+    let result = Script::compile(source.as_bytes(), &Limits::default());
+    result.expect_err(&source).cause
 }

@@ -87,6 +87,15 @@ arguments! {
     AddMemberRequest { endpoint };
 }
 
+impl Arguments for SetGlobalScriptRequest {
+    fn arguments(&self) -> Vec<AuditArgument> {
+        vec![
+            argument("name", &self.name),
+            argument("bytes", &self.source.len().to_string()),
+        ]
+    }
+}
+
 impl Arguments for SetDomainScriptRequest {
     fn arguments(&self) -> Vec<AuditArgument> {
         let stage = self

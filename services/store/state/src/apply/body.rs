@@ -49,6 +49,49 @@ impl Commit<'_> {
         Ok(parts)
     }
 
+    /// A new body with one reference: a range of the command's own body, then `body` without its first
+    /// `replaced` octets. It shares those octets, and outlives `body` if need be.
+    pub(super) fn splice_body(
+        &mut self,
+        (offset, length): (u64, u64),
+        body: &[BodyPart],
+        mut replaced: u64,
+    ) -> Outcome<Vec<BodyPart>> {
+        // References are counted by the first part, so that must be one of its own.
+        if length == 0 {
+            return Err(refuse(RefusalKind::Invalid, "an edited header is empty"));
+        }
+        let mut parts = vec![self.own_part(offset, length)?];
+        for part in body {
+            let skipped = replaced.min(part.length);
+            replaced -= skipped;
+            if skipped == part.length {
+                continue;
+            }
+            let rest = BodyPart {
+                offset: part.offset + skipped,
+                length: part.length - skipped,
+                ..*part
+            };
+            self.count_part(rest)?;
+            parts.push(rest);
+        }
+        Ok(parts)
+    }
+
+    /// The reverse of [`Self::discard_part`].
+    fn count_part(&mut self, part: BodyPart) -> Result<(), DbError> {
+        if (part.index, part.number) == (self.body.index, self.body.number) {
+            self.body.used.push(part);
+        } else if part.index >= self.shard.bodies_counted_from {
+            let key = email::body_pieces(self.space(), part.index, part.number);
+            let pieces = email::count(&self.rows, key.clone())? + 1;
+            self.rows
+                .put(Family::Email, key, fixed(&[&pieces.to_be_bytes()]));
+        }
+        Ok(())
+    }
+
     /// Drops the octets of a letter that is not taken after all.
     pub(super) fn drop_source(&mut self, source: Option<&BodySource>) -> Result<(), DbError> {
         // The command's own body goes unless it is used; an upload goes here.

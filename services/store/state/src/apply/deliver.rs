@@ -1,5 +1,7 @@
 //! Delivery into INBOX, Junk or the mailboxes of a filter plan, exactly once per (queue-id, recipient).
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::command_answer::Result as Answer;
@@ -12,6 +14,7 @@ use postino_types::QueueId;
 use prost::Message;
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
+use super::edited::Edits;
 use super::filter;
 use super::spool::{queue_id, submit};
 use crate::levels;
@@ -132,18 +135,39 @@ impl<'a> Filing<'a> {
             rejection: plan.rejection.clone(),
             ..FilterReport::default()
         };
-        if !plan.copies.is_empty() {
-            let message = self.message_for(commit, target)?;
-            report.mailboxes = filter::store(commit, target.account, plan, usual, &message)?;
-            let more = (report.mailboxes.len() as u64).saturating_sub(1);
-            if self.email == Some(message.email) {
-                self.sharing += more;
-            } else if more > 0 {
-                commit.share_email(message.email, more)?;
+        let mut edits = Edits::new(commit, plan, self.body);
+        // Copies with the same header share an email.
+        let mut emails: BTreeMap<Option<u64>, MessageRow> = BTreeMap::new();
+        for (id, copy) in filter::copies(commit, target.account, plan, usual)? {
+            let edit = edits.find(copy.edit);
+            let form = edit.map(|edit| edit.offset);
+            let mut opened = commit.open(target.account, id)?;
+            let size = emails.get(&form).map(|message| message.size);
+            let size = size.unwrap_or(edit.map_or(self.size, |edit| edit.email_size));
+            // The first copy was promised on acceptance; the others must fit the quota.
+            if !emails.is_empty() && !opened.account.has_room(size, 1) {
+                break;
             }
+            let message = match (emails.remove(&form), edit) {
+                (Some(message), _) if self.email == Some(message.email) => {
+                    self.sharing += 1;
+                    message
+                }
+                (Some(message), _) => commit.share_email(message.email, 1).map(|()| message)?,
+                (None, Some(edit)) => {
+                    let body = edits.body(commit, edit)?;
+                    let (content, size) = with_fields(&edit.email, edit.email_size, target);
+                    let email = commit.put_email(content, size, body);
+                    message_row(commit, email, size)
+                }
+                (None, None) => self.message_for(commit, target)?,
+            };
+            filter::store(commit, &mut opened, &copy, &message)?;
+            emails.insert(form, message);
+            report.mailboxes.push(opened.mailbox.name);
         }
         for message in &plan.messages {
-            self.send(commit, message)?;
+            self.send(commit, message, &mut edits)?;
             report.queued.push(message.queue_id.clone());
         }
         filter::record(commit, target.account, plan)?;
@@ -151,13 +175,19 @@ impl<'a> Filing<'a> {
     }
 
     /// Spools a redirect, which shares the body, or a reply, which has its own.
-    fn send(&self, commit: &mut Commit<'_>, message: &PlannedMessage) -> Outcome<()> {
-        let (body, email) = match message.length {
-            0 => {
+    fn send(
+        &self,
+        commit: &mut Commit<'_>,
+        message: &PlannedMessage,
+        edits: &mut Edits<'_>,
+    ) -> Outcome<()> {
+        let (body, email) = match (message.length, edits.find(message.edit)) {
+            (0, Some(edit)) => (edits.body(commit, edit)?, edit.email.clone()),
+            (0, None) => {
                 commit.share_body(self.body, 1)?;
                 (self.body.to_vec(), self.content.clone())
             }
-            length => {
+            (length, _) => {
                 let source = BodySource {
                     offset: message.offset,
                     length,
@@ -185,12 +215,7 @@ impl<'a> Filing<'a> {
         target: &DeliverTarget,
     ) -> Result<MessageRow, DbError> {
         let (email, size) = self.email_for(commit, target)?;
-        Ok(MessageRow {
-            email,
-            size,
-            date_ms: i64::try_from(commit.stamp_ms()).unwrap_or(i64::MAX),
-            ..MessageRow::default()
-        })
+        Ok(message_row(commit, email, size))
     }
 
     /// The email of one recipient's copy, and its size.
@@ -202,16 +227,9 @@ impl<'a> Filing<'a> {
         let fits = (self.emails + 1).saturating_mul(self.content.len()) <= OWN_EMAILS;
         let allowed = fits && commit.shard.level() >= levels::DESTINATIONS;
         let fields = target.destination.as_ref().map(|to| &to.fields);
-        if let Some(fields) = fields.filter(|fields| allowed && !fields.is_empty()) {
-            // Concatenated protobuf messages merge, so the content stays opaque here. Decoding it
-            // would drop fields that only some builds know.
-            let own = EmailContent {
-                delivery_fields: fields.clone(),
-                ..EmailContent::default()
-            };
-            let content = [&self.content[..], &own.encode_to_vec()].concat();
-            let size = self.size + fields.len() as u64;
-            return Ok((self.put_email(commit, content.into(), size)?, size));
+        if allowed && fields.is_some_and(|fields| !fields.is_empty()) {
+            let (content, size) = with_fields(&self.content, self.size, target);
+            return Ok((self.put_email(commit, content, size)?, size));
         }
         let email = match self.email {
             Some(email) => email,
@@ -246,6 +264,28 @@ impl<'a> Filing<'a> {
         }
         (self.filed, self.emails > 0)
     }
+}
+
+fn message_row(commit: &Commit<'_>, email: u64, size: u64) -> MessageRow {
+    MessageRow {
+        email,
+        size,
+        date_ms: i64::try_from(commit.stamp_ms()).unwrap_or(i64::MAX),
+        ..MessageRow::default()
+    }
+}
+
+/// An email's content and size with the target's own header fields.
+fn with_fields(content: &[u8], size: u64, target: &DeliverTarget) -> (Bytes, u64) {
+    let fields = target.destination.as_ref().map(|to| to.fields.clone());
+    let own = EmailContent {
+        delivery_fields: fields.unwrap_or_default(),
+        ..EmailContent::default()
+    };
+    // Concatenated protobuf messages merge, so the content stays opaque here. Decoding it
+    // would drop fields that only some builds know.
+    let content = [content, &own.encode_to_vec()].concat();
+    (content.into(), size + own.delivery_fields.len() as u64)
 }
 
 /// The mailbox that a target names. Below the level, all builds ignore it alike.

@@ -36,15 +36,13 @@ pub(super) fn is_current(
     Ok(plan.version == state.version)
 }
 
-/// Stores one copy in each planned mailbox, and returns their names. The first copy was promised
-/// on acceptance; the others must fit the quota.
-pub(super) fn store(
+/// One copy for each planned mailbox, with the mailbox's id.
+pub(super) fn copies(
     commit: &mut Commit<'_>,
     account: u64,
     plan: &FilterPlan,
     usual: u64,
-    message: &MessageRow,
-) -> Outcome<Vec<String>> {
+) -> Outcome<Vec<(u64, PlannedCopy)>> {
     let mut copies: Vec<(u64, PlannedCopy)> = Vec::new();
     for copy in &plan.copies {
         let id = match copy.mailbox.is_empty() {
@@ -59,26 +57,28 @@ pub(super) fn store(
             None => copies.push((id, copy.clone())),
         }
     }
-    let mut names = Vec::with_capacity(copies.len());
-    for (id, copy) in copies {
-        let mut opened = commit.open(account, id)?;
-        if !names.is_empty() && !opened.account.has_room(message.size, 1) {
-            break;
-        }
-        // RFC 5232 section 5: flags that cannot be stored are ignored.
-        let room = KeywordSet::room(commit.shard.level());
-        let keywords = opened.mailbox.keyword_set(&copy.keywords, room);
-        let row = MessageRow {
-            system_flags: system_flags(copy.system_flags),
-            keywords: keywords.unwrap_or_default(),
-            mod_seq: opened.next_mod_seq(),
-            ..*message
-        };
-        commit.insert(&mut opened, &row)?;
-        commit.close(&opened);
-        names.push(opened.mailbox.name);
-    }
-    Ok(names)
+    Ok(copies)
+}
+
+/// Stores one copy with its flags.
+pub(super) fn store(
+    commit: &mut Commit<'_>,
+    opened: &mut Opened,
+    copy: &PlannedCopy,
+    message: &MessageRow,
+) -> Outcome<()> {
+    // RFC 5232 section 5: flags that cannot be stored are ignored.
+    let room = KeywordSet::room(commit.shard.level());
+    let keywords = opened.mailbox.keyword_set(&copy.keywords, room);
+    let row = MessageRow {
+        system_flags: system_flags(copy.system_flags),
+        keywords: keywords.unwrap_or_default(),
+        mod_seq: opened.next_mod_seq(),
+        ..*message
+    };
+    commit.insert(opened, &row)?;
+    commit.close(opened);
+    Ok(())
 }
 
 /// The mailbox of a copy; INBOX if it is missing and cannot be created.

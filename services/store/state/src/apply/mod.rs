@@ -18,6 +18,7 @@ mod copy;
 mod deliver;
 mod directory;
 mod documents;
+mod edited;
 mod emails;
 mod expunge;
 mod filing;

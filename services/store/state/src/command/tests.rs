@@ -947,6 +947,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                                 special_use: 3,
                                 system_flags: 4,
                                 keywords: vec!["k".into()],
+                                edit: 0,
                             }],
                             messages: vec![proto::PlannedMessage {
                                 queue_id: "q".into(),
@@ -954,6 +955,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                                 recipients: 3,
                                 offset: 4,
                                 length: 5,
+                                edit: 0,
                             }],
                             checks: vec![proto::RecordCheck {
                                 key: bytes("k"),
@@ -963,6 +965,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                             summary: "s".into(),
                             rejection: "r".into(),
                             mailbox_limit: 7,
+                            edits: Vec::new(),
                         }),
                         ..proto::Destination::default()
                     }),

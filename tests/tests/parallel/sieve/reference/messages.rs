@@ -42,6 +42,11 @@ const PARTS: &[&str] = &[
 ];
 
 pub(super) fn message(rng: &mut Rng) -> String {
+    header(rng) + &part(rng, 2)
+}
+
+/// The fields above `Content-Type`.
+pub(super) fn header(rng: &mut Rng) -> String {
     let mut text = format!("Message-ID: <{}@example.net>\r\n", rng.u8(..));
     for (name, values, most) in [
         ("Received: by mx.example.org;", DATES, 3),
@@ -56,7 +61,7 @@ pub(super) fn message(rng: &mut Rng) -> String {
             text += &format!("{name} {}\r\n", pick(rng, values));
         }
     }
-    text + "MIME-Version: 1.0\r\n" + &part(rng, 2)
+    text + "MIME-Version: 1.0\r\n"
 }
 
 fn part(rng: &mut Rng, depth: usize) -> String {

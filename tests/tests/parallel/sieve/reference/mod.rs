@@ -4,18 +4,22 @@
 //! About one case in 2,000 differs because of Dovecot 2.3: it does not check unreachable branches,
 //! and it can abort at a second `duplicate` test. The default cases have neither.
 
+mod extensions;
 mod messages;
 mod scripts;
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
-use std::process::Command;
+use std::process::{Command, Output};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail, ensure};
 use fastrand::Rng;
-use postino_sieve::{Account, Effect, Environment, Limits, Location, Message, Script, Source};
+use postino_message::{fields, first_field};
+use postino_sieve::{
+    Account, Effect, Environment, Evaluation, Limits, Location, Message, Script, Source,
+};
 use tempfile::TempDir;
 
 /// A case is a message with its envelope, a script, and a script that this one may include.
@@ -53,19 +57,36 @@ impl Account for Included {
     }
 }
 
-fn postino(case: &Case) -> Result<Verdict> {
+/// `None` if the script is invalid.
+fn evaluate(case: &Case) -> Result<Option<Evaluation>> {
     let limits = Limits::default();
     let account = Included(Script::compile(case.included.as_bytes(), &limits)?);
     let Ok(script) = &Script::compile(case.script.as_bytes(), &limits) else {
-        return Ok(Verdict::Invalid);
+        return Ok(None);
     };
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-    let outcome = postino_sieve::run(
+    Ok(Some(postino_sieve::evaluate(
         &[Source { name: "", script }],
         &Message::new(case.message.as_bytes(), case.sender, case.recipient),
         &Environment::new(now.try_into()?, &account),
         &limits,
-    );
+    )))
+}
+
+/// The key of a notification's recipient in [`Verdict::Actions`].
+fn notified(recipient: &str, importance: &str, subject: &str) -> String {
+    format!("notify {recipient} {importance} {}", subject.trim())
+}
+
+fn postino(case: &Case) -> Result<Verdict> {
+    let Some(Evaluation {
+        outcome,
+        notifications,
+        ..
+    }) = evaluate(case)?
+    else {
+        return Ok(Verdict::Invalid);
+    };
     if outcome.error.is_some() {
         return Ok(Verdict::RuntimeError);
     }
@@ -81,13 +102,27 @@ fn postino(case: &Case) -> Result<Verdict> {
         };
         actions.insert(name, sorted_flags(flags.iter().map(String::as_str)));
     }
+    for notification in notifications {
+        let text = notification.compose(&case.recipient.parse()?, 0, "1");
+        let value = |name| first_field(&text, name).map(|field| field.decoded());
+        let importance = match value("Importance").as_deref() {
+            Some("high") => "1",
+            Some("low") => "3",
+            _ => "2",
+        };
+        let subject = value("Subject").unwrap_or_default();
+        for to in notification.recipients() {
+            actions.insert(notified(&to.to_string(), importance, &subject), Vec::new());
+        }
+    }
     Ok(Verdict::Actions(actions))
 }
 
 struct Dovecot(TempDir);
 
 impl Dovecot {
-    fn new() -> Result<Self> {
+    /// `extensions` are enabled besides the default ones.
+    fn new(extensions: &str) -> Result<Self> {
         let directory = tempfile::tempdir()?;
         // Started by root, sieve-test runs as `nobody`.
         fs::set_permissions(directory.path(), Permissions::from_mode(0o777))?;
@@ -99,18 +134,19 @@ impl Dovecot {
         let settings = format!(
             "{user}base_dir = {home}/run\nstats_writer_socket_path =\nssl = no\n\
              mail_location = maildir:{home}/mail\npostmaster_address = postmaster@example.org\n\
-             plugin {{\nsieve = file:{home}\nsieve_extensions = +vacation-seconds +special-use\n}}\n"
+             plugin {{\nsieve = file:{home}\nsieve_extensions = +vacation-seconds +special-use {extensions}\n}}\n"
         );
         fs::write(directory.path().join("dovecot.conf"), settings)?;
         Ok(Self(directory))
     }
 
-    fn run(&self, case: &Case) -> Result<Verdict> {
+    fn start(&self, case: &Case, flags: &[&str]) -> Result<Output> {
         let home = self.0.path();
         fs::write(home.join("main.sieve"), &case.script)?;
         fs::write(home.join("included.sieve"), &case.included)?;
         fs::write(home.join("message"), &case.message)?;
-        let output = Command::new("sieve-test")
+        Command::new("sieve-test")
+            .args(flags)
             .args(["-C", "-c", "dovecot.conf", "-f", case.sender])
             .args(["-a", case.recipient, "-r", case.recipient])
             .args([home.join("main.sieve"), home.join("message")])
@@ -118,7 +154,26 @@ impl Dovecot {
             .env("HOME", home)
             .env("TZ", "UTC")
             .output()
-            .context("cannot run sieve-test; see deploy/packages.sh")?;
+            .context("cannot run sieve-test; see deploy/packages.sh")
+    }
+
+    /// The copies that a script stores. It must not send anything.
+    fn stored(&self, case: &Case) -> Result<Vec<Vec<u8>>> {
+        let output = self.start(case, &["-e"])?;
+        let errors = String::from_utf8_lossy(&output.stderr);
+        ensure!(errors.contains("final result: success"), "{errors}");
+        let (mail, mut copies) = (self.0.path().join("mail"), Vec::new());
+        for directory in [".First/new", "new"].map(|name| mail.join(name)) {
+            for file in fs::read_dir(directory)? {
+                copies.push(fs::read(file?.path())?);
+            }
+        }
+        fs::remove_dir_all(mail)?;
+        Ok(copies)
+    }
+
+    fn run(&self, case: &Case) -> Result<Verdict> {
+        let output = self.start(case, &[])?;
         let errors = String::from_utf8_lossy(&output.stderr);
         if errors.contains("final result: success") {
             parse_actions(&String::from_utf8_lossy(&output.stdout))
@@ -143,6 +198,23 @@ fn parse_actions(output: &str) -> Result<Verdict> {
             "store INBOX".to_owned()
         } else if line.starts_with("reject message") {
             "reject".to_owned()
+        } else if line.starts_with("send notification") {
+            let value = |name: &str| {
+                let found = entry
+                    .lines()
+                    .find_map(|line| line.trim().strip_prefix(name));
+                found
+                    .unwrap_or_default()
+                    .trim_start()
+                    .trim_start_matches(": ")
+            };
+            for line in entry.lines().map(str::trim) {
+                if let Some(to) = line.strip_prefix("+ To: ").or(line.strip_prefix("+ Cc: ")) {
+                    let name = notified(to, value("=> importance"), value("=> subject"));
+                    actions.insert(name, Vec::new());
+                }
+            }
+            continue;
         } else if ["discard", "track duplicate", "send vacation message:"].contains(&line) {
             continue;
         } else {
@@ -158,27 +230,110 @@ fn parse_actions(output: &str) -> Result<Verdict> {
     Ok(Verdict::Actions(actions))
 }
 
+fn seeds(default_cases: u64) -> Result<std::ops::Range<u64>> {
+    let number = |name, default: u64| std::env::var(name).map_or(Ok(default), |text| text.parse());
+    let first = number("POSTINO_SIEVE_SEED", 0)?;
+    Ok(first..first + number("POSTINO_SIEVE_CASES", default_cases)?)
+}
+
+fn case(rng: &mut Rng, script: String, included: String, message: String) -> Case {
+    Case {
+        script,
+        included,
+        message,
+        sender: pick(rng, &["ann@example.net", "Dev+x@Lists.Example.NET"]),
+        recipient: pick(
+            rng,
+            &["bob@example.org", "bob+dev@example.org", "bob+@example.org"],
+        ),
+    }
+}
+
 #[test]
 fn generated_scripts_act_as_in_dovecot() -> Result<()> {
-    let number = |name, default: u64| std::env::var(name).map_or(Ok(default), |text| text.parse());
-    let (first, cases) = (
-        number("POSTINO_SIEVE_SEED", 0)?,
-        number("POSTINO_SIEVE_CASES", 300)?,
-    );
-    let dovecot = Dovecot::new()?;
-    let (mut differences, mut completed) = (0, 0);
-    for seed in first..first + cases {
-        let rng = &mut Rng::with_seed(seed);
-        let case = Case {
-            script: scripts::script(rng),
-            included: scripts::included(rng),
-            message: messages::message(rng),
-            sender: pick(rng, &["ann@example.net", "Dev+x@Lists.Example.NET"]),
-            recipient: pick(
-                rng,
-                &["bob@example.org", "bob+dev@example.org", "bob+@example.org"],
-            ),
+    compare(&Dovecot::new("")?, seeds(300)?, |rng| {
+        let (script, included) = (scripts::script(rng), scripts::included(rng));
+        let message = messages::message(rng);
+        case(rng, script, included, message)
+    })
+}
+
+#[test]
+fn mime_loops_notifications_and_edits_act_as_in_dovecot() -> Result<()> {
+    compare(
+        &Dovecot::new("+editheader +imapflags")?,
+        seeds(200)?,
+        |rng| {
+            let (script, message) = extensions::script_and_message(rng);
+            case(rng, script, String::new(), message)
+        },
+    )
+}
+
+#[test]
+fn edited_headers_are_stored_as_in_dovecot() -> Result<()> {
+    let dovecot = Dovecot::new("+editheader")?;
+    // Dovecot stores LF line ends, folds and encodes in its own way, and respells added names.
+    let decoded = |header: &[u8]| -> Vec<String> {
+        let line = |it: postino_message::Field<'_>| {
+            format!(
+                "{}: {}",
+                String::from_utf8_lossy(it.name).to_lowercase(),
+                it.decoded().trim()
+            )
         };
+        fields(header).map(line).collect()
+    };
+    for seed in seeds(40)? {
+        let rng = &mut Rng::with_seed(seed);
+        let (script, message) = (extensions::editing_script(rng), messages::message(rng));
+        let case = case(rng, script, String::new(), message);
+        let headers = evaluate(&case)?.context("an invalid script")?.headers;
+        let ours = headers
+            .iter()
+            .map(|it| decoded(it.as_deref().unwrap_or(case.message.as_bytes())));
+        let theirs = dovecot
+            .stored(&case)
+            .with_context(|| format!("seed {seed}"))?;
+        let theirs: Vec<_> = theirs.iter().map(|copy| decoded(copy)).collect();
+        assert_eq!(
+            ours.collect::<Vec<_>>(),
+            theirs,
+            "seed {seed}\n{}\n{}",
+            case.script,
+            case.message
+        );
+    }
+    Ok(())
+}
+
+#[test]
+fn every_default_extension_of_dovecot_is_supported() -> Result<()> {
+    let settings = Dovecot::new("")?.0;
+    let file = settings.path().join("dovecot.conf");
+    let name = "managesieve_sieve_capability";
+    let output = Command::new("doveconf")
+        .arg("-c")
+        .arg(file)
+        .args(["-h", name])
+        .output()?;
+    let names = String::from_utf8(output.stdout)?;
+    assert!(names.contains("foreverypart"), "{names}");
+    for name in names.split_whitespace() {
+        assert!(postino_sieve::EXTENSIONS.contains(&name), "{name}");
+    }
+    Ok(())
+}
+
+fn compare(
+    dovecot: &Dovecot,
+    seeds: std::ops::Range<u64>,
+    generate: fn(&mut Rng) -> Case,
+) -> Result<()> {
+    let cases = seeds.end - seeds.start;
+    let (mut differences, mut completed) = (0, 0);
+    for seed in seeds {
+        let case = generate(&mut Rng::with_seed(seed));
         let ours = postino(&case)?;
         let theirs = dovecot.run(&case).with_context(|| format!("seed {seed}"))?;
         completed += u64::from(matches!(theirs, Verdict::Actions(_)));

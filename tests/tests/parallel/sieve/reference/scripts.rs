@@ -17,7 +17,7 @@ use fastrand::Rng;
 
 use super::pick;
 
-const REQUIRE: &str = r#"require ["fileinto", "envelope", "encoded-character", "body", "variables",
+pub(super) const REQUIRE: &str = r#"require ["fileinto", "envelope", "encoded-character", "body", "variables",
     "relational", "comparator-i;ascii-numeric", "subaddress", "copy", "imap4flags", "mailbox",
     "special-use", "date", "index", "regex", "duplicate", "include", "reject",
     "vacation", "vacation-seconds"];
@@ -165,7 +165,7 @@ fn action(rng: &mut Rng) -> String {
     }
 }
 
-fn test(rng: &mut Rng, depth: usize) -> String {
+pub(super) fn test(rng: &mut Rng, depth: usize) -> String {
     let part = pick(
         rng,
         &["", ":all", ":localpart", ":domain", ":user", ":detail"],
@@ -250,7 +250,7 @@ fn test(rng: &mut Rng, depth: usize) -> String {
 }
 
 /// The comparator and match type, and keys for them.
-fn comparison(rng: &mut Rng) -> (String, String) {
+pub(super) fn comparison(rng: &mut Rng) -> (String, String) {
     let text = pick(
         rng,
         &[
@@ -277,7 +277,7 @@ fn comparison(rng: &mut Rng) -> (String, String) {
     (method, list(rng, keys))
 }
 
-fn list(rng: &mut Rng, choices: &[&str]) -> String {
+pub(super) fn list(rng: &mut Rng, choices: &[&str]) -> String {
     match rng.u8(..3) {
         0 => format!("[\"{}\",\"{}\"]", pick(rng, choices), pick(rng, choices)),
         _ => format!("\"{}\"", pick(rng, choices)),

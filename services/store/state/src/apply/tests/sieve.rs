@@ -218,6 +218,112 @@ fn a_repeated_delivery_stores_and_sends_nothing_twice() {
     assert_eq!(bench.emails(), 0);
 }
 
+/// Two copies and a redirect with one new header of 20 bytes, and a copy with the old one.
+fn editing() -> FilterPlan {
+    let edited = |name: &str| PlannedCopy {
+        create: true,
+        edit: 1,
+        ..copy(name)
+    };
+    FilterPlan {
+        copies: vec![edited("A"), copy(""), edited("B")],
+        messages: vec![PlannedMessage {
+            queue_id: id(11).to_string(),
+            recipients: 1,
+            edit: 1,
+            ..PlannedMessage::default()
+        }],
+        edits: vec![PlannedEdit {
+            offset: 100,
+            length: 20,
+            replaced: 30,
+            email: "edited".into(),
+            email_size: 90,
+        }],
+        mailbox_limit: 100,
+        ..FilterPlan::default()
+    }
+}
+
+#[test]
+fn an_edited_body_outlives_the_accepted_one() {
+    for is_spooled in [false, true] {
+        let mut bench = bench();
+        bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 9 }));
+        let (mut command, mut own) = (planned(1, editing()), 120);
+        if is_spooled {
+            bench.apply_with_body(accept(1, &[], 1), 100);
+            let mut plan = editing();
+            (plan.edits[0].offset, own) = (0, 20);
+            command = planned(1, plan);
+        }
+        let Kind::Deliver(mut command) = delivery(command) else {
+            panic!("not a delivery");
+        };
+        if is_spooled {
+            command.body = Some(BodySource {
+                spooled_queue_id: id(1).to_string(),
+                ..BodySource::default()
+            });
+        }
+        bench.apply_with_body(Kind::Deliver(command), own);
+        let letter: Option<spool::LetterRow> = bench
+            .db
+            .row(Family::Spool, spool::letter(bench.space, &id(11)))
+            .unwrap();
+        let letter = letter.unwrap();
+        let ranges: Vec<_> = letter
+            .body
+            .iter()
+            .map(|it| (it.offset, it.length))
+            .collect();
+        assert_eq!(ranges, [(own - 20, 20), (30, 70)]);
+        assert_eq!(
+            (letter.size, &letter.email[..], bench.emails()),
+            (90, &b"edited"[..], 2)
+        );
+
+        let remove = |number| RemovedLetter {
+            queue_id: id(number).to_string(),
+            recipients: Vec::new(),
+        };
+        let (letters, bounce) = (vec![remove(1), remove(11)], false);
+        bench.apply(Kind::RemoveLetters(RemoveLettersCommand {
+            letters,
+            bounce,
+        }));
+        for (name, size, gone) in [("INBOX", None, 0), ("A", Some(90), 0), ("B", Some(90), 120)] {
+            let mailbox = bench.named(1, name).unwrap();
+            assert!(size.is_none_or(|size| bench.messages(1, mailbox)[0].1.size == size));
+            bench.apply(Kind::Expunge(ExpungeCommand {
+                account: 1,
+                mailbox,
+                uids: vec![range(1, 1)],
+                ignore_deleted_flag: true,
+                limit: 9,
+            }));
+            assert_eq!(bench.gone(), gone, "{name}, spooled: {is_spooled}");
+        }
+    }
+}
+
+#[test]
+fn edits_need_level_9_and_keep_their_encoding() {
+    let command = planned(1, editing());
+    for kind in [Kind::Accept(command.clone()), delivery(command.clone())] {
+        assert_eq!(crate::levels::needed(&kind), 9);
+    }
+    let mut bench = bench();
+    deliver(&mut bench, command, 120);
+    assert_eq!(bench.emails(), 1);
+    let mut plan = editing();
+    plan.copies.truncate(1);
+    plan.messages[0].queue_id.clear();
+    let golden = b"\x12\x07\x0a\x01A\x10\x01\x30\x01\x1a\x04\x18\x01\x30\x01\x38\x64\
+        \x42\x10\x08\x64\x10\x14\x18\x1e\x22\x06edited\x28\x5a";
+    assert_eq!(prost::Message::encode_to_vec(&plan), golden);
+}
+
 #[test]
 fn a_discarded_or_rejected_message_leaves_no_body() {
     let mut bench = bench();
