@@ -28,7 +28,7 @@ install -D -m 644 "$here/sendmail.toml" "$root/etc/postino/sendmail.toml"
 install -D -m 644 "$here/../LICENSE" "$root/usr/share/doc/postino-sendmail/copyright"
 cat >"$root/etc/cron.d/postino-sendmail" <<'TEXT'
 # Sends the messages that were spooled while no server was reachable.
-*/5 * * * * root [ ! -x /usr/bin/postino ] || /usr/bin/postino sendmail -q
+*/5 * * * * root [ ! -x /usr/bin/postino ] || /usr/bin/postino sendmail -q 2>&1 | logger -e -p mail.warning -t postino
 TEXT
 printf '%s\n' /etc/postino/sendmail.toml /etc/cron.d/postino-sendmail >"$root/DEBIAN/conffiles"
 cat >"$root/DEBIAN/control" <<TEXT

@@ -76,8 +76,23 @@ impl Names {
         }
     }
 
-    /// The envelope recipients, each once. Aliases apply to the host's users only.
+    /// The envelope recipients, each once. An unsupported alias target is an error only if no other is left.
     pub(crate) fn recipients(&self, named: Vec<Mailbox>) -> Result<Vec<EmailAddress>, Error> {
+        let mut faults = Vec::new();
+        let found = self.expand(named, &mut faults)?;
+        if found.is_empty() && !faults.is_empty() {
+            return Err(Error::Settings(faults.join("\n")));
+        }
+        faults.iter().for_each(|fault| crate::warn(fault));
+        Ok(found)
+    }
+
+    /// Aliases apply to the host's users only. Unsupported targets are described in `faults`.
+    fn expand(
+        &self,
+        named: Vec<Mailbox>,
+        faults: &mut Vec<String>,
+    ) -> Result<Vec<EmailAddress>, Error> {
         let (mut expanded, mut seen, mut found) = (HashSet::new(), HashSet::new(), Vec::new());
         // Each mailbox with the aliases that led to it.
         let mut open: Vec<_> = named.into_iter().rev().map(|one| (one, vec![])).collect();
@@ -97,12 +112,12 @@ impl Names {
             for target in targets.into_iter().rev() {
                 let bare = target.trim_start_matches('"');
                 if bare.starts_with(['|', '/']) || bare.starts_with(":include:") {
-                    if target == "/dev/null" {
-                        continue;
+                    if target != "/dev/null" {
+                        faults.push(format!(
+                            "the alias {name} leads to {target}; only addresses are supported"
+                        ));
                     }
-                    return Err(Error::Settings(format!(
-                        "the alias {name} leads to {target}; only addresses are supported"
-                    )));
+                    continue;
                 }
                 let target = mailboxes(target.trim_start_matches('\\').as_bytes());
                 open.extend(target.into_iter().map(|one| (one, path.clone())));
@@ -118,7 +133,7 @@ impl Names {
             .map(|line| format!("line {line} of the aliases file is not \"NAME: TARGETS\""))
             .collect();
         for name in self.aliases.names() {
-            let fault = self.recipients(mailboxes(name.as_bytes())).err();
+            let fault = self.expand(mailboxes(name.as_bytes()), &mut faults).err();
             faults.extend(fault.map(|error| error.to_string()));
         }
         faults.sort();
@@ -177,6 +192,7 @@ mod tests {
             ("ROOT@localhost.localdomain", root),
             ("postmaster, root", root),
             ("nobody", ""),
+            ("rt, bob", "bob@example.org"),
             ("one", "one@example.org"),
         ] {
             assert_eq!(recipients(list)?, expected, "{list}");

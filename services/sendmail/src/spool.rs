@@ -124,13 +124,13 @@ pub(crate) fn list(spool: &Path, mut output: impl Write) -> Result<(), Error> {
     Ok(())
 }
 
-/// Submits the waiting messages. It prints refusals only, so that an outage causes no mail from cron.
+/// Submits the waiting messages. Fails if one is refused, or if no server takes a transaction.
 pub(crate) fn flush(settings: &Settings) -> Result<(), Error> {
     let mut problems = 0;
     for path in files(&settings.spool, WAITING)? {
         match send(settings, &path) {
             Ok(Sent::Done) => {}
-            Ok(Sent::NoServer) => break,
+            Ok(Sent::NoServer(reason)) => return Err(Error::Temporary(reason)),
             Err(error) => {
                 crate::warn(&format_args!("{path:?}: {error}"));
                 problems += 1;
@@ -148,7 +148,7 @@ pub(crate) fn flush(settings: &Settings) -> Result<(), Error> {
 enum Sent {
     /// The file is gone, or waits for its remaining recipients.
     Done,
-    NoServer,
+    NoServer(String),
 }
 
 fn send(settings: &Settings, path: &Path) -> Result<Sent, Error> {
@@ -167,7 +167,7 @@ fn send(settings: &Settings, path: &Path) -> Result<Sent, Error> {
     }
     let left = relay::submit(settings, &envelope, &text);
     if !left.was_reached {
-        return Ok(Sent::NoServer);
+        return Ok(Sent::NoServer(left.reason));
     }
     let is_unchanged = left.deferred.len() == envelope.recipients.len();
     if !left.refused.is_empty() {

@@ -81,6 +81,7 @@ impl<'a> Submitter<'a> {
                 let text = format!("{reason}; and the message cannot be kept in {spool}: {error}");
                 return Err(Error::Temporary(text));
             }
+            crate::warn(&format_args!("{reason}; the message is spooled"));
         }
         relay::last_refusal(left.refused).map_or(Ok(()), Err)
     }

@@ -174,7 +174,11 @@ async fn failures_have_their_exit_codes_and_lose_nothing() -> Result<()> {
 
     host.configure(std::slice::from_ref(&down), "")?;
     host.sendmail("bob nobody", "spooled\n").await?.success()?;
-    host.sendmail("-q", "").await?.success()?;
+    let stalled = host.sendmail("-q", "").await?;
+    assert!(
+        stalled.code == 75 && stalled.stderr.contains(&down),
+        "{stalled:?}"
+    );
     let listed = host.sendmail("-bp", "").await?.success()?;
     assert!(
         listed.contains(".waiting\" from <root@example.org> to bob@example.org nobody@"),

@@ -77,7 +77,11 @@ impl Session {
         request: SetDomainScriptRequest,
     ) -> Result<Empty, Status> {
         let work = async {
-            self.own_domain(&request.domain)?;
+            // The script also filters the mail of administrators with wider rights.
+            if self.person.scope != super::Scope::Global {
+                let why = "only a global administrator can change the scripts of a domain";
+                return Err(Status::permission_denied(why));
+            }
             let done = Sieve::set_domain_script(&self.context.filter, local(request.clone()));
             outcome(done.await?.into_inner().refusal)
         };
