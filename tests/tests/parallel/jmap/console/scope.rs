@@ -220,6 +220,12 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
         let request = format!("GET /{list}?domain=example.org");
         assert_eq!(olga.send(&request, &Value::Null).await?.status, 403);
     }
+    // A script of her own domain could copy the mail of a global administrator there.
+    let (request, keep) = (
+        "PUT /domains/other.test/scripts/before",
+        json!({"source": "keep;"}),
+    );
+    assert_eq!(olga.send(request, &keep).await?.status, 403);
     assert_eq!(olga.get("/flow").await?["totals"]["received"], 0);
     assert_eq!(olga.get("/reports/dmarc").await?["reports"], 0);
     let by_filter = olga.call("POST /queue/remove", json!({"domain": "remote.test"}));
