@@ -188,7 +188,7 @@ async fn accounts_aliases_and_grants_are_changed_and_audited() -> Result<()> {
         api.column("/audit?q=carol", "administrator").await?,
         [ALICE; 9]
     );
-    assert_eq!(api.column("/audit?q=dave", "result").await?, ["failed"]);
+    assert_eq!(api.column("/audit?q=dave", "result").await?, ["failed"; 3]);
     let printed = bench.postino.done(&["audit", "list"]).await?;
     let line = printed
         .lines()
