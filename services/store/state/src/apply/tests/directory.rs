@@ -184,6 +184,8 @@ fn an_address_is_account_or_alias() {
 #[test]
 fn a_conditional_alias_change_needs_the_current_targets() {
     let mut bench = bench();
+    let raise = postino_proto::store::v1::RaiseLevelCommand { level: 9 };
+    bench.done(Kind::RaiseLevel(raise));
     let change = |from: &str| {
         Kind::SetAlias(SetAliasCommand {
             domain: "example.org".into(),

@@ -314,6 +314,7 @@ fn edits_need_level_9_and_keep_their_encoding() {
         assert_eq!(crate::levels::needed(&kind), 9);
     }
     let mut bench = bench();
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 9 }));
     deliver(&mut bench, command, 120);
     assert_eq!(bench.emails(), 1);
     let mut plan = editing();
