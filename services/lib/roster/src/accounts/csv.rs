@@ -231,6 +231,15 @@ fn first_unknown(table: &Table, start: usize) -> Option<usize> {
     rows.filter_map(|row| row.filled().find(is_free)).min()
 }
 
+/// Whether a value is a telephone number or a date.
+fn is_phone_or_date(value: &str) -> bool {
+    let is_separator = |one: char| "+-/.:() ".contains(one);
+    let is_number = value
+        .chars()
+        .all(|one| one.is_ascii_digit() || is_separator(one));
+    is_number && value.contains(is_separator)
+}
+
 /// The password column of the format `address,password`, which has no header.
 fn second_column(
     table: &Table,
@@ -250,7 +259,10 @@ fn second_column(
     if plain.is_empty() {
         return Ok(Some(column));
     }
-    let descriptions = plain.iter().filter(|value| is_description(value)).count();
+    let descriptions = plain
+        .iter()
+        .filter(|value| is_description(value) || is_phone_or_date(value))
+        .count();
     let (line, number) = (table.line(), column + 1);
     if !options.unlabelled_passwords || descriptions * 2 >= table.values(column).count() {
         let why = format!(

@@ -32,6 +32,8 @@ fn a_name_never_becomes_a_password() {
         "山田",
         "active",
         "2 GB",
+        "2021-03-04",
+        "+49 30 1234567",
     ] {
         let text = format!("nora@example.org,{value}");
         assert!(
@@ -171,4 +173,15 @@ fn a_space_after_every_comma_is_not_part_of_the_password() {
 fn an_open_quote_does_not_hide_rows() {
     let read = read("email,password,name\na@example.org,x,\"A\nb@example.org,y,B");
     assert!(read[0].starts_with("skipped 2: a quoted field"), "{read:?}");
+}
+
+#[test]
+fn a_remark_is_no_password() {
+    for remark in ["(unchanged)", "(not set)", "<hidden>", "[REDACTED]"] {
+        let text = format!("email,password\nnora@example.org,{remark}");
+        assert_eq!(
+            generate(&text, &[]),
+            ["account nora@example.org, generated"]
+        );
+    }
 }

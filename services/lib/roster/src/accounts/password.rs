@@ -9,17 +9,18 @@ use crate::{Problem, Remedy};
 /// Whether an export has left the password out. SQL writes `NULL` or `\N`, and Google `****`.
 fn is_missing(field: &str) -> bool {
     let is_mask = field.chars().count() > 2 && field.chars().all(|one| "*•●".contains(one));
-    let markers = [
-        "",
-        "null",
-        "\\n",
-        "-",
-        "n/a",
-        "(null)",
-        "<hidden>",
-        "[redacted]",
-    ];
-    is_mask || markers.iter().any(|it| it.eq_ignore_ascii_case(field))
+    let markers = ["", "null", "\\n", "-", "n/a"];
+    // A remark such as "(not set)" or "<hidden>".
+    let is_word = |one: char| one.is_alphabetic() || one == ' ';
+    let is_remark = [('(', ')'), ('<', '>'), ('[', ']')]
+        .iter()
+        .any(|(open, close)| {
+            let inner = field
+                .strip_prefix(*open)
+                .and_then(|rest| rest.strip_suffix(*close));
+            inner.is_some_and(|inner| inner.chars().all(is_word))
+        });
+    is_mask || is_remark || markers.iter().any(|it| it.eq_ignore_ascii_case(field))
 }
 
 /// Whether the field is a lock marker, alone or before a hash. As plaintext, anyone could guess it.

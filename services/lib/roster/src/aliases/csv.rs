@@ -57,6 +57,10 @@ pub(super) fn entries(
     let statuses = status::columns(&table).map(|(column, _)| column);
     let mut read: Vec<usize> = statuses.chain(columns.domain).collect();
     read.extend(columns.targets.iter().chain([&columns.name]));
+    // A suspended member must not stay on a list. A blocked user keeps their own aliases.
+    if !columns.is_by_user {
+        status::check_unread(&table, &table.unread(&read))?;
+    }
     table.warn_of_unread(&read, notes);
     let (mut entries, mut positions) = (Vec::<AliasEntry>::new(), HashMap::new());
     for row in &table.rows {

@@ -70,3 +70,13 @@ fn a_row_that_was_split_wrongly_is_skipped() {
         "{read:?}"
     );
 }
+
+#[test]
+fn a_column_that_may_block_a_member_is_not_ignored() {
+    let text = "Group Email,Member Email,Member Status\nteam@,ann@,Active\nteam@,ben@,Suspended";
+    assert!(read_with(text, &[])[0].contains("\"Member Status\" may say who is blocked"));
+    assert_eq!(
+        read_with(text, &["Member Status=status"]),
+        ["team@ -> ann@"]
+    );
+}
