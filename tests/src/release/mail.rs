@@ -88,7 +88,12 @@ pub async fn see(system: System<'_>) -> Result<Contents> {
     let mut directory = Vec::new();
     for list in ["domain", "account", "alias"] {
         let listed = system.admin(&[list, "list", "--json"]).await?;
-        directory.push(serde_json::from_str(&listed)?);
+        let mut entries: Vec<serde_json::Map<_, _>> = serde_json::from_str(&listed)?;
+        // Releases did not list usage. It follows from the mail, which is compared too.
+        for entry in &mut entries {
+            entry.retain(|key, _| !key.starts_with("used_"));
+        }
+        directory.push(entries.into());
     }
     let mut mail = BTreeMap::new();
     for account in [ALICE, BOB, CAROL] {
