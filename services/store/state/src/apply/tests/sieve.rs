@@ -314,9 +314,12 @@ fn edits_need_level_9_and_keep_their_encoding() {
         assert_eq!(crate::levels::needed(&kind), 9);
     }
     let mut bench = bench();
+    let early = bench.apply_with_body(delivery(command.clone()), 120);
+    assert!(matches!(early, Answer::Refused(_)), "{early:?}");
     bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 9 }));
     deliver(&mut bench, command, 120);
-    assert_eq!(bench.emails(), 1);
+    // The original, and the edited one that two mailboxes share.
+    assert_eq!(bench.emails(), 2);
     let mut plan = editing();
     plan.copies.truncate(1);
     plan.messages[0].queue_id.clear();
