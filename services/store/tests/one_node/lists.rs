@@ -26,12 +26,12 @@ async fn domains_and_aliases_come_in_pages() {
     assert_eq!((listed.domains, listed.more), (vec!["b.test".into()], true));
 
     // One has so many targets that an answer takes no other beside it.
-    let target = format!("{}@example.org", "x".repeat(50));
+    let target = |number| format!("{number:050}@example.org");
     let all = ["@example.org", "bob@example.org", "dave@example.org"];
     for (address, targets) in all.into_iter().zip([1, 10_000, 1]) {
         let request = AddAliasRequest {
             address: address.to_owned(),
-            targets: vec![target.clone(); targets],
+            targets: (0..targets).map(target).collect(),
         };
         node.admin.add_alias(request).await.unwrap();
     }
