@@ -175,6 +175,7 @@ impl Leases {
             holder: self.holder.to_string(),
             lease_epoch: lease.epoch.get(),
             ttl_ms: crate::schedule::millis(self.terms.ttl),
+            idle: false,
         };
         match self.store.renew(request).await {
             Ok(true) => lease.tenure.extend(self.terms.deadline(asked)),

@@ -14,8 +14,9 @@ use crate::role::{self, Role};
 use crate::{mark, propagate};
 
 /// Calls that last, or that come all the time, get no span.
-const QUIET: [&str; 6] = [
+const QUIET: [&str; 7] = [
     "Watch",
+    "WatchAccounts",
     "Follow",
     "HoldMaildrop",
     "GetTopology",

@@ -188,6 +188,11 @@ const TABLE: &[Row] = &[
         &[ACCESS, STORE],
     ),
     (
+        "postino.store.v1.AccountWatch",
+        &["WatchAccounts"],
+        &[ACCESS],
+    ),
+    (
         "postino.store.v1.MailboxReads",
         &["Select", "Fetch"],
         &[ACCESS],
