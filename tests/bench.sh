@@ -3,6 +3,7 @@
 # CPU time and syncs per message, idle memory.
 # usage: bench.sh [MESSAGES=4000] [ACCOUNTS=100]      (as root, for the peers)
 #        bench.sh mail [--messages N] [ROW…]           replicas, relaying, DKIM and DMARC: see bench/mail.py
+#        bench.sh cluster [ROW…]                       three stores: costs, failover, rest: see bench/cluster.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
 #        bench.sh imap [--messages N] [PART…]          IMAP beside Dovecot: see bench/imap.py
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
@@ -17,7 +18,7 @@ eval "$settings"
 # BIN: a directory with both programs, already built.
 bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
-if [ "${1:-}" = mail ] || [ "${1:-}" = imap ] || [ "${1:-}" = sieve ] || [ "${1:-}" = web ]; then
+if [[ ${1:-} =~ ^(mail|cluster|imap|sieve|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi

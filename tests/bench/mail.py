@@ -40,10 +40,15 @@ class Round:
     cpu_us: float
 
 
+def figures_of(line: str) -> dict[str, float]:
+    """Of a line that `load` has printed."""
+    return {name: float(value) for name, value in re.findall(r"(\S+)=([\d.]+)", line)}
+
+
 def load(lab: Lab, server: Server, address: str, messages: int, *flags: str | Path) -> dict[str, float]:
     pids = ",".join(map(str, server.pids))
     line = run(lab.programs / "load", "smtp", address, "--messages", str(messages), "--pid", pids, *flags)
-    figures = {name: float(value) for name, value in re.findall(r"(\S+)=([\d.]+)", line)}
+    figures = figures_of(line)
     if figures["accepted"] != messages:
         raise SystemExit(f"not all messages were accepted: {line}")
     return figures
@@ -56,9 +61,12 @@ def to_mailboxes(lab: Lab, server: Server, address: str, messages: int, *flags: 
 
 
 def to_sink(lab: Lab, server: Server, address: str, messages: int, sink: Sink) -> Round:
-    before, start = sink.count(), time.monotonic()
     flags = ["--from", "u0@peer.test", "--accounts", "u{}@far.test", *(["--login"] if server.logs_in else [])]
-    cpu = cpu_seconds()
+    return until_sunk(lab, server, address, messages, sink, *flags)
+
+
+def until_sunk(lab: Lab, server: Server, address: str, messages: int, sink: Sink, *flags: str) -> Round:
+    before, start, cpu = sink.count(), time.monotonic(), cpu_seconds()
     load(lab, server, address, messages, *flags)
     until("the sink has all messages", lambda: sink.count() >= before + messages, 600)
     return Round(messages / (time.monotonic() - start), (cpu_seconds() - cpu) * 1e6 / messages)
@@ -70,10 +78,12 @@ def cpu_seconds() -> float:
     return (user + nice + system + irq + softirq) / 100
 
 
-def compare(row: str, messages: int, ours: Callable[[int], Round], theirs: Callable[[int], Round]) -> None:
+def compare(
+    row: str, messages: int, ours: Callable[[int], Round], theirs: Callable[[int], Round], count: int = ROUNDS
+) -> None:
     for side in (ours, theirs):
         side(200)
-    rounds = [(ours(messages), theirs(messages)) for _ in range(ROUNDS)]
+    rounds = [(ours(messages), theirs(messages)) for _ in range(count)]
     ratios = sorted(one.per_second / other.per_second for one, other in rounds)
     sides = [
         f"{name} {statistics.median(r.per_second for r in side):.0f}/s"

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import dkim
+from deployment import Deployment
 from lab import PUBLIC, TOP, Lab, listens, run, until
 
 ACCOUNTS = 100
@@ -22,6 +23,8 @@ SETTINGS = [
     "ingress.rates.user_letters=10000000",
     "ingress.rates.recipient_limits=off",
 ]
+# For benchmarks that do not measure logins. At the default cost, hashing 1,000 passwords takes half a minute.
+CHEAP_HASHES = 'auth.argon2={memory="8 KiB", passes=1}'
 
 
 @dataclass
@@ -138,8 +141,8 @@ def flags(settings: list[str]) -> list[str]:
     return [word for setting in SETTINGS + settings for word in ("--set", setting)]
 
 
-def add_accounts(lab: Lab, *target: str | Path) -> None:
-    accounts = lab.write("accounts.csv", "".join(f"u{n}@peer.test,pw\n" for n in range(ACCOUNTS)))
+def add_accounts(lab: Lab, *target: str | Path, count: int = ACCOUNTS) -> None:
+    accounts = lab.write("accounts.csv", "".join(f"u{n}@peer.test,pw\n" for n in range(count)))
     run(lab.programs / "postino", "domain", "add", "peer.test", *target)
     run(lab.programs / "postino", "account", "import", accounts, *target)
 
@@ -168,15 +171,14 @@ def one_node(lab: Lab, *settings: str, signs: bool = True) -> Server:
     return Server(f"127.0.0.1:{port}", ports["submission"], f"{PUBLIC}:{port}", ports["imap"], [pid], logs_in=True)
 
 
+def server_of(cluster: Deployment) -> Server:
+    smtp, submission = (cluster.address("ingress", listener) for listener in ("smtp", "submission"))
+    pids = [process.pid for process in cluster.processes()]
+    return Server(smtp, submission, smtp, cluster.address("access", "imap"), pids, logs_in=True)
+
+
 def three_replicas(lab: Lab) -> Server:
     """Three stores and one process of each other role, with mTLS between them."""
-    script, directory = TOP / "deploy/cluster.sh", lab.directory / "cluster"
-    lab.callback(run, script, "down", directory)
-    run("env", f"POSTINO_BIN={lab.programs / 'postino'}", script, "up", directory, "--tls", "--", *flags([]))
-    nodes = json.loads((directory / "cluster.json").read_text())["nodes"]
-    at = {node["name"]: node["addresses"] for node in nodes}
-    files = {"--certificate": "admin.pem", "--key": "admin.key", "--authorities": "authority.pem"}
-    tls = [f"{flag}={directory / 'certificates' / name}" for flag, name in files.items()]
-    add_accounts(lab, "--endpoint", f"http://{at['store-1']['admin']}", *tls)
-    ingress, pids = at["ingress-1"], [node["pid"] for node in nodes]
-    return Server(ingress["smtp"], ingress["submission"], ingress["smtp"], at["access-1"]["imap"], pids, logs_in=True)
+    cluster = Deployment(lab, flags([]))
+    add_accounts(lab, *cluster.target)
+    return server_of(cluster)
