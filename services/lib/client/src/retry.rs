@@ -86,7 +86,7 @@ pub(crate) struct Backoff {
 
 impl Backoff {
     const FIRST: Duration = Duration::from_millis(20);
-    const LONGEST: Duration = Duration::from_millis(500);
+    const LONGEST: Duration = Duration::from_millis(200);
     /// Redirects to a named leader that are followed at once.
     const FREE_REDIRECTS: u32 = 3;
 
@@ -173,10 +173,10 @@ mod tests {
         assert_eq!(backoff.wait(1.0), Duration::from_millis(20));
         assert_eq!(backoff.wait(0.0), Duration::from_millis(20));
         for _ in 0..10 {
-            assert!(backoff.wait(1.0) <= Duration::from_millis(500));
+            assert!(backoff.wait(1.0) <= Duration::from_millis(200));
         }
         assert_eq!(backoff.redirect(1.0), Duration::ZERO);
         assert_eq!(backoff.redirect(1.0), Duration::ZERO);
-        assert_eq!(backoff.redirect(1.0), Duration::from_millis(500));
+        assert_eq!(backoff.redirect(1.0), Duration::from_millis(200));
     }
 }
