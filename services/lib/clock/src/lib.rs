@@ -7,7 +7,7 @@
 //! at once, if that is what most nodes of the cluster say ([`agree`]).
 
 use std::sync::{Mutex, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
 
@@ -31,6 +31,11 @@ pub fn wall_ms() -> u64 {
     })
 }
 
+/// The time since the machine started. It never jumps, and includes the time that the machine was suspended.
+pub fn uptime() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
+}
+
 /// Most nodes of the cluster say that it is this time now. To be called again and again: a wall clock
 /// that says otherwise is not believed meanwhile.
 pub fn agree(ms: u64) {
@@ -38,10 +43,9 @@ pub fn agree(ms: u64) {
 }
 
 fn with_flow<T>(act: impl FnOnce(&mut Flow, Moment) -> T) -> T {
-    let uptime = clock_gettime(ClockId::Boottime);
     let now = Moment {
         wall: wall_ms(),
-        uptime: uptime.tv_sec.unsigned_abs() * 1000 + uptime.tv_nsec.unsigned_abs() / 1_000_000,
+        uptime: u64::try_from(uptime().as_millis()).unwrap_or(u64::MAX),
     };
     let mut flow = FLOW.lock().unwrap_or_else(PoisonError::into_inner);
     act(flow.get_or_insert(Flow::from(now)), now)
