@@ -1,5 +1,6 @@
 """Letters that are sent all the time, and what must have become of them."""
 import collections
+import contextlib
 import imaplib
 import math
 import smtplib
@@ -31,20 +32,41 @@ class Letters:
         self.taken = {recipient: {} for turn in turns for recipient in turn}
         self.failures = []
         self.over = threading.Event()
-        self.threads = [threading.Thread(target=self.send, args=(number,), daemon=True) for number in range(senders)]
-        for thread in self.threads:
-            thread.start()
+        self.senders = 0
+        self.threads = self.start(senders, self.over)
 
-    def send(self, sender):
+    def start(self, senders, over):
+        numbers = range(self.senders, self.senders + senders)
+        self.senders += senders
+        threads = [threading.Thread(target=self.send, args=(number, over), daemon=True) for number in numbers]
+        for thread in threads:
+            thread.start()
+        return threads
+
+    @contextlib.contextmanager
+    def changed(self, turns, more_senders):
+        """Meanwhile, messages go to `turns`, which has only known recipients, and more senders send."""
+        usual, self.turns, over = self.turns, turns, threading.Event()
+        threads = self.start(more_senders, over)
+        try:
+            yield
+        finally:
+            self.turns = usual
+            over.set()
+            for thread in threads:
+                thread.join()
+
+    def send(self, sender, over):
         number = consecutive = 0
-        while not self.over.is_set():
+        while not over.is_set():
             try:
                 with smtplib.SMTP(self.address, 25, "sender.example", timeout=15) as smtp:
                     sent = 0
-                    while not self.over.is_set() and (sent < LETTERS or sender < KEEPERS):
+                    while not over.is_set() and (sent < LETTERS or sender < KEEPERS):
                         number, sent = number + 1, sent + 1
                         name = f"letter-{sender}-{number}"
-                        recipients = self.turns[number % len(self.turns)]
+                        turns = self.turns
+                        recipients = turns[number % len(turns)]
                         refused = smtp.sendmail("them@sender.example", recipients, f"Subject: {name}\r\n\r\n{'x' * 2000}\r\n")
                         self.accepted[name] = now = time.monotonic()
                         for recipient in set(recipients) - refused.keys():
@@ -55,7 +77,7 @@ class Letters:
             except (smtplib.SMTPException, OSError) as error:
                 consecutive += 1
                 self.failures.append(Failure(time.monotonic(), consecutive, error))
-                self.over.wait(0.2)
+                over.wait(0.2)
 
     def sent_to(self, recipient, before=math.inf):
         """The letters that were accepted for a recipient until then."""

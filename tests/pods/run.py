@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 
 import chart
 import engine
@@ -18,7 +19,9 @@ import genuine
 import idle
 import imitation
 import letters
+import metrics
 import namespaces
+import scaling
 import sink
 import trial
 from cluster import Cluster
@@ -59,16 +62,13 @@ RUNTIMES = {
 FAILURES = (AssertionError, RuntimeError, OSError, subprocess.SubprocessError)
 PREFIX = "postino-pods."
 SENDERS = 16
-# What an ingress pod may have of a processor while letters are counted: so much that what four of them take in keeps two
-# processors busy, mostly in other pods.
-SHARE = "100m"
-# And while Kubernetes adds pods: so little that each is busy.
-LITTLE = "25m"
-# Seconds for which letters are counted.
-WHILE = 10
-# How much more four pods must take than one, unless so much of the processors is at work. More than three times as much
-# it cannot be: balancers lead to nodes, and there are three.
-GAIN, FULL = 1.5, 0.85
+# The CPU limit of an ingress pod in the scaling steps: so low that each is busy, and four leave the machine room.
+MILLICORES = 25
+LITTLE = f"{MILLICORES}m"
+# Senders while messages are counted. Connections go to pods at random, so with fewer a pod would often have none.
+SCALE_SENDERS = 32
+# Seconds for which messages are counted.
+WHILE = 20
 # Seconds for which a deleted store must keep serving: longer than the hook's own timeouts.
 HELD = 45
 
@@ -128,35 +128,40 @@ def kill_each(cluster, load):
         say(f"killed {name}: {load.since(before)} letters accepted in {time.monotonic() - before:.1f} s")
 
 
-def busy():
-    """Seconds that the processors have worked since the machine began."""
-    with open("/proc/stat") as file:
-        user, nice, system, _, _, interrupts, soft, *_ = map(int, file.readline().split()[1:])
-    return (user + nice + system + interrupts + soft) / os.sysconf("SC_CLK_TCK")
+def cpu_seconds(pod):
+    """The time, and the CPU time that the pod has used until then."""
+    with urllib.request.urlopen(metrics.METRICS.format(address=pod.address), timeout=60) as page:
+        used = re.search(r"(?m)^process_cpu_seconds_total (\S+)", page.read().decode())
+    return time.monotonic(), float(used[1])
 
 
 def rate(cluster, load, replicas):
-    """Letters a second, and processors at work, with so many ingress pods."""
-    deploy(cluster, ingress={"replicas": replicas, "resources": share(SHARE)})
+    """Measures with so many ingress pods."""
+    deploy(cluster, ingress={"replicas": replicas, "resources": share(LITTLE)})
     pods = pods_of(cluster, "ingress")
     until("new connections go to each of them", lambda: cluster.serves(pods))
     changed = time.monotonic()
-    until("all senders have come anew", lambda: load.since(changed) > 2 * SENDERS * letters.LETTERS)
-    before, worked = time.monotonic(), busy()
+    until("all senders have come anew", lambda: load.since(changed) > 2 * SCALE_SENDERS * letters.LETTERS)
+    used = [cpu_seconds(pod) for pod in pods]
+    before, machine = time.monotonic(), scaling.Machine()
     time.sleep(WHILE)
-    seconds = time.monotonic() - before
-    return load.since(before) / seconds, (busy() - worked) / seconds
+    per_second, idle_share = load.since(before) / (time.monotonic() - before), machine.idle()
+    cores = max((cpu - first_cpu) / (at - first_at) for (first_at, first_cpu), (at, cpu) in zip(used, map(cpu_seconds, pods)))
+    usable = scaling.usable_pods(pod.node for pod in pods) if cluster.nodes else replicas
+    point = scaling.Point(usable, per_second, idle_share, cores * 1000 / MILLICORES)
+    say(f"{replicas} ingress pods of {LITTLE}, of which the load balancer can fill {usable}: {per_second:.0f} messages a second; "
+        f"the busiest at {point.use:.0%} of its limit; machine {idle_share:.0%} idle")
+    return point
 
 
 def scale(cluster, load):
-    """More pods take more letters, as long as the machine has processors for them."""
-    say(f"ingress pods of {SHARE} each   letters a second   processors at work, of {os.cpu_count()}")
-    rates = {}
-    for replicas in (1, 2, 4):
-        rates[replicas], processors = rate(cluster, load, replicas)
-        say(f"{replicas:24} {rates[replicas]:18.0f} {processors:20.1f}")
-    assert rates[4] > GAIN * rates[1] or processors > FULL * os.cpu_count(), (
-        f"four ingress pods take {rates[4]:.0f} letters a second, one takes {rates[1]:.0f}, and only {processors:.1f} processors are at work")
+    """More pods accept more messages. Each message is for one mailbox, which costs the other tiers least."""
+    with load.changed([[USER], [OTHER]], SCALE_SENDERS - SENDERS):
+        verdict, reason = scaling.judge([rate(cluster, load, replicas) for replicas in (1, 2, 4)])
+    assert verdict is not scaling.Verdict.FAIL, f"ingress does not scale: {reason}"
+    say(f"ingress scales: {reason}" if verdict is scaling.Verdict.PASS else f"!!!! SCALING IS INCONCLUSIVE: {reason}")
+    deploy(cluster)
+    return verdict
 
 
 def autoscale(cluster, load):
@@ -300,16 +305,20 @@ def judge(cluster, load, far):
 
 
 def under_load(cluster, parts):
+    """Returns the parts that were inconclusive."""
+    inconclusive = []
     install(cluster)
     far = sink.Sink(cluster.gateway)
     load = letters.Letters(cluster.service("-smtp"), TURNS, SENDERS)
     for part in parts:
         if cluster.nodes or part not in NEED_KUBERNETES:
-            part(cluster, load)
+            if part(cluster, load) is scaling.Verdict.INCONCLUSIVE:
+                inconclusive.append(part.__name__)
         else:
             say(f"!!!! LEFT OUT, SINCE IT TAKES KUBERNETES: {part.__name__}")
     load.stop()
     judge(cluster, load, far)
+    return inconclusive
 
 
 def only_one():
@@ -374,7 +383,7 @@ def main():
         sys.exit(f"THE CHART WAS NOT RUN: there is no {os.environ['POSTINO_BIN']}")
     # So that all is taken away then, too.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    lock = only_one()
+    lock, inconclusive = only_one(), []
     with lock, tempfile.TemporaryDirectory(prefix=PREFIX) as scratch:
         runtime, kind = choose(scratch, wanted.runtime)
         try:
@@ -386,7 +395,7 @@ def main():
                     else:
                         say("!!!! LEFT OUT, SINCE IT TAKES KUBERNETES: trial")
                 if parts := [part for part in STORY if not wanted.only or part.__name__ in wanted.only]:
-                    under_load(cluster, parts)
+                    inconclusive = under_load(cluster, parts)
             except BaseException:
                 for words in cluster.last_words():
                     say(words)
@@ -396,6 +405,9 @@ def main():
         finally:
             with uninterrupted():
                 runtime.close()
+    if inconclusive:
+        say(f"!!!! NOTHING FAILED, BUT INCONCLUSIVE: {', '.join(inconclusive)}")
+        sys.exit(scaling.Verdict.INCONCLUSIVE.value)
 
 
 main()
