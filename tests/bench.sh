@@ -4,6 +4,7 @@
 # usage: bench.sh [MESSAGES=4000] [ACCOUNTS=100]      (as root, for the peers)
 #        bench.sh mail [--messages N] [ROW…]           replicas, relaying, DKIM and DMARC: see bench/mail.py
 #        bench.sh cluster [ROW…]                       three stores: costs, failover, rest: see bench/cluster.py
+#        bench.sh scale [--svg FILE] [SERIES…]         3 to 9 stores, 1 to 4 ingress processes: see bench/scale.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
 #        bench.sh imap [--messages N] [PART…]          IMAP beside Dovecot: see bench/imap.py
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
@@ -18,7 +19,9 @@ eval "$settings"
 # BIN: a directory with both programs, already built.
 bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
-if [[ ${1:-} =~ ^(mail|cluster|imap|sieve|web)$ ]]; then
+# The verdict is shared with chart.sh --pods.
+[ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
+if [[ ${1:-} =~ ^(mail|cluster|scale|imap|sieve|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi
