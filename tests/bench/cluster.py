@@ -6,6 +6,7 @@ failover   the time from `kill -9` of a store until mail is accepted again, for 
 idle       CPU time at rest with 64 shards, with and without the other roles
 sessions   memory and CPU time for 1,000 different accounts in IDLE, without TLS
 commands   CPU time per command of `load imap`
+logins     CPU time per IMAP login, at the default cost of a password hash
 forward    mail to aliases until smtp-sink has it, beside Postfix: on one node, then on three stores
 """
 
@@ -31,7 +32,7 @@ from lab import Lab, run, until
 from mail import Round
 from servers import Sender, Server, Sink
 
-ROWS = ("accept", "failover", "idle", "sessions", "commands", "forward")
+ROWS = ("accept", "failover", "idle", "sessions", "commands", "logins", "forward")
 PER_MESSAGE = {
     "Raft messages": "postino_store_raft_messages_total",
     "log entries": "postino_store_log_entries_total",
@@ -226,6 +227,14 @@ class Bench:
         figures = mail.figures_of(line)
         cost = itemised(meter.seconds(), 1e6 / figures["commands"])
         say("commands", f"{figures['commands/s']:.0f}/s, CPU us per command: {cost}")
+
+    def logins(self, lab: Lab) -> None:
+        cluster = Deployment(lab, servers.flags(self.options.set))
+        servers.add_accounts(lab, *cluster.target)
+        imap, meter = cluster.address("access", "imap"), CpuMeter(cluster.processes("store", "access"))
+        for account in range(servers.ACCOUNTS):
+            Client(imap, account).socket.close()
+        say("logins", f"CPU ms per login: {itemised(meter.seconds(), 1e3 / servers.ACCOUNTS, 1)}")
 
     def forward(self, lab: Lab) -> None:
         table = "".join(f"f{n}@peer.test u{n}@far.test\n" for n in range(servers.ACCOUNTS))
