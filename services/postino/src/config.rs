@@ -22,7 +22,7 @@ use postino_ingress::{IngressConfig, RelayConfig};
 use postino_net::NetConfig;
 use postino_queue::QueueConfig;
 use postino_routing::RoutingConfig;
-use postino_store::{QuotaConfig, StoreConfig};
+use postino_store::{QuotaConfig, ReadsConfig, StoreConfig};
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
 use postino_web::acme::AcmeConfig;
@@ -49,6 +49,7 @@ pub(crate) struct Config {
     pub(crate) data: PathBuf,
     pub(crate) listen: ListenConfig,
     pub(crate) store: StoreConfig,
+    pub(crate) store_reads: ReadsConfig,
     pub(crate) quota: QuotaConfig,
     pub(crate) store_client: StoreClientConfig,
     pub(crate) routing: RoutingConfig,

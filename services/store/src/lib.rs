@@ -27,7 +27,7 @@ mod upkeep;
 pub use admin::console::AdminConsole;
 pub use exported::{OwnAccounts, Rehasher, SameCluster};
 pub use postino_store_cluster::config::{
-    DatabaseConfig, PlacementConfig, RaftConfig, StoreConfig, TrackingConfig,
+    DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, StoreConfig, TrackingConfig,
 };
 pub use postino_store_db::identity;
 pub use postino_store_state::levels::Levels;

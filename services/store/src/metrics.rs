@@ -95,6 +95,11 @@ fn log(node: &RaftNode, to: &mut Exposition) {
                 log.synced_writes,
             ),
             (
+                "postino_store_raft_messages",
+                "Raft requests and responses sent to other stores",
+                node.messages_sent(),
+            ),
+            (
                 "postino_store_log_entries",
                 "Log entries appended",
                 log.entries,

@@ -41,7 +41,7 @@ use tonic::service::interceptor::InterceptedService;
 use crate::admin::console::AdminConsole;
 use crate::exported::{OwnAccounts, Rehasher, SameCluster};
 use crate::service::Services;
-use crate::{QuotaConfig, lead, metrics, quota_warning};
+use crate::{QuotaConfig, ReadsConfig, lead, metrics, quota_warning};
 
 /// How long a lead that comes to a node which stops may take to go again.
 const SHUN: Duration = Duration::from_secs(1);
@@ -222,6 +222,11 @@ impl Store {
     /// octets of one message, each way.
     pub fn routes(&self, auth: &AuthConfig, max_message: usize) -> Routes {
         self.services.routes(auth, max_message)
+    }
+
+    /// Sets how the shards that this node leads confirm their reads.
+    pub fn configure_reads(&self, config: &ReadsConfig) {
+        self.shards().configure_reads(config);
     }
 
     /// Starts to warn users who are near their quota, on the shards that this node leads.

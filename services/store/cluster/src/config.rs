@@ -5,6 +5,10 @@ use postino_store_db::{DbSettings, RoomSettings};
 use postino_store_raft::RaftSettings;
 use serde::{Deserialize, Serialize};
 
+mod reads;
+
+pub use reads::ReadsConfig;
+
 /// Intervals after which a node that does not report is taken for dead.
 const SILENT: u32 = 5;
 /// And never sooner than this.
@@ -415,8 +419,8 @@ impl Default for TrackingConfig {
 pub struct RaftConfig {
     /// The leader's heartbeat interval.
     pub heartbeat: Duration,
-    /// Minimum election timeout. A follower starts an election after a time between this and
-    /// `election_max` without a heartbeat.
+    /// Minimum election timeout. A follower whose leader is silent waits `election_max`, and then a time
+    /// between the two. If the leader's connection closes, it waits only three quarters of this.
     pub election_min: Duration,
     /// Maximum election timeout.
     pub election_max: Duration,

@@ -1,5 +1,6 @@
 //! The shards as the services use them: propose, read, on this node or on the one that leads.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,6 +20,7 @@ use tokio::time::Instant;
 use tonic::{Request, Status};
 
 use crate::Cluster;
+use crate::config::ReadsConfig;
 
 /// Hands a call on unless this node leads the control group; evaluates to the group and the message
 /// if it does. The call is named with who makes its client: `admin_at.add_domain`.
@@ -59,6 +61,7 @@ struct Inner {
     cluster: Cluster,
     channels: Channels,
     patience: Duration,
+    uses_leases: AtomicBool,
 }
 
 impl Shards {
@@ -70,8 +73,16 @@ impl Shards {
                 cluster,
                 channels,
                 patience,
+                uses_leases: AtomicBool::new(ReadsConfig::default().leases),
             }),
         }
+    }
+
+    /// Sets how leaders confirm their reads.
+    pub fn configure_reads(&self, config: &ReadsConfig) {
+        self.inner
+            .uses_leases
+            .store(config.leases, Ordering::Relaxed);
     }
 
     /// The database of this node.
@@ -342,9 +353,18 @@ impl Shards {
             return Ok(index);
         }
         match group.is_leader() {
-            true => Ok(group.read_index().await.map_err(Fault::from)?),
+            true => self.leader_barrier(group).await,
             false => self.follow_up(group).await,
         }
+    }
+
+    /// As [`Self::barrier`], but fails unless this node leads the shard.
+    pub async fn leader_barrier(&self, group: &Group) -> Result<u64, Status> {
+        let index = match self.inner.uses_leases.load(Ordering::Relaxed) {
+            true => group.leased_read_index().await,
+            false => group.read_index().await,
+        };
+        Ok(index.map_err(Fault::from)?)
     }
 
     /// As [`Self::read`], for a read that is usually small; see [`Self::look_small`].

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::raft::linearizable_read::Linearizer;
 use tokio::sync::{mpsc, oneshot};
 
 use super::address::AddressBook;
@@ -32,20 +33,15 @@ pub(crate) async fn run(
     let mut is_slow = false;
     while queue.recv_many(&mut waiters, usize::MAX).await > 0 {
         let waiting = std::mem::take(&mut waiters);
-        let probes = async {
-            if !is_slow {
-                tokio::time::sleep(SLOW_ROUND).await;
+        let confirmed = match prober.has_quorum(&raft) {
+            true => by_probes(&raft, &prober, &addresses).await,
+            false => {
+                let confirmed = by_heartbeats(&raft, &prober, &mut is_slow).await;
+                confirmed.map_err(|error| read_error(error, &addresses))
             }
-            prober.confirm(&raft).await
         };
-        let (confirmed, by_probes) = tokio::select! {
-            biased;
-            confirmed = raft.get_read_linearizer(ReadPolicy::ReadIndex) => (confirmed, false),
-            Some(linearizer) = probes => (Ok(linearizer), true),
-        };
-        is_slow = by_probes;
         match confirmed {
-            Err(error) => answer(waiting, &Err(read_error(error, &addresses))),
+            Err(error) => answer(waiting, &Err(error)),
             Ok(linearizer) => {
                 let raft = raft.clone();
                 // Waiting for apply does not hold up the next round.
@@ -57,6 +53,49 @@ pub(crate) async fn run(
             }
         }
     }
+}
+
+/// Confirms leadership by probes alone. openraft can credit an old response to a later empty append, so after
+/// a pause of this node its own confirmation may be stale.
+async fn by_probes(
+    raft: &Raft,
+    prober: &Prober,
+    addresses: &AddressBook,
+) -> Result<Linearizer<Config>, ReadError> {
+    let confirm = async {
+        if let Some(linearizer) = prober.confirm(raft).await {
+            return Ok(linearizer);
+        }
+        // This wakes a quiet group, or names the new leader.
+        let woken = raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
+        woken
+            .map(drop)
+            .map_err(|error| read_error(error, addresses))?;
+        prober.confirm(raft).await.ok_or(ReadError::NoQuorum)
+    };
+    let confirmed = tokio::time::timeout(prober.timeout(), confirm).await;
+    confirmed.unwrap_or(Err(ReadError::NoQuorum))
+}
+
+/// Confirms leadership with peers that may not answer probes. `is_slow` says whether probes won last time.
+async fn by_heartbeats(
+    raft: &Raft,
+    prober: &Prober,
+    is_slow: &mut bool,
+) -> Result<Linearizer<Config>, RaftError<Config, LinearizableReadError<Config>>> {
+    let probes = async {
+        if !*is_slow {
+            tokio::time::sleep(SLOW_ROUND).await;
+        }
+        prober.confirm(raft).await
+    };
+    let (confirmed, by_probes) = tokio::select! {
+        biased;
+        confirmed = raft.get_read_linearizer(ReadPolicy::ReadIndex) => (confirmed, false),
+        Some(linearizer) = probes => (Ok(linearizer), true),
+    };
+    *is_slow = by_probes;
+    confirmed
 }
 
 fn answer(waiting: Vec<Waiter>, outcome: &Result<u64, ReadError>) {

@@ -6,16 +6,20 @@ use std::sync::Arc;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::ClientWriteError;
 use openraft::impls::OneshotResponder;
 use openraft::raft::ClientWriteResult;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::address::AddressBook;
+use super::beat;
 use super::error::ProposeError;
 use super::group::{Applied, Proposal};
+use super::lease::Lease;
 use super::log::SyncTimes;
 use super::membership::forward;
+use super::round::{Rounds, Ticket};
 use super::settings::RaftSettings;
 use super::types::{Batch, Body, Command, Config, Raft};
 
@@ -32,6 +36,8 @@ pub(crate) struct Batcher {
     pub settings: Arc<RaftSettings>,
     pub(crate) sync_times: Arc<SyncTimes>,
     pub addresses: Arc<AddressBook>,
+    pub lease: Arc<Lease>,
+    pub rounds: Arc<Rounds>,
 }
 
 impl Batcher {
@@ -45,9 +51,18 @@ impl Batcher {
                     first = Some(pending);
                     break;
                 }
+                // The round may be waiting for this shard's earlier entries.
+                let mut turn = std::pin::pin!(self.turn());
+                let ticket = loop {
+                    tokio::select! {
+                        biased;
+                        Some(()) = on_their_way.next() => {}
+                        ticket = &mut turn => break ticket,
+                    }
+                };
                 let (batch, next) = self.gather(pending, &mut queue);
                 first = next;
-                if let Some(entry) = self.submit(batch).await {
+                if let Some(entry) = self.submit(batch, ticket).await {
                     on_their_way.push(entry);
                 }
             }
@@ -62,6 +77,22 @@ impl Batcher {
             }
         }
         while on_their_way.next().await.is_some() {}
+    }
+
+    /// Waits until the next entry may be proposed. A group without other members needs no rounds.
+    async fn turn(&self) -> Option<Ticket> {
+        let members = self
+            .raft
+            .server_metrics()
+            .borrow_watched()
+            .membership_config
+            .nodes()
+            .count();
+        if members < 2 {
+            return None;
+        }
+        beat::wake(&self.raft, &self.lease, &self.settings).await;
+        Some(self.rounds.join().await)
     }
 
     /// What waits behind `first` and fits into one entry with it, and the first
@@ -85,7 +116,11 @@ impl Batcher {
     }
 
     /// Hands the proposals to openraft as one entry. The future answers them.
-    async fn submit(&self, batch: Vec<Pending>) -> Option<BoxFuture<'static, ()>> {
+    async fn submit(
+        &self,
+        batch: Vec<Pending>,
+        ticket: Option<Ticket>,
+    ) -> Option<BoxFuture<'static, ()>> {
         let mut commands = Vec::with_capacity(batch.len());
         let mut waiting = Vec::with_capacity(batch.len());
         for pending in batch {
@@ -123,6 +158,7 @@ impl Batcher {
                 // The group stopped with the entry on its way.
                 Err(_) => Err(ProposeError::Unknown),
             };
+            drop(ticket);
             match outcome {
                 Ok(applied) => {
                     for ((answer, _), applied) in waiting.into_iter().zip(applied) {

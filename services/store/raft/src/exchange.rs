@@ -23,6 +23,7 @@ use tokio::time::{sleep, timeout};
 use super::NodeAddress;
 use super::error::MembershipError;
 use super::group::Group;
+use super::lease::Lease;
 use super::membership::{Change, answering, is_near};
 use super::types::Config;
 
@@ -90,7 +91,7 @@ pub(super) enum Next {
 
 impl Members {
     /// The members, as their leader knows them; `patience` is as for [`answering`].
-    pub(super) fn of(now: &RaftMetrics<Config>, patience: Duration) -> Self {
+    pub(super) fn of(now: &RaftMetrics<Config>, lease: &Lease, patience: Duration) -> Self {
         let membership = now.membership_config.membership();
         let matched = now.replication.iter().flatten();
         let near = matched.filter(|(_, matched)| is_near(now, matched.as_ref().map(|id| id.index)));
@@ -98,7 +99,7 @@ impl Members {
             me: now.id,
             configs: membership.get_joint_config().clone(),
             nodes: membership.nodes().map(|(id, _)| *id).collect(),
-            answering: answering(now, patience),
+            answering: answering(now, lease, patience),
             near: near.map(|(id, _)| *id).collect(),
         }
     }
@@ -315,7 +316,7 @@ impl Group {
         }
         let metrics = self.raft().metrics();
         let now = metrics.borrow_watched();
-        Ok(Members::of(&now, self.patience()))
+        Ok(Members::of(&now, self.lease(), self.patience()))
     }
 }
 

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::metrics::RaftServerMetrics;
 use postino_store_db::Room;
 use postino_types::{NodeId, Opaque, ShardId};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
@@ -15,16 +14,21 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use super::address::{AddressBook, NodeAddress};
 use super::barrier;
 use super::batcher::{Batcher, Pending};
+use super::beat;
 use super::counters::Counters;
 use super::error::{ProposeError, ReadError};
 use super::halt::Halted;
+use super::lease::Lease;
 use super::log::SyncTimes;
-use super::network::Prober;
+use super::network::{Prober, Spares};
 use super::release::{Place, log_end};
 use super::retention::Retention;
+use super::round::Rounds;
 use super::settings::RaftSettings;
 use super::shipments::Shipments;
-use super::types::{Config, LogId, Raft};
+use super::status::{GroupStatus, Leadership, MemberProgress, watch_leadership};
+use super::tail::Tail;
+use super::types::{LogId, Raft};
 use crate::shares::Shares;
 
 /// A command to be replicated and applied.
@@ -92,72 +96,6 @@ pub struct Applied {
     pub fsync: Option<Duration>,
 }
 
-/// Who leads a shard, as far as this node knows.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Leadership {
-    /// The highest term that this node has seen.
-    pub term: u64,
-    /// Its leader, if one is known.
-    pub leader: Option<NodeAddress>,
-    /// Whether that is this node.
-    pub is_leader: bool,
-}
-
-/// One shard's state of affairs on this node.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupStatus {
-    /// The shard.
-    pub shard: ShardId,
-    /// Who leads it.
-    pub leadership: Leadership,
-    /// The members that vote.
-    pub voters: Vec<NodeAddress>,
-    /// The members that only follow.
-    pub learners: Vec<NodeAddress>,
-    /// The last index in this node's log.
-    pub last_index: u64,
-    /// The last index applied on this node.
-    pub applied_index: u64,
-    /// The last index that this node has, and may apply.
-    pub applicable_index: u64,
-    /// The last index that a majority has, as this node last heard of its leader; `None` if it has
-    /// heard of none since it started.
-    pub committed_index: Option<u64>,
-    /// The last index that is no longer in this node's log.
-    pub purged_index: u64,
-    /// Why this replica has stopped, if it has.
-    pub halted: Option<String>,
-    /// Where in the log the membership stands.
-    pub membership_index: u64,
-    /// Whether a change of the members is under way: the last one is not committed, or joint.
-    pub changing: bool,
-    /// How far the other members have come; only on the leader.
-    pub progress: Vec<MemberProgress>,
-    /// How often this node has seen another leader take over since it started.
-    pub lead_changes: u64,
-    /// Bytes of proposals that wait or are on their way.
-    pub proposed_bytes: usize,
-}
-
-impl GroupStatus {
-    /// Entries that a majority has and that are not applied on this node; `None` if that is not
-    /// known.
-    pub fn lag(&self) -> Option<u64> {
-        Some(self.committed_index?.saturating_sub(self.applied_index))
-    }
-}
-
-/// How far a member has come, as the leader knows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MemberProgress {
-    /// The member.
-    pub node: NodeId,
-    /// The last index that it is known to have on disk.
-    pub matched: u64,
-    /// Bytes of a snapshot that it was sent so far; 0 when none is on its way.
-    pub snapshot_bytes: u64,
-}
-
 /// One shard on this node. Clones share it.
 #[derive(Clone)]
 pub struct Group {
@@ -174,6 +112,9 @@ struct Inner {
     budget: Arc<Semaphore>,
     shares: Shares,
     retention: Arc<Retention>,
+    lease: Arc<Lease>,
+    spares: Arc<Spares>,
+    tail: Arc<Tail>,
     proposals: mpsc::UnboundedSender<Pending>,
     barriers: mpsc::UnboundedSender<barrier::Waiter>,
     leadership: watch::Receiver<Leadership>,
@@ -203,6 +144,10 @@ pub(crate) struct Parts {
     pub(crate) shipments: Arc<Shipments>,
     pub(crate) prober: Prober,
     pub(crate) retention: Arc<Retention>,
+    pub(crate) lease: Arc<Lease>,
+    pub(crate) spares: Arc<Spares>,
+    pub(crate) tail: Arc<Tail>,
+    pub(crate) rounds: Arc<Rounds>,
     /// Where the log must be again before this node votes, since it let its rows go.
     pub(crate) removed_at: Place,
     /// Ends when nothing of the replica writes any more.
@@ -217,6 +162,8 @@ impl Group {
             settings: Arc::clone(&parts.settings),
             sync_times: parts.sync_times,
             addresses: Arc::clone(&parts.addresses),
+            lease: Arc::clone(&parts.lease),
+            rounds: parts.rounds,
         };
         tokio::spawn(batcher.run(queue));
         let (barriers, queue) = mpsc::unbounded_channel();
@@ -243,6 +190,9 @@ impl Group {
                 budget: Arc::new(Semaphore::new(budget)),
                 shares,
                 retention: parts.retention,
+                lease: parts.lease,
+                spares: parts.spares,
+                tail: parts.tail,
                 proposals,
                 barriers,
                 leadership,
@@ -305,6 +255,18 @@ impl Group {
 
     pub(crate) fn raft(&self) -> &Raft {
         &self.inner.raft
+    }
+
+    pub(crate) fn lease(&self) -> &Arc<Lease> {
+        &self.inner.lease
+    }
+
+    pub(crate) fn spares(&self) -> &Spares {
+        &self.inner.spares
+    }
+
+    pub(crate) fn tail(&self) -> &Tail {
+        &self.inner.tail
     }
 
     pub(super) fn settings(&self) -> &RaftSettings {
@@ -379,6 +341,16 @@ impl Group {
         let queued = self.inner.barriers.send(waiter);
         queued.map_err(|_| ReadError::Stopped)?;
         passed.await.unwrap_or(Err(ReadError::Stopped))
+    }
+
+    /// As [`Group::read_index`], but without a round while this leader's lease holds. It relies on the
+    /// nodes' clocks running at rates within 10 % of each other.
+    #[postino_boxed::boxed]
+    pub async fn leased_read_index(&self) -> Result<u64, ReadError> {
+        match beat::lease_index(&self.inner.raft, &self.inner.lease).await {
+            Some(index) => self.applied(index).await.map(|()| index),
+            None => self.read_index().await,
+        }
     }
 
     /// An applied index, if reads on this node need no barrier: it leads, is the only member, and has
@@ -494,7 +466,7 @@ impl Group {
         self.inner.leadership.clone()
     }
 
-    fn proposed_bytes(&self) -> usize {
+    pub(super) fn proposed_bytes(&self) -> usize {
         let most = self.inner.settings.queued_bytes.min(Semaphore::MAX_PERMITS);
         most.saturating_sub(self.inner.budget.available_permits())
     }
@@ -543,61 +515,5 @@ impl Group {
             lead_changes: self.inner.lead_changes.load(Ordering::Relaxed),
             proposed_bytes: self.proposed_bytes(),
         }
-    }
-}
-
-/// Follows openraft's metrics for as long as the group runs.
-fn watch_leadership(
-    raft: &Raft,
-    addresses: Arc<AddressBook>,
-    changes: Arc<AtomicU64>,
-) -> watch::Receiver<Leadership> {
-    let mut metrics = raft.server_metrics();
-    let (sender, receiver) = watch::channel(Leadership::default());
-    tokio::spawn(async move {
-        let mut last_leader = None;
-        loop {
-            let now = leadership(&metrics.borrow_watched(), &addresses);
-            if let Some(leader) = &now.leader {
-                let leader = Some((now.term, leader.id));
-                // The first one that is heard of took over from nobody.
-                if last_leader.is_some() && last_leader != leader {
-                    changes.fetch_add(1, Ordering::Relaxed);
-                }
-                last_leader = leader;
-            }
-            sender.send_if_modified(|known| {
-                let changed = *known != now;
-                *known = now;
-                changed
-            });
-            tokio::select! {
-                changed = metrics.changed() => if changed.is_err() { break },
-                () = sender.closed() => break,
-            }
-        }
-        // A group that has stopped leads nothing.
-        sender.send_modify(|known| {
-            known.is_leader = false;
-            known.leader = None;
-        });
-    });
-    receiver
-}
-
-fn leadership(now: &RaftServerMetrics<Config>, addresses: &AddressBook) -> Leadership {
-    let leader = now.current_leader.and_then(|id| {
-        let membership = now.membership_config.membership();
-        let recorded = membership.get_node(&id).map_or("", |node| &node.addr);
-        let endpoint = addresses.resolve(NodeId::new(id), recorded);
-        (!endpoint.is_empty()).then_some(NodeAddress {
-            id: NodeId::new(id),
-            endpoint,
-        })
-    });
-    Leadership {
-        term: now.vote.leader_id.term,
-        leader,
-        is_leader: now.state == ServerState::Leader,
     }
 }

@@ -18,41 +18,51 @@
 //! Purging the log (`purge`) keeps bodies, since the state refers to them, and apply deletes
 //! them with the last reference; truncating it deletes them, since nothing can refer to them.
 //!
+//! One timer per node (`pulse`) sends heartbeats (`beat`) and starts elections (`election`). The responses to
+//! beats give a leader the `lease` under which it reads.
+//!
 //! A replica that the log no longer reaches gets a snapshot of the state (`snapshot`).
 
 mod address;
 mod apply;
 mod barrier;
 mod batcher;
+mod beat;
 mod codec;
 mod counters;
+mod election;
 mod error;
 mod exchange;
 mod group;
 mod halt;
+mod lease;
 mod log;
 mod logging;
 mod machine;
 mod membership;
 mod network;
 mod node;
+mod pulse;
 mod purge;
 mod reader;
 mod release;
 mod retention;
+mod round;
 mod rows;
 mod settings;
 pub mod shares;
 mod shipments;
 mod snapshot;
+mod status;
 mod sync;
+mod tail;
 mod types;
 
 pub use address::NodeAddress;
 pub use counters::{CounterSnapshot, Counters};
 pub use error::{MembershipError, ProposeError, RaftError, ReadError};
 pub use exchange::{Exchange, Exchanged};
-pub use group::{Applied, Group, GroupStatus, Leadership, MemberProgress, Proposal};
+pub use group::{Applied, Group, Proposal};
 pub use logging::quiet_log_filter;
 pub use machine::{ApplyHalt, BodyRef, CommittedCommand, CommittedEntry, Machine, Progress};
 pub use membership::CAUGHT_UP;
@@ -63,6 +73,7 @@ pub use release::Place;
 pub use rows::body_key;
 pub use settings::RaftSettings;
 pub use snapshot::{Cut, Seed, SnapshotError, Tally, applied_index, cut, hash_row, is_sent, seed};
+pub use status::{GroupStatus, Leadership, MemberProgress};
 
 #[cfg(test)]
 mod simulation;

@@ -21,6 +21,7 @@ use super::release::Alive;
 use super::retention::{Extent, Retention};
 use super::rows;
 use super::sync::{SyncOutcome, SyncQueue};
+use super::tail::Tail;
 use super::types::{Config, Entry, LogId, Vote};
 
 /// One shard's log.
@@ -31,6 +32,7 @@ pub(crate) struct LogStore {
     counters: Arc<Counters>,
     sync_times: Arc<SyncTimes>,
     retention: Arc<Retention>,
+    tail: Arc<Tail>,
     message_bytes: usize,
     alive: Alive,
 }
@@ -52,6 +54,7 @@ impl LogStore {
             counters,
             sync_times: Arc::default(),
             retention,
+            tail: Arc::default(),
             message_bytes,
             alive,
         }
@@ -62,12 +65,17 @@ impl LogStore {
         Arc::clone(&self.sync_times)
     }
 
+    pub(crate) fn tail(&self) -> Arc<Tail> {
+        Arc::clone(&self.tail)
+    }
+
     fn reader(&self) -> LogReader {
         LogReader::new(
             self.db.clone(),
             self.shard,
             self.message_bytes,
             self.alive.halted.clone(),
+            self.tail(),
         )
     }
 
@@ -126,14 +134,16 @@ impl RaftLogStorage<Config> for LogStore {
         let space = self.space()?;
         let mut batch = self.db.batch();
         let (mut log, mut bodies, mut last) = (Extent::default(), 0, 0);
-        for entry in entries {
-            let written = rows::put_entry(&mut batch, space, &entry)?;
+        let entries: Vec<Entry> = entries.into_iter().collect();
+        for entry in &entries {
+            let written = rows::put_entry(&mut batch, space, entry)?;
             log.entries += 1;
             log.bytes += written.row;
             bodies += written.bodies;
             last = entry.log_id.index;
         }
         self.db.step(Step::Append, |db| db.write(batch))?;
+        self.tail.extend(entries);
         self.counters.appended(log.entries, log.bytes + bodies);
         self.retention.appended(last, log);
         let (sync_times, alive) = (Arc::clone(&self.sync_times), self.alive.clone());
@@ -149,6 +159,7 @@ impl RaftLogStorage<Config> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        self.tail.clear();
         let from = last.map_or(0, |id| id.index + 1);
         let space = self.space()?;
         let tail = KeyRange::prefix(space.key()).from(rows::log_key(space, from));
@@ -162,6 +173,7 @@ impl RaftLogStorage<Config> for LogStore {
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
+        self.tail.clear();
         let space = self.space()?;
         let head = KeyRange::prefix(space.key()).below(rows::log_key(space, upto.index + 1));
         let mut batch = self.db.batch();

@@ -13,8 +13,10 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::NodeAddress;
 use super::address::AddressBook;
+use super::beat;
 use super::error::MembershipError;
 use super::group::Group;
+use super::lease::Lease;
 use super::logging::read_state;
 use super::release::Place;
 use super::types::{Config, Raft, StoredMembership};
@@ -78,6 +80,7 @@ impl Group {
     /// commit the last one first. Voters that are removed stay as learners.
     pub(super) async fn change(&self, change: Change) -> Result<(), MembershipError> {
         loop {
+            beat::wake(self.raft(), self.lease(), self.settings()).await;
             match self.raft().change_membership(change.clone(), true).await {
                 Ok(_) => return Ok(()),
                 Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(
@@ -229,7 +232,7 @@ impl Group {
     fn other_voters(&self) -> Vec<(u64, Option<u64>)> {
         let metrics = self.raft().metrics();
         let now = metrics.borrow_watched();
-        let answering = answering(&now, self.patience());
+        let answering = answering(&now, self.lease(), self.patience());
         let voters: BTreeSet<u64> = now.membership_config.voter_ids().collect();
         let matched = now.replication.iter().flatten();
         matched
@@ -307,8 +310,15 @@ pub(super) fn without(
 }
 
 /// The members that a leader has heard of for `patience`, and itself.
-pub(super) fn answering(now: &RaftMetrics<Config>, patience: Duration) -> BTreeSet<u64> {
+pub(super) fn answering(
+    now: &RaftMetrics<Config>,
+    lease: &Lease,
+    patience: Duration,
+) -> BTreeSet<u64> {
     let heard = now.heartbeat.iter().flatten();
     let lately = heard.filter(|(_, at)| at.is_some_and(|at| at.elapsed() < patience));
-    lately.map(|(id, _)| *id).chain([now.id]).collect()
+    let mut answering = lease.followers(now.vote.leader_id.term, patience);
+    answering.retain(|id| now.membership_config.membership().get_node(id).is_some());
+    answering.extend(lately.map(|(id, _)| *id).chain([now.id]));
+    answering
 }

@@ -12,7 +12,6 @@ use postino_store_db::Db;
 use postino_store_db::identity::Identity;
 use postino_types::{Opaque, ShardId};
 use tokio::sync::{Semaphore, broadcast};
-use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tokio_util::sync::CancellationToken;
 
 use super::address::{AddressBook, NodeAddress};
@@ -21,13 +20,16 @@ use super::counters::Counters;
 use super::error::RaftError;
 use super::group::{Group, Parts};
 use super::halt::{Cure, Halted};
+use super::lease::Lease;
 use super::log::LogStore;
 use super::logging::read_state;
 use super::machine::Machine;
 use super::network::{Factory, Network, Prober};
+use super::pulse;
 use super::purge::Purger;
-use super::release::{Alive, Place, removed_at, unmute};
+use super::release::{Alive, Place, removed_at};
 use super::retention::{Extent, Retention};
+use super::round::Rounds;
 use super::settings::RaftSettings;
 use super::sync::{SyncQueue, SyncThread};
 use super::types::{Config, Raft};
@@ -69,8 +71,7 @@ pub(super) struct Starter {
     addresses: Arc<AddressBook>,
     counters: Arc<Counters>,
     sync: SyncQueue,
-    /// From when on heartbeats are counted.
-    began: Instant,
+    rounds: Arc<Rounds>,
 }
 
 impl RaftNode {
@@ -119,13 +120,13 @@ impl RaftNode {
             addresses,
             counters: Arc::clone(&counters),
             sync: sync.queue(),
-            began: Instant::now(),
+            rounds: Arc::new(Rounds::new(sync.queue())),
         };
         let mut groups = Vec::with_capacity(identity.shard_count as usize + 1);
         for shard in identity.shards() {
             groups.push(RwLock::new(starter.start(shard).await?));
         }
-        Ok(Self {
+        let node = Self {
             inner: Opaque::new(Inner {
                 identity,
                 endpoint,
@@ -139,7 +140,10 @@ impl RaftNode {
                 counters,
                 sync: Mutex::new(Some(sync)),
             }),
-        })
+        };
+        let closed = node.network().closed();
+        tokio::spawn(closed.run_until_cancelled_owned(pulse::run(node.clone())));
+        Ok(node)
     }
 
     /// Makes this node the only member of every group that has no members yet.
@@ -215,8 +219,17 @@ impl RaftNode {
         self.inner.starter.sync.synced().await
     }
 
-    /// The connections to the peers, for tests that send what openraft would.
-    #[cfg(test)]
+    /// Announces appends that are about to be made, so that they share a sync.
+    pub(crate) fn expect_appends(&self, count: usize) {
+        self.inner.starter.sync.expect(count);
+    }
+
+    /// Raft messages that this node has sent since it started: requests and responses.
+    pub fn messages_sent(&self) -> u64 {
+        self.inner.network.messages_sent()
+    }
+
+    /// The connections to the peers.
     pub(crate) fn shared_network(&self) -> Arc<Network> {
         Arc::clone(&self.inner.starter.network)
     }
@@ -320,7 +333,7 @@ impl Starter {
         let found = log.get_log_state().await?.last_log_id;
         let removed_at = removed_at(&self.db, shard)?;
         let is_mute = found.map_or(Place::default(), Place::from) < removed_at;
-        let sync_times = log.sync_times();
+        let (sync_times, tail) = (log.sync_times(), log.tail());
         let state = StateMachine::new(
             self.db.clone(),
             shard,
@@ -328,23 +341,20 @@ impl Starter {
             self.sync.clone(),
             alive,
         );
+        let lease = Arc::new(Lease::new(Arc::new(postino_clock::uptime), &self.settings));
+        let spares = Arc::default();
         let factory = Factory {
             network: Arc::clone(&self.network),
             shard,
             retention: Arc::clone(&retention),
+            lease: Arc::clone(&lease),
+            spares: Arc::clone(&spares),
+            rounds: Arc::clone(&self.rounds),
         };
-        let openraft = openraft::Config {
-            enable_elect: !is_mute && halted.why().is_none(),
-            // It spreads those of many groups over time: see `beat`.
-            enable_heartbeat: false,
-            ..openraft::Config::clone(&self.openraft)
-        };
-        let openraft = Arc::new(openraft);
+        let openraft = Arc::clone(&self.openraft);
         let raft = Raft::new(self.id, openraft, factory, log, state)
             .await
             .map_err(|error| failed(&error))?;
-        let beats = beat(raft.clone(), self.began, self.settings.heartbeat);
-        tokio::spawn(self.network.closed().run_until_cancelled_owned(beats));
         let purger = Purger {
             raft: raft.clone(),
             shard,
@@ -352,9 +362,7 @@ impl Starter {
         };
         let found = found.map_or(0, |id| id.index);
         tokio::spawn(purger.run(self.db.clone(), found, self.network.closed()));
-        if is_mute {
-            tokio::spawn(unmute(raft.clone(), removed_at));
-        } else if is_only_voter(&raft, self.id).await {
+        if !is_mute && is_only_voter(&raft, self.id).await {
             // Nobody else can lead, so there is no reason to wait for silence. A replica that has ended
             // since says itself why.
             let _ = raft.trigger().elect(false).await;
@@ -371,24 +379,13 @@ impl Starter {
             shipments: self.network.shipments(),
             prober: Prober::new(Arc::clone(&self.network), shard),
             retention,
+            lease,
+            spares,
+            tail,
+            rounds: Arc::clone(&self.rounds),
             removed_at,
             ended,
         }))
-    }
-}
-
-/// Has the leader of a shard show that it lives, at the same moments as those of all other shards on this
-/// node: what goes to one peer then shares frames. Ends with the group.
-async fn beat(raft: Raft, since: Instant, interval: Duration) {
-    let mut beats = interval_at(since, interval);
-    // Stays in step with the others, however late it is.
-    beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    loop {
-        beats.tick().await;
-        // Where this node does not lead, nothing comes of it.
-        if raft.trigger().heartbeat().await.is_err() {
-            return;
-        }
     }
 }
 

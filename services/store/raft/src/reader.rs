@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
 
 use futures::{Stream, stream};
 use openraft::storage::RaftLogReader;
@@ -16,6 +17,7 @@ use super::codec;
 use super::halt::Halted;
 use super::rows;
 use super::snapshot::applied_index;
+use super::tail::Tail;
 use super::types::{Body, Config, Entry, Vote};
 
 /// Reads one shard's log.
@@ -24,6 +26,7 @@ pub(crate) struct LogReader {
     shard: ShardId,
     message_bytes: usize,
     halted: Halted,
+    tail: Arc<Tail>,
 }
 
 /// The index and the bytes of each entry of the log up to `upto`, without bodies.
@@ -46,27 +49,38 @@ fn first(range: &impl RangeBounds<u64>) -> Option<u64> {
     }
 }
 
-fn keys(space: Space, range: &impl RangeBounds<u64>) -> KeyRange {
-    let start = first(range).unwrap_or(0);
-    let end = match range.end_bound() {
+/// The index after the last one of a range, if it has one.
+fn end(range: &impl RangeBounds<u64>) -> Option<u64> {
+    match range.end_bound() {
         Bound::Included(index) => index.checked_add(1),
         Bound::Excluded(index) => Some(*index),
         Bound::Unbounded => None,
-    };
+    }
+}
+
+fn keys(space: Space, range: &impl RangeBounds<u64>) -> KeyRange {
+    let start = first(range).unwrap_or(0);
     let keys = KeyRange::prefix(space.key()).from(rows::log_key(space, start));
-    match end {
+    match end(range) {
         Some(end) => keys.below(rows::log_key(space, end)),
         None => keys,
     }
 }
 
 impl LogReader {
-    pub(crate) fn new(db: Db, shard: ShardId, message_bytes: usize, halted: Halted) -> Self {
+    pub(crate) fn new(
+        db: Db,
+        shard: ShardId,
+        message_bytes: usize,
+        halted: Halted,
+        tail: Arc<Tail>,
+    ) -> Self {
         Self {
             db,
             shard,
             message_bytes,
             halted,
+            tail,
         }
     }
 
@@ -161,7 +175,10 @@ impl RaftLogReader<Config> for LogReader {
     where
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        match self.halted.check(self.lean(&range, first(&range))) {
+        let bounds = first(&range).zip(end(&range));
+        let cached = bounds.and_then(|(start, end)| self.tail.read(start..end, usize::MAX));
+        let entries = cached.map_or_else(|| self.lean(&range, first(&range)), Ok);
+        match self.halted.check(entries) {
             Ok(entries) => stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),
             Err(error) => stream::iter(vec![Err(error)]),
         }
@@ -169,7 +186,9 @@ impl RaftLogReader<Config> for LogReader {
 
     /// Whole: it feeds replication. Bounded by bytes.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.halted.check(self.whole(&(start..end)))
+        let cached = self.tail.read(start..end, self.message_bytes);
+        self.halted
+            .check(cached.map_or_else(|| self.whole(&(start..end)), Ok))
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

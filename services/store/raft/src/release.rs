@@ -162,18 +162,6 @@ pub(super) fn log_end(raft: &Raft) -> Place {
     last.map_or(Place::default(), Place::from)
 }
 
-/// Has a replica that is mute stand for election from when its log has reached that entry.
-pub(super) async fn unmute(raft: Raft, removed_at: Place) {
-    let mut metrics = raft.data_metrics();
-    while log_end(&raft) < removed_at {
-        // Ends with the group.
-        if metrics.changed().await.is_err() {
-            return;
-        }
-    }
-    raft.runtime_config().elect(true);
-}
-
 /// Where the log must be again before this node votes, since it let its rows go; the very first place if
 /// it never did.
 pub(crate) fn removed_at(db: &Db, shard: ShardId) -> Result<Place, DbError> {

@@ -7,8 +7,8 @@ use std::time::Duration;
 pub struct RaftSettings {
     /// How often a leader shows that it is alive.
     pub heartbeat: Duration,
-    /// A follower that has heard nothing for a time between these two campaigns,
-    /// after waiting out the leader's lease (the maximum).
+    /// A follower campaigns when its leader has been silent for the maximum plus a time between these two.
+    /// If the leader's connection closes, it waits only three quarters of the minimum.
     pub election_min: Duration,
     /// See `election_min`.
     pub election_max: Duration,
@@ -98,6 +98,9 @@ impl RaftSettings {
             heartbeat_interval: millis(self.heartbeat),
             election_timeout_min: millis(self.election_min),
             election_timeout_max: millis(self.election_max),
+            // See `pulse`.
+            enable_tick: false,
+            enable_heartbeat: false,
             enable_pre_vote: Some(true),
             allow_log_reversion: Some(false),
             // A leader replicates entries before its own disk has them. After a power

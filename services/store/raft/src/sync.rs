@@ -15,6 +15,10 @@ use tokio::sync::oneshot;
 
 use super::counters::Counters;
 
+/// How long a sync waits for writes that were announced.
+static LINGER: std::sync::LazyLock<Duration> =
+    std::sync::LazyLock::new(|| Duration::from_micros(crate::round::knob("X_LINGER", 1000)));
+
 /// How a sync ended: how long it took, or why it failed.
 pub(crate) type SyncOutcome = Result<Duration, Arc<str>>;
 
@@ -35,6 +39,8 @@ struct Shared {
 #[derive(Default)]
 struct Waiting {
     callbacks: Vec<Callback>,
+    /// Callbacks that are about to arrive.
+    expected: usize,
     stopping: bool,
 }
 
@@ -54,8 +60,19 @@ impl SyncQueue {
             return;
         }
         waiting.callbacks.push(Box::new(done));
+        waiting.expected = waiting.expected.saturating_sub(1);
+        let wakes = waiting.expected == 0 || waiting.callbacks.len() == 1;
         drop(waiting);
-        self.shared.arrived.notify_one();
+        if wakes {
+            self.shared.arrived.notify_one();
+        }
+    }
+
+    /// Announces writes that are about to be made, so that they share a sync.
+    pub(crate) fn expect(&self, writes: usize) {
+        if writes > 1 {
+            self.shared.lock().expected += writes;
+        }
     }
 
     /// How many callbacks wait for the next sync.
@@ -141,6 +158,11 @@ fn run(shared: &Shared, db: &Db, counters: &Counters) {
             if waiting.callbacks.is_empty() {
                 return;
             }
+            let lingered = shared
+                .arrived
+                .wait_timeout_while(waiting, *LINGER, |waiting| waiting.expected > 0);
+            let (mut waiting, _) = lingered.unwrap_or_else(PoisonError::into_inner);
+            waiting.expected = 0;
             std::mem::take(&mut waiting.callbacks)
         };
         let started = Instant::now();

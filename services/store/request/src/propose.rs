@@ -1,6 +1,5 @@
 //! `Shards`: what another store node asks of a shard which this node leads.
 
-use postino_proto::Fault;
 use postino_proto::cluster::v1::cluster_server::ClusterServer;
 use postino_proto::store::v1::shards_server::{Shards, ShardsServer};
 use postino_proto::store::v1::{
@@ -57,8 +56,7 @@ impl Shards for ShardService {
         request: Request<ReadIndexRequest>,
     ) -> Result<Response<ReadIndexResponse>, Status> {
         let shard = ShardId::new(request.into_inner().shard);
-        let index = self.shards.led(shard)?.read_index().await;
-        let index = index.map_err(Fault::from)?;
+        let index = self.shards.leader_barrier(&self.shards.led(shard)?).await?;
         Ok(Response::new(ReadIndexResponse { index }))
     }
 }

@@ -17,13 +17,16 @@ use postino_proto::raft::v1 as proto;
 use postino_types::{NodeId, ShardId};
 use prost::Message as _;
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::link::{Link, LinkError, Receipt};
 use super::snapshot::{self, Shipment};
-use super::{Network, guard, message};
+use super::{Network, Spares, guard, merge, message};
 use crate::codec::CodecError;
+use crate::election;
+use crate::lease::Lease;
 use crate::retention::Retention;
+use crate::round::Rounds;
 use crate::snapshot::ShardSnapshot;
 use crate::types::{CommittedLeaderId, Config, LogId, Vote};
 
@@ -41,6 +44,9 @@ pub(crate) struct Factory {
     pub network: Arc<Network>,
     pub shard: ShardId,
     pub(crate) retention: Arc<Retention>,
+    pub lease: Arc<Lease>,
+    pub spares: Arc<Spares>,
+    pub rounds: Arc<Rounds>,
 }
 
 impl RaftNetworkFactory<Config> for Factory {
@@ -52,6 +58,9 @@ impl RaftNetworkFactory<Config> for Factory {
             shard: self.shard,
             network: Arc::clone(&self.network),
             retention: Arc::clone(&self.retention),
+            lease: Arc::clone(&self.lease),
+            spares: Arc::clone(&self.spares),
+            rounds: Arc::clone(&self.rounds),
         }
     }
 }
@@ -62,6 +71,9 @@ pub(crate) struct Client {
     shard: ShardId,
     network: Arc<Network>,
     retention: Arc<Retention>,
+    lease: Arc<Lease>,
+    spares: Arc<Spares>,
+    rounds: Arc<Rounds>,
 }
 
 /// An append that was sent, and what openraft wants to know when it is answered.
@@ -69,6 +81,7 @@ struct Sent {
     receipt: Receipt,
     previous: Option<LogId>,
     last: Option<LogId>,
+    at: Instant,
     /// Held until the answer: the entries are in memory, here or at the peer.
     _budget: Option<OwnedSemaphorePermit>,
 }
@@ -130,7 +143,7 @@ async fn send_append(
 ) -> Result<Sent, RPCError<Config>> {
     guard::check_commit(&request)?;
     let previous = request.prev_log_id;
-    let last = request.entries.last().map_or(previous, |e| Some(e.log_id));
+    let last = merge::last(&request);
     let append = message::append_out(&request).map_err(codec_error)?;
     let size = append.encoded_len();
     if is_catching_up(&request) {
@@ -149,12 +162,14 @@ async fn send_append(
         receipt,
         previous,
         last,
+        at: Instant::now(),
         _budget: budget,
     })
 }
 
 async fn append_answer(
     network: &Network,
+    spares: &Spares,
     peer: NodeId,
     sent: Sent,
 ) -> Result<StreamAppendResult<Config>, RPCError<Config>> {
@@ -165,7 +180,13 @@ async fn append_answer(
         Kind::Appended(response) => {
             network.heard_of_disk(peer, response.disk_full);
             let response = message::appended_in(response).map_err(codec_error)?;
-            Ok(response.into_stream_result(sent.previous, sent.last))
+            let result = response.into_stream_result(sent.previous, sent.last);
+            if let Ok(Some(last)) = result
+                && sent.last != sent.previous
+            {
+                spares.acknowledged(peer.get(), last.index, sent.at.elapsed());
+            }
+            Ok(result)
         }
         _ => Err(unexpected()),
     }
@@ -213,7 +234,10 @@ impl RaftNetworkV2<Config> for Client {
         let pacing = Arc::clone(&network);
         let retention = Arc::clone(&self.retention);
         let in_flight = self.network.settings.messages_in_flight;
-        let answers = input
+        let spares = Arc::clone(&self.spares);
+        let (ranks, rounds) = (Arc::clone(&spares), Arc::clone(&self.rounds));
+        let is_spare = move |previous| rounds.is_busy() && ranks.is_spare(peer.get(), previous);
+        let answers = merge::merged(input, is_spare)
             .then(move |request| {
                 let (pacing, link) = (Arc::clone(&pacing), Arc::clone(&link));
                 let is_left_behind = is_left_behind(&request, &retention);
@@ -226,8 +250,8 @@ impl RaftNetworkV2<Config> for Client {
                 }
             })
             .map(move |sent| {
-                let network = Arc::clone(&network);
-                async move { append_answer(&network, peer, sent?).await }
+                let (network, spares) = (Arc::clone(&network), Arc::clone(&spares));
+                async move { append_answer(&network, &spares, peer, sent?).await }
             })
             .buffered(in_flight);
         let answers: BoxStream<'s, _> = Box::pin(answers);
@@ -239,6 +263,12 @@ impl RaftNetworkV2<Config> for Client {
         request: VoteRequest<Config>,
         option: RPCOption,
     ) -> Result<VoteResponse<Config>, RPCError<Config>> {
+        // A candidate has voted for itself.
+        if election::admit(&self.lease, &request).is_none() {
+            return Err(RPCError::Unreachable(Unreachable::from_string(
+                election::PROMISED,
+            )));
+        }
         let request = message::vote_request_out(&request);
         match self.ask_once(Kind::Vote(request), &option).await? {
             Kind::Voted(response) => message::voted_in(&response).map_err(codec_error),
@@ -296,6 +326,7 @@ impl RaftNetworkV2<Config> for Client {
         request: TransferLeaderRequest<Config>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Config>, RPCError<Config>> {
+        self.lease.revoke(request.from_leader().leader_id.term);
         let request = message::transfer_out(&request);
         match self.ask_once(Kind::Transfer(request), &option).await? {
             Kind::Transferred(response) => message::transferred_in(&response).map_err(codec_error),

@@ -1,6 +1,9 @@
 //! Frames: what waits for a peer, sent together.
 
-use futures::Stream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures::{Stream, StreamExt};
 use postino_proto::raft::v1 as proto;
 use prost::Message as _;
 use tokio::sync::mpsc;
@@ -17,6 +20,7 @@ const BYTES: usize = 1 << 20;
 pub(super) fn frames(
     hello: proto::Hello,
     queue: mpsc::Receiver<proto::Message>,
+    sent: Arc<AtomicU64>,
 ) -> impl Stream<Item = proto::Frame> + Send + 'static {
     futures::stream::unfold((Some(hello), queue), |(hello, mut queue)| async move {
         if let Some(hello) = hello {
@@ -41,5 +45,8 @@ pub(super) fn frames(
             messages,
         };
         Some((frame, (None, queue)))
+    })
+    .inspect(move |frame| {
+        sent.fetch_add(frame.messages.len() as u64, Ordering::Relaxed);
     })
 }

@@ -1,7 +1,7 @@
 //! The connection to one peer, kept up for as long as the node runs.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -46,6 +46,7 @@ pub(super) struct Link {
 struct Connection {
     outgoing: mpsc::Sender<proto::Message>,
     next_id: AtomicU64,
+    answers_beats: AtomicBool,
     waiting: Mutex<HashMap<u64, oneshot::Sender<Kind>>>,
 }
 
@@ -79,6 +80,19 @@ impl Link {
     /// Takes down where the membership says the peer is.
     pub(super) fn record(&self, recorded: &str) {
         recorded.clone_into(&mut lock(&self.recorded));
+    }
+
+    /// Records that the peer has answered a beat on this connection.
+    pub(super) fn note_beats(&self) {
+        if let Some(connection) = &*self.connection.borrow() {
+            connection.answers_beats.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether the peer is connected, and its build answers beats and probes.
+    pub(super) fn answers_beats(&self) -> bool {
+        let connection = self.connection.borrow();
+        (connection.as_ref()).is_some_and(|one| one.answers_beats.load(Ordering::Relaxed))
     }
 
     /// Makes a link that waits try again now.
@@ -200,7 +214,7 @@ async fn serve(network: &Network, link: &Link) -> Result<(), tonic::Status> {
     let hello = network.hello(link.peer);
     let opened = timeout(
         network.settings.connect_timeout,
-        client.stream(frames(hello, queue)),
+        client.stream(frames(hello, queue, Arc::clone(&network.sent))),
     );
     let opened = opened
         .await
@@ -209,6 +223,7 @@ async fn serve(network: &Network, link: &Link) -> Result<(), tonic::Status> {
     let connection = Arc::new(Connection {
         outgoing,
         next_id: AtomicU64::new(1),
+        answers_beats: AtomicBool::new(false),
         waiting: Mutex::default(),
     });
     link.connection.send_replace(Some(Arc::clone(&connection)));

@@ -3,22 +3,26 @@
 //! The node that has something to ask opens a stream to the peer (`link`) and
 //! says hello; the peer (`service`) refuses one that names another cluster or
 //! another node. Requests carry a number that their answers repeat. What waits
-//! for a peer leaves in one frame (`frame`), so the heartbeats of many shards, which
-//! are made at one moment, travel together. A `snapshot` goes over a connection of its own,
+//! for a peer leaves in one frame (`frame`), and one `beat` covers all shards. Appends that no commit
+//! waits for are merged (`merge`). A `snapshot` goes over a connection of its own,
 //! at the pace that the node allows for all of them (`pacer`). openraft sees a `client` per
 //! shard and peer.
 
+mod beat;
 mod client;
 mod frame;
 mod guard;
 mod link;
+mod merge;
 pub(super) mod message;
 mod pacer;
 mod probe;
 mod service;
 mod snapshot;
+mod spare;
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use postino_client::{Channels, Line};
@@ -26,9 +30,10 @@ use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::raft_client::RaftClient;
 use postino_telemetry::Role;
 use postino_types::NodeId;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use beat::Beat;
 pub(crate) use client::Factory;
 use link::Link;
 pub use pacer::Pacer;
@@ -36,6 +41,7 @@ pub(crate) use probe::Prober;
 pub use service::RaftService;
 #[cfg(test)]
 pub(crate) use service::answer;
+pub(crate) use spare::Spares;
 
 use super::address::AddressBook;
 use super::settings::RaftSettings;
@@ -62,6 +68,9 @@ pub(crate) struct Network {
     sending: Semaphore,
     pacer: Pacer,
     shipments: Arc<Shipments>,
+    /// Messages sent to all peers.
+    sent: Arc<AtomicU64>,
+    lost: Notify,
     closed: CancellationToken,
 }
 
@@ -84,6 +93,8 @@ impl Network {
             settings,
             addresses,
             links: Mutex::default(),
+            sent: Arc::default(),
+            lost: Notify::new(),
             closed: CancellationToken::new(),
         }
     }
@@ -111,6 +122,19 @@ impl Network {
         });
         link.record(recorded);
         Arc::clone(link)
+    }
+
+    pub(crate) fn settings(&self) -> &RaftSettings {
+        &self.settings
+    }
+
+    pub(crate) fn messages_sent(&self) -> u64 {
+        self.sent.load(Ordering::Relaxed)
+    }
+
+    /// Returns when a peer's stream to this node has ended since the last call.
+    pub(crate) async fn peer_lost(&self) {
+        self.lost.notified().await;
     }
 
     /// The snapshots that this node is sending.

@@ -7,11 +7,13 @@
 //! No clock is trusted.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use openraft::ReadPolicy;
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::linearizable_read::Linearizer;
 use postino_proto::raft::v1 as proto;
 use postino_store_db::{Db, Family, Read};
@@ -20,6 +22,7 @@ use postino_types::{NodeId, ShardId};
 use super::Network;
 use super::service::refused;
 use crate::group::Group;
+use crate::lease::is_quorum;
 use crate::logging::read_state;
 use crate::types::{Config, Raft};
 use crate::{codec, rows};
@@ -35,6 +38,25 @@ pub(crate) struct Prober {
 impl Prober {
     pub(crate) fn new(network: Arc<Network>, shard: ShardId) -> Self {
         Self { network, shard }
+    }
+
+    /// How long a read waits for a quorum.
+    pub(crate) fn timeout(&self) -> Duration {
+        self.network.settings.election_max
+    }
+
+    /// Whether a quorum is connected and known to answer probes.
+    pub(crate) fn has_quorum(&self, raft: &Raft) -> bool {
+        let members = Arc::clone(&raft.server_metrics().borrow_watched().membership_config);
+        let links = self
+            .network
+            .links
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let able = links.values().filter(|link| link.answers_beats());
+        let able = able.map(|link| link.peer()).chain([self.network.node]);
+        let able = able.map(NodeId::get).collect();
+        is_quorum(members.membership().get_joint_config(), &able)
     }
 
     /// What a read that began before this call must wait for, if a quorum confirms this leader. It has
@@ -71,13 +93,6 @@ impl Prober {
     }
 }
 
-/// Whether the nodes are a majority of each set of voters.
-fn is_quorum(configs: &[BTreeSet<u64>], nodes: &BTreeSet<u64>) -> bool {
-    let is_majority =
-        |voters: &BTreeSet<u64>| voters.intersection(nodes).count() > voters.len() / 2;
-    !configs.is_empty() && configs.iter().all(is_majority)
-}
-
 /// This node's answer to a probe.
 pub(super) fn answer(db: &Db, group: Option<Group>) -> Kind {
     let group = group.filter(|group| group.halted().why().is_none() && !group.is_mute());
@@ -85,19 +100,5 @@ pub(super) fn answer(db: &Db, group: Option<Group>) -> Kind {
     match row.and_then(|row| rows::decode(&row).ok()) {
         Some(vote) => Kind::Probed(vote),
         None => refused("this node has no usable vote for the shard".to_owned()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_joint_configuration_needs_both_majorities() {
-        let joint = [BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 4, 5])];
-        assert!(!is_quorum(&joint, &[1, 2, 3].into()));
-        assert!(is_quorum(&joint, &[1, 2, 5].into()));
-        assert!(!is_quorum(&joint[..1], &[1, 4].into()));
-        assert!(!is_quorum(&[], &[1].into()));
     }
 }

@@ -17,10 +17,12 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::frame::frames;
-use super::{FRAME_LIMIT, PROTOCOL, message, probe, snapshot};
+use super::{FRAME_LIMIT, PROTOCOL, beat, message, probe, snapshot};
+use crate::beat::hear_append;
+use crate::election;
 use crate::group::Group;
 use crate::node::RaftNode;
-use crate::types::{Config, Raft};
+use crate::types::Config;
 
 /// How long a caller may take to say hello.
 pub(super) const HELLO: Duration = Duration::from_secs(5);
@@ -86,8 +88,9 @@ impl RaftApi for RaftService {
 
         let (answers, queue) = mpsc::channel(QUEUE);
         let answer = network.hello(NodeId::new(hello.from));
-        tokio::spawn(read(node.clone(), incoming, answers));
-        Ok(Response::new(Box::pin(frames(answer, queue).map(Ok))))
+        tokio::spawn(read(node.clone(), hello.from, incoming, answers));
+        let frames = frames(answer, queue, Arc::clone(&network.sent));
+        Ok(Response::new(Box::pin(frames.map(Ok))))
     }
 
     async fn snapshot(
@@ -123,6 +126,7 @@ pub(super) fn check(hello: &proto::Hello, node: &RaftNode) -> Result<(), Status>
 
 async fn read(
     node: RaftNode,
+    peer: u64,
     mut incoming: Streaming<proto::Frame>,
     answers: mpsc::Sender<proto::Message>,
 ) {
@@ -133,11 +137,17 @@ async fn read(
             frame = incoming.message() => frame,
         };
         // A peer that went away opens another stream when it is back.
-        let Ok(Some(frame)) = frame else { return };
+        let Ok(Some(frame)) = frame else { break };
+        let kinds = frame.messages.iter().filter_map(|one| one.kind.as_ref());
+        node.expect_appends(kinds.filter(|kind| brings_entries(kind)).count());
         for message in frame.messages {
             handle(&node, message, &answers).await;
         }
     }
+    for group in node.groups() {
+        group.lease().lose(peer);
+    }
+    node.network().lost.notify_one();
 }
 
 /// Starts on one request; its answer leaves when it is there.
@@ -148,6 +158,7 @@ async fn handle(node: &RaftNode, message: proto::Message, answers: &mpsc::Sender
     let room = *node.db().room().borrow();
     let mut answer = Box::pin(match kind {
         Kind::Probe(_) => Either::Left(ready(probe::answer(node.db(), group))),
+        Kind::Beat(request) => Either::Left(ready(beat::answer(node, &request))),
         kind => Either::Right(answer(group, room, kind)),
     });
     let reply = move |kind| proto::Message {
@@ -174,6 +185,11 @@ async fn handle(node: &RaftNode, message: proto::Message, answers: &mpsc::Sender
 
 /// What this node answers a request about a shard.
 pub(crate) async fn answer(group: Option<Group>, room: Room, kind: Kind) -> Kind {
+    if let (Some(group), Kind::Append(append)) = (&group, &kind)
+        && let Some(vote) = append.vote
+    {
+        hear_append(group.raft(), group.lease(), vote.node_id, vote.term);
+    }
     match group {
         Some(group) if group.halted().why().is_some() => {
             refused("this replica has halted".to_owned())
@@ -185,7 +201,7 @@ pub(crate) async fn answer(group: Option<Group>, room: Room, kind: Kind) -> Kind
         Some(group) if brings_entries(&kind) && group.is_glutted() => {
             refused("too many log entries are not yet applied".to_owned())
         }
-        Some(group) => ask(group.raft(), room, kind).await.unwrap_or_else(refused),
+        Some(group) => ask(&group, room, kind).await.unwrap_or_else(refused),
         None => refused("no such shard here".to_owned()),
     }
 }
@@ -203,7 +219,8 @@ pub(super) fn refused(reason: String) -> Kind {
     Kind::Refused(proto::Refusal { reason })
 }
 
-async fn ask(raft: &Raft, room: Room, kind: Kind) -> Result<Kind, String> {
+async fn ask(group: &Group, room: Room, kind: Kind) -> Result<Kind, String> {
+    let (raft, lease) = (group.raft(), group.lease());
     let invalid = |error: crate::codec::CodecError| error.to_string();
     let stopped = |error: RaftError<Config>| error.to_string();
     Ok(match kind {
@@ -221,16 +238,17 @@ async fn ask(raft: &Raft, room: Room, kind: Kind) -> Result<Kind, String> {
         }
         Kind::Vote(request) => {
             let request = message::vote_request_in(&request).map_err(invalid)?;
-            let response = raft.vote(request).await.map_err(stopped)?;
+            let response = election::vote(raft, lease, request).await?;
             Kind::Voted(message::voted_out(&response))
         }
         Kind::PreVote(request) => {
             let request = message::vote_request_in(&request).map_err(invalid)?;
-            let response = raft.pre_vote(request).await.map_err(stopped)?;
+            let response = election::pre_vote(raft, lease, request).await?;
             Kind::Voted(message::voted_out(&response))
         }
         Kind::Transfer(request) => {
             let request = message::transfer_in(&request).map_err(invalid)?;
+            lease.lose(request.from_leader().leader_id.voted_for);
             let response = raft.handle_transfer_leader(request).await;
             let response = response.map_err(|error| error.to_string())?;
             Kind::Transferred(message::transferred_out(&response))

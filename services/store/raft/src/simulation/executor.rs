@@ -23,12 +23,16 @@ pub(super) struct Executor {
     now: Cell<Duration>,
     chance: RefCell<Rng>,
     next_task: Cell<u64>,
-    tasks: RefCell<BTreeMap<u64, Task>>,
+    tasks: RefCell<BTreeMap<u64, (u64, Task)>>,
     /// Tasks that can go on. A set, since tokio's channels wake those who wait for them in an order
     /// that they draw themselves.
     ready: Arc<Mutex<BTreeSet<u64>>>,
     next_timer: Cell<u64>,
     timers: RefCell<BTreeMap<(Duration, u64), Waker>>,
+    /// The node that the running task belongs to; 0 for none. Tasks inherit it.
+    owner: Cell<u64>,
+    /// The paused nodes, and their tasks that could go on.
+    paused: RefCell<BTreeMap<u64, Vec<u64>>>,
 }
 
 /// Wakes a task.
@@ -53,6 +57,21 @@ pub(crate) fn is_simulated() -> bool {
     CURRENT.with(|current| current.borrow().is_some())
 }
 
+/// Makes the running task, and those that it spawns, part of a node; 0: of none. While the node is paused,
+/// this waits.
+pub(super) async fn enter(node: u64) {
+    current().unwrap().owner.set(node);
+    let mut has_yielded = false;
+    std::future::poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
 /// Runs a future, and all that it spawns, until it is done. What it left goes.
 pub(super) fn run<T: Send + 'static>(
     seed: u64,
@@ -66,6 +85,8 @@ pub(super) fn run<T: Send + 'static>(
         ready: Arc::default(),
         next_timer: Cell::default(),
         timers: RefCell::default(),
+        owner: Cell::default(),
+        paused: RefCell::default(),
     });
     let guard = Guard::new(Rc::clone(&executor));
     let outcome = Arc::new(Mutex::new(None));
@@ -121,8 +142,20 @@ impl Executor {
 
     pub(super) fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
         let task = self.next_task.replace(self.next_task.get() + 1);
-        self.tasks.borrow_mut().insert(task, Box::pin(future));
+        self.tasks
+            .borrow_mut()
+            .insert(task, (self.owner.get(), Box::pin(future)));
         self.ready.lock().unwrap().insert(task);
+    }
+
+    /// Stops the tasks of a node until [`Executor::resume`].
+    pub(super) fn pause(&self, node: u64) {
+        self.paused.borrow_mut().entry(node).or_default();
+    }
+
+    pub(super) fn resume(&self, node: u64) {
+        let tasks = self.paused.borrow_mut().remove(&node);
+        self.ready.lock().unwrap().extend(tasks.unwrap_or_default());
     }
 
     /// Goes one step on; `false` if nothing can.
@@ -147,9 +180,15 @@ impl Executor {
             return true;
         };
         // Out of the map while it runs, since it may spawn others.
-        let Some(mut future) = self.tasks.borrow_mut().remove(&task) else {
+        let Some((owner, mut future)) = self.tasks.borrow_mut().remove(&task) else {
             return true;
         };
+        if let Some(waiting) = self.paused.borrow_mut().get_mut(&owner) {
+            waiting.push(task);
+            self.tasks.borrow_mut().insert(task, (owner, future));
+            return true;
+        }
+        self.owner.set(owner);
         let waker = Waker::from(Arc::new(Awakening {
             task,
             ready: Arc::clone(&self.ready),
@@ -157,7 +196,9 @@ impl Executor {
         match future.as_mut().poll(&mut Context::from_waker(&waker)) {
             Poll::Ready(()) => drop(future),
             Poll::Pending => {
-                self.tasks.borrow_mut().insert(task, future);
+                self.tasks
+                    .borrow_mut()
+                    .insert(task, (self.owner.get(), future));
             }
         }
         true

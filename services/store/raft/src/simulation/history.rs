@@ -54,6 +54,10 @@ pub(super) enum Event {
     },
     /// The shard has come to the highest feature level.
     Raised,
+    /// A read needs no round, since the leader holds a lease.
+    Leased,
+    /// A node stops running for a while.
+    Suspended,
     /// A client asks for a read.
     ReadBegan { read: u64 },
     /// A node reads for it, having applied so far.
@@ -262,6 +266,8 @@ impl Check {
             | Event::Replaced { .. }
             | Event::BegunAnew { .. }
             | Event::Raised
+            | Event::Leased
+            | Event::Suspended
             | Event::Started { .. } => Ok(()),
         }
     }

@@ -17,11 +17,11 @@ use crate::release::Place;
 use crate::types::Raft;
 
 /// The members, if this node leads them.
-fn members(raft: &Raft) -> Option<Members> {
-    let metrics = raft.metrics();
+fn members(at: &Replica) -> Option<Members> {
+    let metrics = at.raft.metrics();
     let now = metrics.borrow_watched();
     let patience = RaftSettings::default().patience();
-    (now.state == ServerState::Leader).then(|| Members::of(&now, patience))
+    (now.state == ServerState::Leader).then(|| Members::of(&now, &at.lease, patience))
 }
 
 pub(super) fn votes(raft: &Raft, node: u64) -> bool {
@@ -39,7 +39,7 @@ fn is_without(raft: &Raft, node: u64) -> bool {
 
 /// Takes an exchange of members a step further, if this node leads. True once it is done for good.
 pub(super) async fn exchange(at: &Replica, coming: u64, leaving: u64) -> bool {
-    let Some(members) = members(&at.raft) else {
+    let Some(members) = members(at) else {
         return false;
     };
     let (one, other) = (BTreeSet::from([coming]), BTreeSet::from([leaving]));
@@ -60,6 +60,7 @@ pub(super) async fn exchange(at: &Replica, coming: u64, leaving: u64) -> bool {
         }
         Next::Replace(_) | Next::Promote | Next::Learn | Next::Refuse(_) => return false,
     };
+    at.wake().await;
     // Whether it was made shows in the members.
     let _ = Runtime::timeout(PATIENCE, at.raft.change_membership(change, true)).await;
     false
@@ -71,6 +72,7 @@ pub(super) async fn let_begin_anew(at: &Replica, node: u64) -> Option<Place> {
     if at.node == node {
         return None;
     }
+    at.wake().await;
     membership::let_begin_anew(&at.raft, node).await.ok()
 }
 

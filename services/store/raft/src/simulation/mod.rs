@@ -8,6 +8,8 @@
 //! snapshot. Now and then a new node takes the place of one that lives, or that lost its disk, or a
 //! replica lets its rows go and begins anew under its id.
 //!
+//! Leaders read under leases, on clocks that drift, and are suspended or cut off meanwhile.
+//!
 //! Simulated: the clock, which task goes on next, the network, when a sync is made and told of, and
 //! the pauses between the steps of a change of members (`members`). Snapshots travel whole (`parcel`).
 //! Left out: more than one shard, and the threads that production runs apply, snapshots and syncs in.
@@ -23,6 +25,7 @@ mod faults;
 mod history;
 mod members;
 mod parcel;
+mod pulse;
 mod replica;
 mod runtime;
 mod wire;
@@ -74,12 +77,15 @@ fn no_seed_breaks_a_promise() {
     let (mut told, mut read, mut crashed) = (0, 0, 0);
     let (mut installed, mut replaced, mut renewed) = (0, 0, 0);
     let (mut letters, mut changed, mut raised) = (0, 0, 0);
+    let (mut leased, mut suspended) = (0, 0);
     let began = Instant::now();
     for seed in seeds.clone() {
         let nodes = if seed % 4 == 3 { 5 } else { 3 };
         let history = sound(seed, Plan { nodes, ..PLAN });
         told += history.count(|event| matches!(event, Event::Acknowledged { .. }));
         read += history.count(|event| matches!(event, Event::Read { .. }));
+        leased += history.count(|event| matches!(event, Event::Leased));
+        suspended += history.count(|event| matches!(event, Event::Suspended));
         crashed += history.count(|event| matches!(event, Event::Crashed { .. }));
         installed += history.count(|event| matches!(event, Event::Installed { .. }));
         replaced += history.count(|event| matches!(event, Event::Replaced { .. }));
@@ -90,14 +96,15 @@ fn no_seed_breaks_a_promise() {
     }
     println!(
         "seeds {seeds:?} in {:?}: {told} commands, {letters} letters, {changed} changes, \
-         {read} reads, {crashed} crashes, {installed} snapshots, {replaced} nodes replaced, \
+         {read} reads ({leased} under a lease), {suspended} suspensions, \
+         {crashed} crashes, {installed} snapshots, {replaced} nodes replaced, \
          {renewed} replicas begun anew, {raised} shards raised to the highest level",
         began.elapsed()
     );
     // A simulation in which nothing happens proves nothing.
     assert!(told > 20 && read > 20 && crashed > 0 && letters > 0 && changed > 0);
     // One seed alone need not have everything.
-    let rare = [installed, replaced, renewed, raised];
+    let rare = [leased, suspended, installed, replaced, renewed, raised];
     assert!(seeds.end - seeds.start == 1 || !rare.contains(&0));
 }
 
@@ -139,6 +146,11 @@ fn a_vote_that_is_forgotten_is_found() {
 #[test]
 fn a_read_that_asks_nobody_is_found() {
     assert!(found(Mutant::UnaskedReads, &[Broken::FreshReads]));
+}
+
+#[test]
+fn a_lease_that_outlasts_a_suspension_is_found() {
+    assert!(found(Mutant::StoppedClock, &[Broken::FreshReads]));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::AsyncRuntime;
@@ -16,19 +17,20 @@ use postino_types::ShardId;
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
-use super::bridge;
-use super::chance::{millis, one_in};
+use super::chance::{below, millis, one_in};
 use super::faults::spoil;
 use super::history::Event;
 use super::runtime::Runtime;
 use super::wire::{Factory, Peer, Wire};
 use super::world::{Mutant, Recorder, SHARD, number_of};
+use super::{bridge, executor, pulse};
 use crate::apply::StateMachine;
 use crate::halt::Halted;
+use crate::lease::{Clock, Lease};
 use crate::log::LogStore;
 use crate::node::sweep;
 use crate::purge::Purger;
-use crate::release::{Alive, Place, forget, log_end, removed_at, unmute};
+use crate::release::{Alive, Place, forget, log_end, removed_at};
 use crate::retention::{Extent, Retention};
 use crate::snapshot::applied_index;
 use crate::sync::SyncQueue;
@@ -66,6 +68,9 @@ pub(super) struct Replica {
     pub(super) life: u64,
     pub(super) raft: Raft,
     pub(super) db: Db,
+    pub(super) lease: Arc<Lease>,
+    /// Milliseconds that its clock has missed.
+    pub(super) missed: Arc<AtomicU64>,
     /// Where the log must be again before the node votes, since it let its rows go.
     removed_at: Place,
     halted: Halted,
@@ -95,15 +100,24 @@ pub(super) enum End {
     PowerCut,
 }
 
-fn settings(mutant: Option<Mutant>, is_mute: bool) -> openraft::Config {
+fn settings(mutant: Option<Mutant>) -> openraft::Config {
     let settings = RaftSettings::default().openraft("simulation".to_owned());
     let forgets = matches!(mutant, Some(Mutant::OldIdentity | Mutant::ForgottenPlace));
     openraft::Config {
         // Otherwise openraft sees that something is wrong before anything comes of it.
         allow_log_reversion: Some(forgets),
-        enable_elect: !is_mute,
         ..settings.unwrap()
     }
+}
+
+/// A clock that runs up to 5 % fast or slow.
+fn drifting(missed: Arc<AtomicU64>) -> Clock {
+    let rate = 950 + u32::try_from(below(101)).unwrap();
+    Arc::new(move || {
+        let now = executor::current().map_or(Duration::ZERO, |executor| executor.now());
+        let missed = Duration::from_millis(missed.load(Ordering::Relaxed));
+        now.saturating_sub(missed) * rate / 1000
+    })
 }
 
 /// The feature levels that every node supports: all that there are.
@@ -123,6 +137,7 @@ pub(super) fn state_of(db: &Db) -> (u64, u64) {
 impl Replica {
     /// Starts a process on a volume.
     pub(super) async fn start(node: u64, life: u64, volume: Volume, around: &Surroundings) -> Self {
+        executor::enter(node).await;
         let db = Db::open_still(volume.directory.path()).unwrap();
         db.clear_sorted_files().unwrap();
         // What is durable is taken down from now on.
@@ -160,7 +175,9 @@ impl Replica {
         );
         let found = log.get_log_state().await.unwrap().last_log_id;
         let removed_at = removed_at(&db, SHARD).unwrap();
-        let is_mute = found.map_or(Place::default(), Place::from) < removed_at;
+        let missed = Arc::default();
+        let clock = drifting(Arc::clone(&missed));
+        let lease = Arc::new(Lease::new(clock, &RaftSettings::default()));
         let applier = Applier::new(db.clone(), Arc::new(Notifier::default()), levels(), 0);
         let machine = Observed {
             applier,
@@ -176,15 +193,13 @@ impl Replica {
             node,
             life,
             retention: Arc::clone(&retention),
+            lease: Arc::clone(&lease),
             mutant: around.mutant,
         };
         around.recorder.record(Event::Started { node });
-        let settings = Arc::new(settings(around.mutant, is_mute));
+        let settings = Arc::new(settings(around.mutant));
         let raft = Raft::new(node, settings, factory, log, state).await;
         let raft = raft.unwrap();
-        if is_mute {
-            Runtime::spawn(unmute(raft.clone(), removed_at));
-        }
         let purger = Purger {
             raft: raft.clone(),
             shard: SHARD,
@@ -196,15 +211,23 @@ impl Replica {
             life,
             raft: raft.clone(),
             db: db.clone(),
+            lease: Arc::clone(&lease),
             removed_at,
             receiving: Arc::default(),
         };
+        let beats = pulse::beat_on(node, peer.clone(), around.wire.clone());
+        Runtime::spawn(closed.clone().run_until_cancelled_owned(beats));
+        let elections = pulse::elect_on(peer.clone());
+        Runtime::spawn(closed.clone().run_until_cancelled_owned(elections));
         around.wire.join(node, peer);
+        executor::enter(0).await;
         Self {
             node,
             life,
             raft,
             db,
+            lease,
+            missed,
             removed_at,
             halted,
             ended,
@@ -219,6 +242,9 @@ impl Replica {
         self.closed.cancel();
         around.wire.leave(self.node);
         around.recorder.record(Event::Crashed { node: self.node });
+        if how == End::Kill {
+            around.wire.disconnect(self.node);
+        }
         let image = match how {
             End::Kill => self.db.image_of_kill(),
             End::PowerCut => self.db.image_of_power_cut(),
@@ -229,6 +255,11 @@ impl Replica {
         Volume {
             directory: image.directory,
         }
+    }
+
+    /// Prepares it for a write, if it is a quiet leader.
+    pub(super) async fn wake(&self) {
+        crate::beat::wake(&self.raft, &self.lease, &RaftSettings::default()).await;
     }
 
     /// Why it has stopped by itself, if it has.
@@ -273,7 +304,7 @@ async fn attend(sync: SyncQueue, db: Db, ended: Arc<AtomicBool>, slowness: Arc<A
             return;
         }
         for done in waiting {
-            done(Ok(std::time::Duration::ZERO));
+            done(Ok(Duration::ZERO));
         }
         db.note_sync();
     }

@@ -20,17 +20,19 @@ use postino_store_db::Db;
 use tokio::sync::oneshot;
 
 use super::chance::{millis, one_in};
+use super::executor;
 use super::history::Event;
 use super::parcel::Parcel;
 use super::replica::state_of;
 use super::runtime::Runtime;
 use super::world::{Mutant, Recorder};
-use crate::codec;
+use crate::lease::Lease;
 use crate::network::message;
 use crate::release::{Place, log_end};
 use crate::retention::{LINGER, Retention};
 use crate::snapshot::ShardSnapshot;
 use crate::types::{CommittedLeaderId, Config, Raft, Vote};
+use crate::{RaftSettings, beat, codec, election};
 
 /// How it is on the network now.
 #[derive(Debug, Clone, Copy)]
@@ -66,6 +68,7 @@ pub(super) struct Peer {
     pub(super) life: u64,
     pub(super) raft: Raft,
     pub(super) db: Db,
+    pub(super) lease: Arc<Lease>,
     /// Where its log must be before it votes or leads.
     pub(super) removed_at: Place,
     /// Held while it takes a snapshot in.
@@ -74,7 +77,7 @@ pub(super) struct Peer {
 
 impl Peer {
     /// The process, if it may say who leads.
-    fn with_a_voice(&self) -> Option<&Raft> {
+    pub(super) fn with_a_voice(&self) -> Option<&Raft> {
         (log_end(&self.raft) >= self.removed_at).then_some(&self.raft)
     }
 }
@@ -119,6 +122,34 @@ impl Wire {
         self.state().peers.remove(&node);
     }
 
+    /// The others see its connections close, whether or not it has ended.
+    pub(super) fn disconnect(&self, node: u64) {
+        for peer in self.state().peers.values() {
+            peer.lease.lose(node);
+        }
+    }
+
+    /// Sends a beat. Returns what `beat::confirm` says at the peer.
+    pub(super) async fn beat(
+        &self,
+        from: u64,
+        life: u64,
+        to: u64,
+        term: u64,
+    ) -> Option<(Duration, u64)> {
+        let way = Way {
+            wire: self.clone(),
+            from,
+            life,
+            to,
+        };
+        let ask = move |peer: Peer| async move {
+            beat::confirm(peer.with_a_voice()?, &peer.lease, from, term)
+        };
+        let option = RPCOption::new(RaftSettings::default().patience());
+        way.carry("beat", &option, ask).await.ok()
+    }
+
     pub(super) fn set_weather(&self, weather: Weather) {
         self.state().weather = weather;
     }
@@ -160,6 +191,7 @@ pub(super) struct Factory {
     pub(super) node: u64,
     pub(super) life: u64,
     pub(super) retention: Arc<Retention>,
+    pub(super) lease: Arc<Lease>,
     pub(super) mutant: Option<Mutant>,
 }
 
@@ -168,27 +200,36 @@ impl RaftNetworkFactory<Config> for Factory {
 
     async fn new_client(&mut self, target: u64, _node: &BasicNode) -> Client {
         Client {
-            wire: self.wire.clone(),
-            from: self.node,
-            life: self.life,
-            to: target,
+            way: Way {
+                wire: self.wire.clone(),
+                from: self.node,
+                life: self.life,
+                to: target,
+            },
             retention: Arc::clone(&self.retention),
+            lease: Arc::clone(&self.lease),
             mutant: self.mutant,
         }
     }
 }
 
-/// One node's way to another.
+/// What openraft sends its requests with.
 pub(super) struct Client {
+    way: Way,
+    retention: Arc<Retention>,
+    lease: Arc<Lease>,
+    mutant: Option<Mutant>,
+}
+
+/// One node's way to another.
+struct Way {
     wire: Wire,
     from: u64,
     life: u64,
     to: u64,
-    retention: Arc<Retention>,
-    mutant: Option<Mutant>,
 }
 
-impl Client {
+impl Way {
     /// Asks the peer, as often as the request arrives, and gives the first answer that comes back.
     async fn carry<A, F>(
         &self,
@@ -211,6 +252,7 @@ impl Client {
             let (wire, from, to) = (self.wire.clone(), self.from, self.to);
             let (ask, sender) = (ask.clone(), Arc::clone(&sender));
             Runtime::spawn(async move {
+                executor::enter(to).await;
                 Runtime::sleep(delay).await;
                 let Some(peer) = wire.peer(to) else { return };
                 wire.recorder.record(Event::Delivered { from, to, kind });
@@ -220,6 +262,7 @@ impl Client {
                 let Some(back) = wire.arrivals(to, from).first().copied() else {
                     return;
                 };
+                executor::enter(0).await;
                 Runtime::sleep(back).await;
                 if let Some(sender) = sender.lock().unwrap().take() {
                     // It may have been given up.
@@ -238,13 +281,15 @@ impl Client {
             Err(_) => Err(late("late")),
         }
     }
+}
 
+impl Client {
     /// Sends what the shard's state is now, and waits until it is installed. Gives the receiver's
     /// vote.
     async fn ship(&self, vote: Vote, db: Db) -> Result<Vote, RPCError<Config>> {
         let parcel = Parcel::pack(db, &vote, self.mutant).await;
         let hold = self.retention.hold(parcel.last);
-        let (wire, to) = (self.wire.clone(), self.to);
+        let (wire, to) = (self.way.wire.clone(), self.way.to);
         let ask = move |peer: Peer| {
             let (parcel, wire) = (parcel.clone(), wire.clone());
             async move {
@@ -259,6 +304,7 @@ impl Client {
             }
         };
         let answer = self
+            .way
             .carry("snapshot", &RPCOption::new(SNAPSHOT), ask)
             .await?;
         // As the product does, where there is a runtime to wait in.
@@ -282,18 +328,20 @@ impl RaftNetworkV2<Config> for Client {
         request: AppendEntriesRequest<Config>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Config>, RPCError<Config>> {
-        if self.wire.lives(self.from, self.life) {
-            self.wire.recorder.record(Event::Led {
-                leader: self.from,
+        if self.way.wire.lives(self.way.from, self.way.life) {
+            self.way.wire.recorder.record(Event::Led {
+                leader: self.way.from,
                 term: request.vote.leader_id.term,
             });
         }
         let sent = message::append_out(&request).unwrap();
         let ask = move |peer: Peer| {
             let request = message::append_in(sent.clone()).unwrap();
+            let leader = request.vote.leader_id;
+            beat::hear_append(&peer.raft, &peer.lease, leader.voted_for, leader.term);
             async move { known(peer.raft.append_entries(request).await) }
         };
-        let answer = self.carry("append", &option, ask).await?;
+        let answer = self.way.carry("append", &option, ask).await?;
         Ok(message::appended_in(message::appended_out(&answer)).unwrap())
     }
 
@@ -302,14 +350,22 @@ impl RaftNetworkV2<Config> for Client {
         request: VoteRequest<Config>,
         option: RPCOption,
     ) -> Result<VoteResponse<Config>, RPCError<Config>> {
+        if election::admit(&self.lease, &request).is_none() {
+            return Err(RPCError::Unreachable(Unreachable::from_string(
+                election::PROMISED,
+            )));
+        }
         let sent = message::vote_request_out(&request);
-        let (recorder, voter, candidate) = (self.wire.recorder.clone(), self.to, self.from);
+        let (recorder, voter, candidate) =
+            (self.way.wire.recorder.clone(), self.way.to, self.way.from);
         let ask = move |peer: Peer| {
             let request = message::vote_request_in(&sent).unwrap();
             let recorder = recorder.clone();
             async move {
                 let term = request.vote.leader_id.term;
-                let answer = known(peer.with_a_voice()?.vote(request).await)?;
+                let answer = election::vote(peer.with_a_voice()?, &peer.lease, request)
+                    .await
+                    .ok()?;
                 if answer.vote_granted {
                     recorder.record(Event::Granted {
                         voter,
@@ -320,7 +376,7 @@ impl RaftNetworkV2<Config> for Client {
                 Some(answer)
             }
         };
-        let answer = self.carry("vote", &option, ask).await?;
+        let answer = self.way.carry("vote", &option, ask).await?;
         Ok(message::voted_in(&message::voted_out(&answer)).unwrap())
     }
 
@@ -332,9 +388,13 @@ impl RaftNetworkV2<Config> for Client {
         let sent = message::vote_request_out(&request);
         let ask = move |peer: Peer| {
             let request = message::vote_request_in(&sent).unwrap();
-            async move { known(peer.with_a_voice()?.pre_vote(request).await) }
+            async move {
+                election::pre_vote(peer.with_a_voice()?, &peer.lease, request)
+                    .await
+                    .ok()
+            }
         };
-        self.carry("pre-vote", &option, ask).await
+        self.way.carry("pre-vote", &option, ask).await
     }
 
     async fn full_snapshot(
@@ -361,14 +421,16 @@ impl RaftNetworkV2<Config> for Client {
         request: TransferLeaderRequest<Config>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Config>, RPCError<Config>> {
+        self.lease.revoke(request.from_leader().leader_id.term);
         let sent = message::transfer_out(&request);
         let ask = move |peer: Peer| {
             let request = message::transfer_in(&sent).unwrap();
             async move {
                 let raft = peer.with_a_voice()?;
+                peer.lease.lose(request.from_leader().leader_id.voted_for);
                 raft.handle_transfer_leader(request).await.ok()
             }
         };
-        self.carry("transfer", &option, ask).await
+        self.way.carry("transfer", &option, ask).await
     }
 }

@@ -41,6 +41,8 @@ pub(super) enum Mutant {
     ForgottenVote,
     /// Reads at once where it takes itself for the leader.
     UnaskedReads,
+    /// Times its lease by a clock that stands still while the node is suspended.
+    StoppedClock,
     /// Looks at something that differs between replicas.
     ImpureApply,
     /// Says of a snapshot that it includes entries that were applied after its rows were read.
@@ -219,7 +221,7 @@ impl World {
     async fn harm(&self) {
         let (one, other) = (self.any(), self.any());
         let wire = &self.around.wire;
-        match below(9) {
+        match below(13) {
             0 => wire.heal(),
             1 => wire.set_weather(Weather::ROUGH),
             2 => self.around.slowness.store(400, Ordering::Relaxed),
@@ -237,8 +239,44 @@ impl World {
             }
             6 => {}
             7 => self.crash(&[one]).await,
-            _ => self.crash(&[one, other]).await,
+            8 => self.crash(&[one, other]).await,
+            9 => {
+                // The others think that the leader is gone, while its clients still reach it.
+                let leader = self.likely_leader().node;
+                for peer in self.all() {
+                    wire.cut(leader, peer.node);
+                    wire.cut(peer.node, leader);
+                }
+                wire.disconnect(leader);
+                Runtime::sleep(millis(4000)).await;
+                wire.heal();
+            }
+            10 => {
+                let leader = self.likely_leader();
+                if votes(&leader.raft, one.node) && one.node != leader.node {
+                    // It may not lead.
+                    let _ = leader.raft.trigger().transfer_leader(one.node).await;
+                }
+            }
+            _ => self.suspend(&self.likely_leader()).await,
         }
+    }
+
+    /// Suspends a node, and reads from it as soon as it resumes.
+    async fn suspend(&self, replica: &Replica) {
+        let (executor, length) = (|| executor::current().unwrap(), millis(7000));
+        executor().pause(replica.node);
+        self.around.recorder.record(Event::Suspended);
+        if one_in(2) {
+            self.around.wire.disconnect(replica.node);
+        }
+        Runtime::sleep(length).await;
+        if self.plan.mutant == Some(Mutant::StoppedClock) {
+            let length = u64::try_from(length.as_millis()).unwrap();
+            replica.missed.fetch_add(length, Ordering::Relaxed);
+        }
+        executor().resume(replica.node);
+        self.read(replica).await;
     }
 
     /// Ends processes at once, and starts them again after a while.

@@ -14,7 +14,9 @@ use super::releasing::{calm_settings, write};
 use super::sandbox::{DEADLINE, Node, SHARD, eventually, leader, three_with};
 use crate::network::Factory;
 use crate::retention::{Extent, Retention};
+use crate::round::Rounds;
 use crate::snapshot::{Meta, ShardSnapshot};
+use crate::sync::SyncQueue;
 use crate::types::{CommittedLeaderId, Config, LogId, Vote};
 
 async fn client(from: &Node, to: &Node) -> <Factory as RaftNetworkFactory<Config>>::Network {
@@ -22,6 +24,9 @@ async fn client(from: &Node, to: &Node) -> <Factory as RaftNetworkFactory<Config
         network: from.raft.shared_network(),
         shard: SHARD,
         retention: Arc::new(Retention::new(Extent::default())),
+        lease: Arc::clone(from.group().lease()),
+        spares: Arc::default(),
+        rounds: Arc::new(Rounds::new(SyncQueue::unattended())),
     };
     let peer = to.me();
     let address = BasicNode::new(peer.endpoint);

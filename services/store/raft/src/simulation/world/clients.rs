@@ -17,9 +17,11 @@ use prost::Message;
 
 use super::letters::CHUNK;
 use super::{Mutant, PATIENCE, World, barrier, number_of};
+use crate::beat::lease_index;
 use crate::simulation::chance::{below, millis, one_in};
 use crate::simulation::executor;
 use crate::simulation::history::Event;
+use crate::simulation::replica::Replica;
 use crate::simulation::runtime::Runtime;
 use crate::types::{Batch, Body, Command};
 
@@ -55,7 +57,11 @@ impl World {
                 body,
             }],
         };
-        let written = Runtime::timeout(PATIENCE, at.raft.client_write(batch)).await;
+        let write = async {
+            at.wake().await;
+            at.raft.client_write(batch).await
+        };
+        let written = Runtime::timeout(PATIENCE, Box::pin(write)).await;
         let Ok(Ok(written)) = written else {
             return None;
         };
@@ -99,28 +105,43 @@ impl World {
     pub(super) async fn read_on(self) {
         while !self.is_over() {
             Runtime::sleep(millis(200)).await;
-            let read = self.next.fetch_add(1, Ordering::Relaxed);
-            let at = self.likely_leader();
-            self.around.recorder.record(Event::ReadBegan { read });
-            let may_read = match self.plan.mutant {
-                Some(Mutant::UnaskedReads) => {
-                    let leader = at.raft.metrics().borrow_watched().current_leader;
-                    leader == Some(at.node)
-                }
-                _ => Runtime::timeout(PATIENCE, barrier(&at.raft))
-                    .await
-                    .unwrap_or(false),
-            };
-            if may_read && !at.has_ended() {
-                let applied = at.applied();
-                let node = at.node;
-                self.around.recorder.record(Event::Read {
-                    read,
-                    node,
-                    applied,
-                });
-            }
+            self.read(&self.likely_leader()).await;
         }
+    }
+
+    pub(super) async fn read(&self, at: &Replica) {
+        let read = self.next.fetch_add(1, Ordering::Relaxed);
+        self.around.recorder.record(Event::ReadBegan { read });
+        let may_read = match self.plan.mutant {
+            Some(Mutant::UnaskedReads) => {
+                let leader = at.raft.metrics().borrow_watched().current_leader;
+                leader == Some(at.node)
+            }
+            _ => Runtime::timeout(PATIENCE, Box::pin(self.pass_barrier(at)))
+                .await
+                .unwrap_or(false),
+        };
+        if may_read && !at.has_ended() {
+            let applied = at.applied();
+            let node = at.node;
+            self.around.recorder.record(Event::Read {
+                read,
+                node,
+                applied,
+            });
+        }
+    }
+
+    /// Waits as `Group::leased_read_index` does.
+    async fn pass_barrier(&self, at: &Replica) -> bool {
+        let Some(index) = lease_index(&at.raft, &at.lease).await else {
+            return barrier(&at.raft).await;
+        };
+        self.around.recorder.record(Event::Leased);
+        let wait = at.raft.wait(None);
+        wait.applied_index_at_least(Some(index), "a read")
+            .await
+            .is_ok()
     }
 }
 

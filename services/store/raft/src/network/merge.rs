@@ -1,0 +1,181 @@
+//! Merges the appends for one follower where a short wait costs no commit any time.
+//!
+//! openraft sends each new commit index in an append of its own; here it waits for the next entry. Entries
+//! for a [spare](super::spare) follower wait too. openraft accepts one response for several requests.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use futures::stream::Fuse;
+use futures::{FutureExt as _, Stream, StreamExt};
+use openraft::raft::AppendEntriesRequest;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use crate::round::knob;
+use crate::tail;
+use crate::types::{Config, LogId};
+
+type Request = AppendEntriesRequest<Config>;
+
+/// How long a commit index waits for an entry.
+static COMMIT_WAIT: LazyLock<Duration> =
+    LazyLock::new(|| Duration::from_millis(knob("X_HOLD", 60)));
+/// Spare followers get their entries at multiples of this, so that those of all shards share a frame.
+static BATCH_PERIOD: LazyLock<Duration> =
+    LazyLock::new(|| Duration::from_millis(knob("X_LAZY", 40)));
+/// Requests of this size are sent as they are.
+const BYTES: usize = 256 << 10;
+
+struct Merger<S, F> {
+    input: Fuse<S>,
+    /// A request that was read and did not fit the one before.
+    next: Option<Request>,
+    is_spare: F,
+}
+
+/// The requests of `input`, merged. `is_spare` is asked with the index before a request's entries.
+pub(super) fn merged(
+    input: impl Stream<Item = Request> + Unpin,
+    is_spare: impl Fn(u64) -> bool,
+) -> impl Stream<Item = Request> {
+    let merger = Merger {
+        input: input.fuse(),
+        next: None,
+        is_spare,
+    };
+    futures::stream::unfold(merger, |mut merger| async move {
+        Some((merger.request().await?, merger))
+    })
+}
+
+impl<S: Stream<Item = Request> + Unpin, F: Fn(u64) -> bool> Merger<S, F> {
+    async fn request(&mut self) -> Option<Request> {
+        let mut request = match self.next.take() {
+            Some(request) => request,
+            None => self.input.next().await?,
+        };
+        let deadline = Instant::now() + *COMMIT_WAIT;
+        // A heartbeat is a stream of one request, so it does not wait.
+        while request.entries.is_empty() {
+            let next = timeout_at(deadline, self.input.next()).await;
+            if !self.add(&mut request, next.ok().flatten()) {
+                return Some(request);
+            }
+        }
+        let previous = request.prev_log_id.map_or(0, |id| id.index);
+        if !BATCH_PERIOD.is_zero() && (self.is_spare)(previous) && self.add_ready(&mut request) {
+            sleep_until(next_batch()).await;
+            self.add_ready(&mut request);
+        }
+        Some(request)
+    }
+
+    /// Adds the requests that need no waiting. Returns whether more could be added later.
+    fn add_ready(&mut self, request: &mut Request) -> bool {
+        while let Some(next) = self.input.next().now_or_never() {
+            if !self.add(request, next) {
+                return false;
+            }
+        }
+        size(request) < BYTES
+    }
+
+    /// Adds `next` to `request` if it continues it and fits; otherwise it is sent next.
+    fn add(&mut self, request: &mut Request, next: Option<Request>) -> bool {
+        let Some(next) = next else { return false };
+        let continues = next.vote == request.vote && next.prev_log_id == last(request);
+        if !continues || !(request.entries.is_empty() || size(request) + size(&next) <= BYTES) {
+            self.next = Some(next);
+            return false;
+        }
+        request.leader_commit = next.leader_commit;
+        request.entries.extend(next.entries);
+        true
+    }
+}
+
+fn size(request: &Request) -> usize {
+    request.entries.iter().map(tail::size).sum()
+}
+
+/// Where the follower's log matches after this request.
+pub(super) fn last(request: &Request) -> Option<LogId> {
+    let entry = request.entries.last();
+    entry.map_or(request.prev_log_id, |entry| Some(entry.log_id))
+}
+
+fn next_batch() -> Instant {
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let (origin, now) = (*ORIGIN, Instant::now());
+    let into = (now - origin).as_nanos() % BATCH_PERIOD.as_nanos();
+    now + *BATCH_PERIOD - Duration::from_nanos(u64::try_from(into).unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use futures::stream;
+
+    use super::*;
+    use crate::tail::tests::entries;
+    use crate::types::{CommittedLeaderId, Vote};
+
+    fn request(indexes: Range<u64>, commit: u64, bytes: usize) -> Request {
+        let id = |index| Some(LogId::new(CommittedLeaderId::new(1), index));
+        Request {
+            vote: Vote::new_committed(1, 1),
+            prev_log_id: id(indexes.start - 1),
+            leader_commit: id(commit),
+            entries: entries(indexes, bytes),
+        }
+    }
+
+    /// The first requests that leave, as ranges of indexes with their commit index.
+    async fn sent(input: Vec<Request>, is_spare: bool, count: usize) -> Vec<(Range<u64>, u64)> {
+        let input = stream::iter(input).chain(stream::pending());
+        let describe = |request: Request| {
+            let (previous, last) = (request.prev_log_id.unwrap(), last(&request).unwrap());
+            let commit = request.leader_commit.unwrap().index;
+            (previous.index + 1..last.index + 1, commit)
+        };
+        let output = merged(input, |_| is_spare).map(describe);
+        output.take(count).collect().await
+    }
+
+    fn usual() -> Vec<Request> {
+        let requests = [(2..3, 1), (3..3, 2), (3..5, 2), (5..5, 3), (5..5, 4)];
+        let requests = requests.into_iter();
+        requests
+            .map(|(indexes, commit)| request(indexes, commit, 10))
+            .collect()
+    }
+
+    #[tokio::test]
+    async fn a_commit_index_goes_with_the_next_entry_or_alone_after_a_wait() {
+        assert_eq!(
+            sent(usual(), false, 3).await,
+            [(2..3, 1), (3..5, 2), (5..5, 4)]
+        );
+    }
+
+    #[tokio::test]
+    async fn a_spare_follower_gets_one_request_within_the_size_limit() {
+        assert_eq!(sent(usual(), true, 1).await, [(2..5, 4)]);
+        let large = vec![
+            request(2..3, 1, BYTES),
+            request(3..4, 1, 1),
+            request(7..8, 1, 1),
+        ];
+        assert_eq!(
+            sent(large, true, 3).await,
+            [(2..3, 1), (3..4, 1), (7..8, 1)]
+        );
+    }
+
+    #[tokio::test]
+    async fn a_heartbeat_does_not_wait() {
+        let output = merged(stream::iter([request(3..3, 2, 0)]), |_| true);
+        assert_eq!(output.count().now_or_never(), Some(1));
+    }
+}

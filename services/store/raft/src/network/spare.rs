@@ -1,0 +1,103 @@
+//! Which followers a commit does not need. On a busy node they get their entries in batches.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use crate::types::Membership;
+
+/// A follower that takes longer to acknowledge an append is not relied on.
+const PROMPT: Duration = Duration::from_millis(15);
+/// Differences in latency below this are noise.
+const NOISE: Duration = Duration::from_millis(3);
+
+/// The followers of one shard, as its leader sees them.
+#[derive(Default)]
+pub(crate) struct Spares(Mutex<Followers>);
+
+#[derive(Default)]
+struct Followers {
+    /// The other voters, in the order in which the leader relies on them.
+    ranked: Vec<u64>,
+    /// Each follower's last acknowledged index, and how long its acknowledgements take.
+    acknowledged: BTreeMap<u64, (u64, Duration)>,
+}
+
+impl Spares {
+    fn followers(&self) -> MutexGuard<'_, Followers> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Ranks the voters by id, from the leader on, so that every node is relied on by some leader. No follower
+    /// is spare while the members change.
+    pub(crate) fn rank(&self, leader: u64, members: &Membership) {
+        let mut followers = self.followers();
+        followers.ranked.clear();
+        if let [voters] = members.get_joint_config().as_slice()
+            && voters.contains(&leader)
+        {
+            let ring = voters.range(leader..).skip(1).chain(voters.range(..leader));
+            followers.ranked.extend(ring);
+        }
+    }
+
+    pub(super) fn acknowledged(&self, follower: u64, index: u64, took: Duration) {
+        let mut followers = self.followers();
+        let known = followers.acknowledged.entry(follower);
+        let known = known.or_insert((index, took));
+        *known = (index, (known.1 * 3 + took) / 4);
+    }
+
+    /// Whether the leader has a quorum without this follower: enough higher-ranked followers have acknowledged
+    /// `previous`, and are about as quick.
+    pub(super) fn is_spare(&self, follower: u64, previous: u64) -> bool {
+        let followers = self.followers();
+        let place = followers.ranked.iter().position(|id| *id == follower);
+        let (Some(place), Some((_, own))) = (place, followers.acknowledged.get(&follower)) else {
+            return false;
+        };
+        let limit = PROMPT.min(*own * 2 + NOISE);
+        let before = followers.ranked[..place].iter();
+        let before = before.filter_map(|id| followers.acknowledged.get(id));
+        let reliable = before.filter(|(index, took)| *index >= previous && *took <= limit);
+        reliable.count() >= followers.ranked.len().div_ceil(2)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn spares(leader: u64, voters: &[u64]) -> Spares {
+        let spares = Spares::default();
+        let members = Membership::new_with_defaults(vec![voters.iter().copied().collect()], [9]);
+        spares.rank(leader, &members);
+        for follower in voters.iter().chain(&[9]) {
+            spares.acknowledged(*follower, 10, Duration::from_millis(1));
+        }
+        spares
+    }
+
+    #[test]
+    fn the_followers_after_a_quorum_are_spare() {
+        let spare = |leader, voters: &[u64]| -> Vec<u64> {
+            let spares = spares(leader, voters);
+            (1..=9).filter(|id| spares.is_spare(*id, 10)).collect()
+        };
+        assert_eq!(spare(1, &[1, 2, 3]), [3]);
+        assert_eq!(spare(3, &[1, 2, 3]), [2]);
+        assert_eq!(spare(4, &[1, 2, 3, 4, 5]), [2, 3]);
+        assert_eq!(spare(1, &[1, 2, 3, 4]), [4]);
+        assert!(spare(1, &[1, 2]).is_empty());
+    }
+
+    #[test]
+    fn no_follower_is_spare_beside_one_that_lags_or_is_slow() {
+        let spares = spares(1, &[1, 2, 3]);
+        assert!(!spares.is_spare(3, 11));
+        spares.acknowledged(2, 11, Duration::from_millis(1));
+        assert!(spares.is_spare(3, 11));
+        spares.acknowledged(2, 11, Duration::from_millis(30));
+        assert!(!spares.is_spare(3, 11));
+    }
+}

@@ -1,0 +1,122 @@
+//! The one timer of a node: it sends the beats of all groups, and starts their elections.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use postino_types::ShardId;
+use tokio::task::unconstrained;
+use tokio::time::{Instant, sleep_until};
+
+use super::beat::{Beater, Load};
+use super::election::{self, Step, Timer};
+use super::group::Group;
+use super::lease::Lease;
+use super::network::Beat;
+use super::node::RaftNode;
+
+/// The timers of one replica.
+struct Timers {
+    /// Tells a replica from the one that it replaced.
+    lease: Arc<Lease>,
+    election: Timer,
+    beater: Beater,
+}
+
+impl Timers {
+    fn new(lease: &Arc<Lease>) -> Self {
+        Self {
+            lease: Arc::clone(lease),
+            election: Timer::new(lease.now(), fastrand::f64()),
+            beater: Beater::default(),
+        }
+    }
+}
+
+/// Runs until it is cancelled.
+pub(crate) async fn run(node: RaftNode) {
+    let mut all: HashMap<ShardId, Timers> = HashMap::new();
+    let mut next_beat = Instant::now();
+    let interval = node.network().settings().heartbeat;
+    loop {
+        let now = Instant::now();
+        let is_beat = now >= next_beat;
+        if is_beat {
+            next_beat = now + interval;
+        }
+        let mut beats = BTreeMap::new();
+        let mut wake = next_beat;
+        for group in node.groups() {
+            let timers = all.entry(group.shard());
+            let timers = timers.or_insert_with(|| Timers::new(group.lease()));
+            if !Arc::ptr_eq(&timers.lease, group.lease()) {
+                *timers = Timers::new(group.lease());
+            }
+            if group.halted().why().is_some() {
+                continue;
+            }
+            if is_beat {
+                group.tail().age();
+                plan_beat(&node, &group, &mut timers.beater, &mut beats);
+            }
+            if let Some(wait) = elect(&group, &mut timers.election) {
+                wake = wake.min(now + wait);
+            }
+        }
+        for beat in beats.into_values() {
+            tokio::spawn(beat.send());
+        }
+        tokio::select! {
+            () = sleep_until(wake) => {}
+            () = node.network().peer_lost() => {}
+        }
+    }
+}
+
+/// Adds a shard that this node leads to the beats for its members.
+fn plan_beat(node: &RaftNode, group: &Group, beater: &mut Beater, beats: &mut BTreeMap<u64, Beat>) {
+    let load = match group.proposed_bytes() {
+        0 => Load::Idle,
+        _ => Load::Proposing,
+    };
+    let Some(plan) = beater.plan(group.raft(), group.lease(), group.settings(), load) else {
+        return;
+    };
+    let me = node.identity().node.get();
+    group.spares().rank(me, plan.members.membership());
+    if plan.heartbeat {
+        // A group whose queue is full must not hold up the others.
+        let _ = unconstrained(group.raft().trigger().heartbeat()).now_or_never();
+    }
+    let others = plan
+        .members
+        .nodes()
+        .filter(|(id, _)| plan.beats && **id != me);
+    for (id, member) in others {
+        let beat = beats.entry(*id);
+        let beat = beat.or_insert_with(|| Beat::new(node.shared_network(), *id, &member.addr));
+        beat.add(group.shard(), plan.term, Arc::clone(group.lease()));
+    }
+}
+
+/// Starts an election if one is due. Returns when to look again.
+fn elect(group: &Group, timer: &mut Timer) -> Option<Duration> {
+    let (raft, shard) = (group.raft(), group.shard().get());
+    match timer.step(
+        raft,
+        group.lease(),
+        group.settings(),
+        shard,
+        fastrand::f64(),
+    ) {
+        Step::Rest => None,
+        Step::Wait(wait) => Some(wait),
+        Step::Campaign(vote, wait) => {
+            if !group.is_mute() {
+                tokio::spawn(election::campaign(raft.clone(), vote));
+            }
+            Some(wait)
+        }
+    }
+}
