@@ -12,7 +12,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use postino_client::credential::{Authenticated, Authenticator};
-use postino_client::{AppendAllUpload, AppendUpload, CallError, FetchPages, Items, StoreClient};
+use postino_client::{
+    AppendAllUpload, AppendUpload, CallError, FetchPages, Items, StoreClient, Subscriber,
+    Subscriptions,
+};
 use postino_message::ByteRange;
 use postino_proto::convert;
 use postino_proto::mail::v1::EmailContent;
@@ -370,7 +373,7 @@ impl MailAccount {
             keywords: convert::keywords(flags),
             unchanged_since,
         };
-        Ok(self.store.store_flags(request).await?)
+        Ok(self.store.change_flags(request).await?)
     }
 
     pub(crate) async fn copy_messages(
@@ -473,6 +476,16 @@ impl MailAccount {
             Err(error) if error.is_unknown_method() => Ok(None),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Passes the account's changes to `subscriber` until the subscription ends. Returns the reason.
+    pub(crate) async fn subscribe(
+        &self,
+        subscriptions: &Subscriptions,
+        subscriber: Arc<dyn Subscriber>,
+    ) -> CallError {
+        let account = self.account();
+        subscriptions.follow(&self.store, account, subscriber).await
     }
 
     /// Follows the account's changes, from a mod-sequence on if one is known.

@@ -36,6 +36,7 @@ pub(crate) struct TestStore {
     /// The same account, as calls name it.
     pub(crate) wire: Account,
     pub(crate) faults: Faults,
+    admin: AdminClient<Channel>,
 }
 
 impl TestStore {
@@ -93,8 +94,11 @@ impl TestStore {
         store.ready().await;
 
         let endpoint = Endpoint::from_shared(endpoint).expect("a URL");
-        let channel = endpoint.connect_lazy();
-        let (id, shard) = add_account(channel).await;
+        let mut admin = AdminClient::new(endpoint.connect_lazy());
+        let domain = "example.org".to_owned();
+        let added = admin.add_domain(AddDomainRequest { domain }).await;
+        added.expect("a domain");
+        let (id, shard) = add_account(admin.clone(), "alice").await;
         Self {
             account: MailAccount::new(client.clone(), id, shard),
             wire: Account {
@@ -103,17 +107,20 @@ impl TestStore {
             },
             client,
             faults,
+            admin,
         }
+    }
+
+    /// Another account on the same shard.
+    pub(crate) async fn add_account(&self, name: &str) -> MailAccount {
+        let (id, shard) = add_account(self.admin.clone(), name).await;
+        MailAccount::new(self.client.clone(), id, shard)
     }
 }
 
-async fn add_account(channel: Channel) -> (AccountId, ShardId) {
-    let mut admin = AdminClient::new(channel);
-    let domain = "example.org".to_owned();
-    let added = admin.add_domain(AddDomainRequest { domain }).await;
-    added.expect("a domain");
+async fn add_account(mut admin: AdminClient<Channel>, name: &str) -> (AccountId, ShardId) {
     let request = AddAccountRequest {
-        address: "alice@example.org".to_owned(),
+        address: format!("{name}@example.org"),
         // Never verified: the tests supply their own `Logins`.
         credential: Some(Credential {
             password_hash: "$argon2id$unused".to_owned(),

@@ -1,12 +1,16 @@
-//! Following accounts: one change stream per account and process, shared by its sessions.
+//! Following accounts: one subscription per account and process, shared by its sessions.
+//!
+//! The subscriptions of a shard share one change stream. An older store needs a stream for each.
 
 mod news;
+#[cfg(test)]
+mod subscription_tests;
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use postino_client::CallError;
+use postino_client::{CallError, Subscriber, Subscriptions};
 use postino_proto::FaultKind;
 use postino_proto::store::v1::WatchEvent;
 use postino_telemetry::propagate::{self, RemoteSpan};
@@ -88,7 +92,7 @@ impl AccountWatch {
         let news = match (heard.gaps == known.gaps, heard.events == known.events) {
             (false, _) => News::Unknown,
             (true, true) => News::None,
-            (true, false) => lock(&self.follower.touches).news(known.events, mailbox, mod_seq),
+            (true, false) => lock(&self.follower.feed.touches).news(known.events, mailbox, mod_seq),
         };
         (heard, news)
     }
@@ -111,7 +115,7 @@ impl AccountWatch {
 
     /// Links a span that tells of changes to the letters that came since `known` was heard.
     pub(crate) fn link_letters(&self, known: Heard, span: &tracing::Span) {
-        let traces = lock(&self.follower.traces);
+        let traces = lock(&self.follower.feed.traces);
         traces
             .since(known.letters)
             .for_each(|letter| letter.link(span));
@@ -129,9 +133,7 @@ impl AccountWatch {
 
 struct Follower {
     task: tokio::task::AbortHandle,
-    heard: watch::Receiver<Heard>,
-    traces: Arc<Mutex<Traces>>,
-    touches: Arc<Mutex<Touches>>,
+    feed: Arc<Feed>,
     /// By mailbox, see [`AccountWatch::claim_recent`].
     claimed: Mutex<HashMap<u64, u32>>,
 }
@@ -142,71 +144,116 @@ impl Drop for Follower {
     }
 }
 
+/// What the events of an account have told so far.
+#[derive(Default)]
+struct Feed {
+    heard: watch::Sender<Heard>,
+    traces: Mutex<Traces>,
+    touches: Mutex<Touches>,
+}
+
+impl Feed {
+    fn record(&self, event: &WatchEvent, is_first: bool) {
+        // Before the sessions wake, who link to them.
+        let letters = remember(&mut lock(&self.traces), event);
+        let count = lock(&self.touches).record(event, is_first);
+        self.heard.send_if_modified(|heard| {
+            let news = count != heard.events || letters != heard.letters;
+            heard.mod_seq = heard.mod_seq.max(event.mod_seq);
+            heard.events = count;
+            heard.letters = letters;
+            news
+        });
+    }
+}
+
+impl Subscriber for Feed {
+    fn first(&self, event: &WatchEvent) {
+        self.record(event, true);
+    }
+
+    fn next(&self, event: &WatchEvent) {
+        self.record(event, false);
+    }
+}
+
 /// All accounts that this process follows.
 #[derive(Default)]
 pub(crate) struct Watches {
     followers: Mutex<HashMap<AccountId, Weak<Follower>>>,
+    subscriptions: Subscriptions,
 }
 
 impl Watches {
-    /// Follows an account; the stream ends with the last watch on it.
+    /// Follows an account; the subscription ends with the last watch on it.
     pub(crate) fn follow(&self, account: &MailAccount) -> AccountWatch {
         let mut followers = lock(&self.followers);
         let known = followers.get(&account.id()).and_then(Weak::upgrade);
         let follower = known.unwrap_or_else(|| {
-            followers.retain(|_, follower| follower.strong_count() > 0);
-            let (sender, heard) = watch::channel(Heard::default());
-            let (traces, touches) = (Arc::default(), Arc::default());
+            // Only when the table is full, so that a login costs the same with many accounts.
+            if followers.len() == followers.capacity() {
+                followers.retain(|_, follower| follower.strong_count() > 0);
+                let live = followers.len();
+                followers.reserve(live);
+            }
+            let feed = Arc::<Feed>::default();
             let task = tokio::spawn(postino_telemetry::in_current_role(follow(
                 account.clone(),
-                sender,
-                Arc::clone(&traces),
-                Arc::clone(&touches),
+                self.subscriptions.clone(),
+                Arc::clone(&feed),
             )));
             let follower = Arc::new(Follower {
                 task: task.abort_handle(),
-                heard,
-                traces,
-                touches,
+                feed,
                 claimed: Mutex::default(),
             });
             followers.insert(account.id(), Arc::downgrade(&follower));
             follower
         });
         AccountWatch {
-            heard: follower.heard.clone(),
+            heard: follower.feed.heard.subscribe(),
             follower,
         }
     }
 }
 
 /// Subscribes again and again, until nobody listens.
-async fn follow(
-    account: MailAccount,
-    sender: watch::Sender<Heard>,
-    traces: Arc<Mutex<Traces>>,
-    touches: Arc<Mutex<Touches>>,
-) {
+async fn follow(account: MailAccount, subscriptions: Subscriptions, feed: Arc<Feed>) {
     loop {
-        let pause = follow_once(&account, &sender, &traces, &touches).await;
-        sender.send_modify(|heard| heard.gaps += 1);
+        let pause = follow_once(&account, &subscriptions, &feed).await;
+        feed.heard.send_modify(|heard| heard.gaps += 1);
         tokio::time::sleep(pause).await;
     }
 }
 
-/// Reads one stream until it ends, falls silent, or comes from another term. Returns the pause before the
-/// next one.
+/// Follows the account until its subscription ends. Returns the pause before the next one.
 async fn follow_once(
     account: &MailAccount,
-    sender: &watch::Sender<Heard>,
-    traces: &Mutex<Traces>,
-    touches: &Mutex<Touches>,
+    subscriptions: &Subscriptions,
+    feed: &Arc<Feed>,
 ) -> Duration {
-    let since = Some(sender.borrow().mod_seq).filter(|known| *known > 0);
+    let error = account.subscribe(subscriptions, feed.clone()).await;
+    if !error.is_unknown_method() {
+        return pause_after(&error);
+    }
+    // Boxed, so that a subscription does not hold memory for it.
+    Box::pin(follow_alone(account, feed)).await
+}
+
+fn pause_after(error: &CallError) -> Duration {
+    match error {
+        CallError::Fault(fault) if fault.kind == FaultKind::Overloaded => POLL,
+        _ => PAUSE,
+    }
+}
+
+/// Reads a stream of this account alone until it ends, falls silent, or comes from another term.
+async fn follow_alone(account: &MailAccount, feed: &Feed) -> Duration {
+    let since = Some(feed.heard.borrow().mod_seq).filter(|known| *known > 0);
     let mut events = match timeout(SILENCE, account.watch(since)).await {
         Ok(Ok(events)) => events,
-        Ok(Err(CallError::Fault(fault))) if fault.kind == FaultKind::Overloaded => return POLL,
-        _ => return PAUSE,
+        Ok(Err(error)) => return pause_after(&error),
+        Err(_) => return PAUSE,
     };
     let mut term = None;
     while let Ok(Ok(Some(event))) = timeout(SILENCE, events.message()).await {
@@ -214,16 +261,7 @@ async fn follow_once(
         if *term.get_or_insert(event.term) != event.term {
             break;
         }
-        // Before the sessions wake, who link to them.
-        let letters = remember(&mut lock(traces), &event);
-        let count = lock(touches).record(&event, is_first);
-        sender.send_if_modified(|heard| {
-            let news = count != heard.events || letters != heard.letters;
-            heard.mod_seq = heard.mod_seq.max(event.mod_seq);
-            heard.events = count;
-            heard.letters = letters;
-            news
-        });
+        feed.record(&event, is_first);
     }
     PAUSE
 }
@@ -251,13 +289,7 @@ mod tests {
         let store = TestStore::start_with(|config| config.watch_limit = 1).await;
         let account = store.account;
         let _only_stream = account.watch(None).await.expect("a stream");
-        let pause = follow_once(
-            &account,
-            &watch::Sender::default(),
-            &Mutex::default(),
-            &Mutex::default(),
-        )
-        .await;
+        let pause = follow_once(&account, &Subscriptions::default(), &Arc::default()).await;
         assert_eq!(pause, POLL);
         // Each try is a reason to look, also for who is idle.
         let mut idle = Watches::default().follow(&account);

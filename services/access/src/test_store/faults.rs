@@ -48,11 +48,11 @@ pub(crate) enum Trouble {
     Expunged,
     /// The last changed message is listed again, as if it had changed between two pages.
     Repeated,
-    /// The store is of a release without `MailboxReads` and `MailAppend`.
+    /// The store is of a release without `MailboxReads`, `MailAppend` and `AccountWatch`.
     OldStore,
     /// The store is of a release without `SearchIndex`.
     NoIndex,
-    /// The next `Watch` call is never answered.
+    /// The next `Watch` or `WatchAccounts` call is never answered.
     SilentWatch,
     /// A `Fetch` of all messages ends with OK after UID 1.
     Truncated,
@@ -62,6 +62,7 @@ pub(crate) enum Trouble {
 struct State {
     trouble: Option<Trouble>,
     reads: BTreeMap<String, usize>,
+    streams: Vec<String>,
 }
 
 /// The layer; clones share its state.
@@ -94,6 +95,11 @@ impl Faults {
         reads.collect::<Vec<_>>().join(", ")
     }
 
+    /// The methods of all change streams that have reached the store.
+    pub(crate) fn streams(&self) -> Vec<String> {
+        self.lock().streams.clone()
+    }
+
     /// Passes one gRPC call to `store`, unless the injected fault refuses it.
     pub(super) async fn call(
         self,
@@ -105,19 +111,24 @@ impl Faults {
             return Ok(Status::unimplemented("injected").into_http());
         }
         let reads = path.strip_prefix("/postino.store.v1.MailboxReads/");
-        let is_new = reads.is_some() || path.contains(".MailAppend/");
+        let watch = path.strip_prefix("/postino.store.v1.AccountWatch/");
+        let is_new = reads.or(watch).is_some() || path.contains(".MailAppend/");
         if is_new && self.lock().trouble == Some(Trouble::OldStore) {
             return Ok(Status::unimplemented("injected").into_http());
         }
-        let Some(method) = reads.or(path.strip_prefix("/postino.store.v1.MailStore/")) else {
+        let mail = path.strip_prefix("/postino.store.v1.MailStore/");
+        let Some(method) = reads.or(watch).or(mail) else {
             return store.oneshot(request).await;
         };
         if READS.contains(&method) {
             *self.lock().reads.entry(method.to_owned()).or_default() += 1;
         }
+        if method.starts_with("Watch") {
+            self.lock().streams.push(method.to_owned());
+        }
         let trouble = self.lock().trouble;
         match (trouble, method) {
-            (Some(Trouble::SilentWatch), "Watch") => {
+            (Some(Trouble::SilentWatch), "Watch" | "WatchAccounts") => {
                 self.inject(None);
                 std::future::pending().await
             }

@@ -1,8 +1,8 @@
-//! Mailbox reads that a store in the same process answers as function calls. For a small read, the gRPC
+//! Mailbox reads and flag changes that a store in the same process answers as function calls. For a small read, the gRPC
 //! stub, router and codec cost more than the read.
 //!
 //! This is only a shortcut. A read that is traced, that needs a quorum, or that fails here is made as an
-//! ordinary call.
+//! ordinary call. So is a change that was not submitted.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 use postino_proto::store::v1::{
     Account, FetchPage, FetchRequest, MailboxState, OpenMailboxRequest, SelectRequest,
-    SelectResponse,
+    SelectResponse, StoreFlagsRequest, StoreFlagsResponse,
 };
 use postino_telemetry::{Role, propagate, role};
 use postino_types::ShardId;
@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use crate::items::stream_error;
+use crate::retry::{Verdict, judge};
 use crate::{CallError, FetchPages, StoreClient};
 
 /// The pages of [`LocalStore::fetch`].
@@ -39,6 +40,13 @@ pub trait LocalStore: Send + Sync {
     fn select(&self, request: SelectRequest) -> BoxFuture<'_, Result<SelectResponse, Status>>;
     /// As `MailboxReads/Fetch`.
     fn fetch(&self, request: FetchRequest) -> BoxFuture<'_, Result<LocalPages, Status>>;
+    /// As `MailStore/StoreFlags`; `None` if that needs an ordinary call.
+    fn store_flags(
+        &self,
+        _request: StoreFlagsRequest,
+    ) -> Option<BoxFuture<'_, Result<StoreFlagsResponse, Status>>> {
+        None
+    }
 }
 
 /// Counts an answered call, given its gRPC path and its start.
@@ -97,6 +105,49 @@ impl StoreClient {
         });
         let path = "/postino.store.v1.MailboxReads/Select";
         local.answer(path, self.quick().attempt, read).await
+    }
+
+    /// As [`Self::store_flags`], without gRPC if the store is in this process.
+    #[postino_boxed::boxed]
+    pub async fn change_flags(
+        &self,
+        request: StoreFlagsRequest,
+    ) -> Result<StoreFlagsResponse, CallError> {
+        match self.store_flags_locally(&request).await {
+            Some(outcome) => outcome,
+            None => self.store_flags(request).await,
+        }
+    }
+
+    /// `None` if nothing was submitted.
+    async fn store_flags_locally(
+        &self,
+        request: &StoreFlagsRequest,
+    ) -> Option<Result<StoreFlagsResponse, CallError>> {
+        let (local, account) = self.local(request.account)?;
+        let began = Instant::now();
+        let change = local.store.store_flags(StoreFlagsRequest {
+            account,
+            ..request.clone()
+        })?;
+        let change = AssertUnwindSafe(role(Role::Store, change)).catch_unwind();
+        let error = match timeout(self.patient().answer, change).await {
+            Ok(Ok(Ok(response))) => {
+                (local.count)("/postino.store.v1.MailStore/StoreFlags", began);
+                return Some(Ok(response));
+            }
+            Ok(Ok(Err(status))) => match judge(&status) {
+                Verdict::Final(CallError::Fault(fault)) if fault.shard.is_some() => return None,
+                Verdict::Final(error) => error,
+                Verdict::Lost(reason) => CallError::Unknown(reason),
+                Verdict::Busy(_)
+                | Verdict::Moving(_)
+                | Verdict::Elsewhere(_)
+                | Verdict::NodeDown(_) => return None,
+            },
+            Ok(Err(_)) | Err(_) => CallError::Unknown("the store did not answer".to_owned()),
+        };
+        Some(Err(error))
     }
 
     pub(crate) async fn fetch_locally(&self, request: &FetchRequest) -> Option<FetchPages> {

@@ -11,7 +11,7 @@ use postino_proto::store::v1::open_mailbox_request::Which;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::{broken, unexpected};
-use postino_store_db::Family;
+use postino_store_db::{Family, Snapshot, Space};
 use postino_store_raft::Group;
 use postino_store_request::accounts::{self, no_mailbox, read_account_small, standing};
 use postino_store_request::intake::Intake;
@@ -49,10 +49,9 @@ impl MailboxService {
         };
         // Programs set \Seen again and again: what is so already costs no commit.
         let looked = command.clone();
-        let unchanged =
-            read_account_small(&self.shards, &group, account, move |snapshot, space| {
-                apply::unchanged_flags(snapshot, space, &looked).map_err(broken)
-            });
+        let unchanged = self.without_commit(&group, account, move |snapshot, space| {
+            apply::unchanged_flags(snapshot, space, &looked).map_err(broken)
+        });
         if let Some(answer) = unchanged.await? {
             return Ok(StoreFlagsResponse {
                 messages: answer.messages,
@@ -61,8 +60,35 @@ impl MailboxService {
                 previous_mod_seq: answer.previous_mod_seq,
             });
         }
+        let size = |range: &UidRange| u64::from(range.last.saturating_sub(range.first)) + 1;
+        if command.uids.iter().map(size).sum::<u64>() <= u64::from(command.limit) {
+            let _work = self.work.begin();
+            return store_flags(self.steps(&group), command).await;
+        }
         self.to_the_end(&group, |steps| store_flags(steps, command))
             .await
+    }
+
+    /// The answer to a change that has no effect, as `read` finds it. Only such an answer takes a read
+    /// barrier; a change that goes into the log is checked by apply.
+    async fn without_commit<T, F>(
+        &self,
+        group: &Group,
+        account: u64,
+        read: F,
+    ) -> Result<Option<T>, Status>
+    where
+        T: Send + 'static,
+        F: FnOnce(&Snapshot<'_>, Space) -> Result<Option<T>, Status> + Clone + Send + 'static,
+    {
+        // A leader without quorum fails at the barrier, where the caller can still retry elsewhere.
+        if group.is_followed() {
+            let seen = self.shards.look_small(group.shard(), read.clone());
+            if seen.await?.is_none() {
+                return Ok(None);
+            }
+        }
+        read_account_small(&self.shards, group, account, read).await
     }
 
     pub(crate) async fn copy(
@@ -163,8 +189,12 @@ impl MailboxService {
         }
         // Programs CLOSE again and again: where no message is \Deleted, that costs no commit.
         if !command.ignore_deleted_flag {
-            let row = self.mailbox_row(&group, account, command.mailbox).await?;
-            if row.deleted == 0 {
+            let id = command.mailbox;
+            let unchanged = self.without_commit(&group, account, move |snapshot, space| {
+                let row = mailbox::find(snapshot, space, account, id).map_err(broken)?;
+                Ok(row.filter(|row| row.deleted == 0))
+            });
+            if let Some(row) = unchanged.await? {
                 return Ok(ExpungeResponse {
                     expunged: Vec::new(),
                     highest_mod_seq: row.highest_mod_seq,

@@ -19,10 +19,12 @@ mod push;
 mod reads;
 mod snooze;
 mod steps;
+mod subscriptions;
 mod watch;
 
 use std::sync::Arc;
 
+use postino_proto::store::v1::account_watch_server::AccountWatchServer;
 use postino_proto::store::v1::blobs_server::BlobsServer;
 use postino_proto::store::v1::catalog_server::CatalogServer;
 use postino_proto::store::v1::documents_server::DocumentsServer;
@@ -55,7 +57,7 @@ pub struct MailboxService {
     reaper: Arc<Notify>,
     maildrops: Arc<Maildrops>,
     push_terms: Arc<push::Terms>,
-    /// One permit for each stream that follows an account.
+    /// One permit for each stream or subscription that follows an account.
     watches: Arc<Semaphore>,
     uploads: Uploads,
     work: Work,
@@ -94,6 +96,6 @@ impl MailboxService {
         add_routes!(router, *self => MailStoreServer, MailboxReadsServer, MailboxDetailsServer);
         add_routes!(router, *self => MailAppendServer, MailImportServer);
         add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer);
-        add_routes!(router, *self => SnoozeServer, PushServer);
+        add_routes!(router, *self => SnoozeServer, PushServer, AccountWatchServer);
     }
 }

@@ -1,10 +1,11 @@
-//! Mailbox reads for clients in the same process.
+//! Mailbox reads and flag changes for clients in the same process.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use postino_client::{LocalPages, LocalStore};
 use postino_proto::store::v1::{
     FetchRequest, MailboxState, OpenMailboxRequest, SelectRequest, SelectResponse,
+    StoreFlagsRequest, StoreFlagsResponse,
 };
 use postino_store_db::identity::ClusterId;
 use postino_types::ShardId;
@@ -35,5 +36,12 @@ impl LocalStore for MailboxService {
 
     fn fetch(&self, request: FetchRequest) -> BoxFuture<'_, Result<LocalPages, Status>> {
         super::reads::fetch_pages(self, request).boxed()
+    }
+
+    fn store_flags(
+        &self,
+        request: StoreFlagsRequest,
+    ) -> Option<BoxFuture<'_, Result<StoreFlagsResponse, Status>>> {
+        Some(self.flags(request).boxed())
     }
 }

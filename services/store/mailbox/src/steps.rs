@@ -31,6 +31,16 @@ pub(crate) struct Steps {
 }
 
 impl MailboxService {
+    /// For a change that may end with its call, since it is a single command.
+    pub(crate) fn steps(&self, group: &Group) -> Steps {
+        Steps {
+            context: self.clone(),
+            shard: group.shard(),
+            deadline: Instant::now() + self.config.change_limit.get(),
+            begun: false,
+        }
+    }
+
     /// Makes a change, whether the caller waits for its end or not.
     pub(crate) async fn to_the_end<T, W>(
         &self,
@@ -41,12 +51,7 @@ impl MailboxService {
         T: Send + 'static,
         W: Future<Output = Result<T, Status>> + Send + 'static,
     {
-        let change = change(Steps {
-            context: self.clone(),
-            shard: group.shard(),
-            deadline: Instant::now() + self.config.change_limit.get(),
-            begun: false,
-        });
+        let change = change(self.steps(group));
         let work = self.work.begin();
         let change = async move {
             let outcome = change.await;

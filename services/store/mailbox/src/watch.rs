@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use postino_proto::mail::v1::TraceContext;
-use postino_proto::store::v1::{HoldMaildropEvent, WatchEvent};
+use postino_proto::store::v1::{HoldMaildropEvent, TouchedMailbox, WatchEvent};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::{broken, elsewhere};
 use postino_store_raft::Group;
@@ -12,8 +12,10 @@ use postino_store_request::accounts::{read_account, standing};
 use postino_store_request::leadership::{followed, led_until, ticks};
 use postino_store_request::pages::{self, End, Pages};
 use postino_store_state::model::mailbox;
+use postino_store_state::notify::Waiting;
 use postino_types::ShardId;
 use prost::Message;
+use tokio::sync::OwnedSemaphorePermit;
 use tonic::Status;
 
 use super::MailboxService;
@@ -27,11 +29,7 @@ pub(crate) fn watch(
     account: u64,
     since: Option<u64>,
 ) -> Result<Pages<WatchEvent>, Status> {
-    let place = Arc::clone(&context.watches).try_acquire_owned();
-    let place = place.map_err(|_| {
-        let why = "this node has reached its limit of change streams (store.watch_limit)";
-        Fault::new(FaultKind::Overloaded, why)
-    })?;
+    let place = context.watch_permit()?;
     let context = context.clone();
     let follower = context.notifier.follow_account(group.shard(), account);
     let term = group.leadership().borrow().term;
@@ -69,18 +67,38 @@ pub(crate) fn watch(
                 }
             };
             mod_seq = Some(known);
-            let filed = waiting.filed.into_iter();
-            let event = WatchEvent {
-                term,
-                touched,
-                mod_seq: known,
-                mailboxes: waiting.mailboxes.into_iter().collect(),
-                // Another version's trace is no reason to break the stream.
-                filed: filed.flat_map(TraceContext::decode).collect(),
-            };
-            pages.send(event).await?;
+            pages.send(event(term, known, touched, waiting)).await?;
         }
     }))
+}
+
+impl MailboxService {
+    /// Counts one followed account against `store.watch_limit`.
+    pub(crate) fn watch_permit(&self) -> Result<OwnedSemaphorePermit, Status> {
+        let permit = Arc::clone(&self.watches).try_acquire_owned();
+        permit.map_err(|_| {
+            let why = "this node has reached its limit of change streams (store.watch_limit)";
+            Fault::new(FaultKind::Overloaded, why).into()
+        })
+    }
+}
+
+/// The event that reports `waiting`.
+pub(crate) fn event(
+    term: u64,
+    mod_seq: u64,
+    touched: Vec<TouchedMailbox>,
+    waiting: Waiting,
+) -> WatchEvent {
+    let filed = waiting.filed.into_iter();
+    WatchEvent {
+        term,
+        touched,
+        mod_seq,
+        mailboxes: waiting.mailboxes.into_iter().collect(),
+        // Another version's trace is no reason to break the stream.
+        filed: filed.flat_map(TraceContext::decode).collect(),
+    }
 }
 
 /// The mailboxes of an account that have changed after a mod-sequence.

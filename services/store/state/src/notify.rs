@@ -64,6 +64,27 @@ pub struct Notifier {
 struct Slot {
     waiting: Mutex<Waiting>,
     arrived: Notify,
+    /// Where arrivals are reported instead, and under which id.
+    among: Option<(Arc<Arrivals>, u64)>,
+}
+
+/// Which of many followers have something waiting, so that one task can serve them all.
+#[derive(Default)]
+pub struct Arrivals {
+    ids: Mutex<BTreeSet<u64>>,
+    arrived: Notify,
+}
+
+impl Arrivals {
+    /// Waits until there may be something to take. Cancel safe.
+    pub async fn arrived(&self) {
+        self.arrived.notified().await;
+    }
+
+    /// Takes the ids of the followers whose accounts have changed.
+    pub fn take(&self) -> BTreeSet<u64> {
+        std::mem::take(&mut *lock(&self.ids))
+    }
 }
 
 /// What a follower has not been told yet.
@@ -91,16 +112,31 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Notifier {
     /// Follows the mailboxes of an account.
     pub fn follow_account(self: &Arc<Self>, shard: ShardId, account: u64) -> Follower {
-        self.follow(Topic::Account(shard, account))
+        self.follow(Topic::Account(shard, account), None)
+    }
+
+    /// As [`Self::follow_account`], but a change adds `id` to `arrivals`.
+    pub fn follow_among(
+        self: &Arc<Self>,
+        shard: ShardId,
+        account: u64,
+        arrivals: &Arc<Arrivals>,
+        id: u64,
+    ) -> Follower {
+        let among = (Arc::clone(arrivals), id);
+        self.follow(Topic::Account(shard, account), Some(among))
     }
 
     /// Follows the letters of a shard.
     pub fn follow_spool(self: &Arc<Self>, shard: ShardId) -> Follower {
-        self.follow(Topic::Spool(shard))
+        self.follow(Topic::Spool(shard), None)
     }
 
-    fn follow(self: &Arc<Self>, topic: Topic) -> Follower {
-        let slot = Arc::new(Slot::default());
+    fn follow(self: &Arc<Self>, topic: Topic, among: Option<(Arc<Arrivals>, u64)>) -> Follower {
+        let slot = Arc::new(Slot {
+            among,
+            ..Slot::default()
+        });
         let mut slots = lock(&self.slots);
         slots.entry(topic).or_default().push(Arc::downgrade(&slot));
         drop(slots);
@@ -150,10 +186,16 @@ impl Notifier {
                     waiting.mailboxes.insert(mailbox);
                 }
                 drop(waiting);
-                slot.arrived.notify_one();
+                match &slot.among {
+                    Some((arrivals, id)) => {
+                        lock(&arrivals.ids).insert(*id);
+                        arrivals.arrived.notify_one();
+                    }
+                    None => slot.arrived.notify_one(),
+                }
             }
         }
-        for slot in followers(Topic::Spool(shard)) {
+        for slot in followers(Topic::Spool(shard)).filter(|_| !news.due.is_empty()) {
             let mut waiting = lock(&slot.waiting);
             for (due_ms, queue_id) in &news.due {
                 if waiting.due.len() < MAX_LETTERS {

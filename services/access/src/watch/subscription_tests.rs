@@ -1,0 +1,93 @@
+//! Subscriptions against a real store.
+
+use super::*;
+use crate::test_store::{TestStore, Trouble};
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// Waits until the watch has had this many events, without a gap.
+async fn events(watch: &mut AccountWatch, count: u64) {
+    let heard = watch.heard.wait_for(|heard| heard.events >= count);
+    let heard = *timeout(DEADLINE, heard)
+        .await
+        .expect("in time")
+        .expect("open");
+    assert_eq!((heard.events, heard.gaps), (count, 0));
+}
+
+async fn change(account: &MailAccount, name: &str) {
+    let name = name.parse().expect("a name");
+    account.create_mailbox(&name, None).await.expect("created");
+}
+
+/// Follows three accounts and changes each. Returns the streams that the store was asked for.
+async fn streams_of_three(trouble: Option<Trouble>) -> Vec<String> {
+    let store = TestStore::start().await;
+    let accounts = [
+        store.account.clone(),
+        store.add_account("bob").await,
+        store.add_account("carol").await,
+    ];
+    store.faults.inject(trouble);
+    let all = Watches::default();
+    let mut watches = accounts.each_ref().map(|account| all.follow(account));
+    for watch in &mut watches {
+        events(watch, 1).await;
+    }
+    for (index, account) in accounts.iter().enumerate() {
+        change(account, "New").await;
+        events(&mut watches[index], 2).await;
+        assert!(watches[index + 1..].iter().all(|w| w.heard().events == 1));
+    }
+    store.faults.streams()
+}
+
+#[tokio::test]
+async fn the_accounts_of_a_shard_share_one_stream() {
+    assert_eq!(streams_of_three(None).await, ["WatchAccounts"]);
+}
+
+#[tokio::test]
+async fn an_older_store_gets_a_stream_per_account() {
+    assert_eq!(
+        streams_of_three(Some(Trouble::OldStore)).await,
+        ["Watch"; 3]
+    );
+}
+
+#[tokio::test]
+async fn a_dropped_watch_frees_its_place_in_the_limit() {
+    let store = TestStore::start_with(|config| config.watch_limit = 2).await;
+    let all = Watches::default();
+    let mut stays = all.follow(&store.account);
+    events(&mut stays, 1).await;
+    for name in ["bob", "carol", "dave"] {
+        // The last round's task is aborted while the account is added.
+        let account = store.add_account(name).await;
+        events(&mut all.follow(&account), 1).await;
+    }
+    change(&store.account, "New").await;
+    events(&mut stays, 2).await;
+}
+
+#[tokio::test]
+async fn a_missing_account_ends_only_its_own_subscription() {
+    let store = TestStore::start().await;
+    let shard = postino_types::ShardId::new(store.wire.shard);
+    let missing = MailAccount::new(store.client.clone(), AccountId::new(999), shard);
+    let all = Watches::default();
+    let (mut known, mut unknown) = (all.follow(&store.account), all.follow(&missing));
+    events(&mut known, 1).await;
+    let ended = timeout(DEADLINE, unknown.beyond(Heard::default())).await;
+    assert!(ended.is_ok() && unknown.heard().events == 0);
+    change(&store.account, "New").await;
+    events(&mut known, 2).await;
+}
+
+/// Each followed account has one such task (deploy/docs/figures.md, "Goals").
+#[tokio::test]
+async fn the_task_of_an_account_is_small() {
+    let account = TestStore::start().await.account;
+    let task = follow(account, Subscriptions::default(), Arc::default());
+    assert!(size_of_val(&task) < 1024, "{} bytes", size_of_val(&task));
+}
