@@ -1,12 +1,17 @@
 //! A lease as its holder sees it: the holder's own deadline on the monotonic clock, always earlier
 //! than the store's, and the signal that ends all work under it.
 
+mod activity;
+
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use postino_types::{LeaseEpoch, ShardId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+
+use activity::Activity;
+pub(crate) use activity::Renewal;
 
 /// How long a holder trusts its own lease.
 #[derive(Debug, Clone, Copy)]
@@ -30,6 +35,16 @@ impl Terms {
         let length = self.ttl.saturating_sub(self.margin);
         deadline.checked_sub(length * 2 / 3).unwrap_or(deadline)
     }
+
+    /// As [`Self::renewal`], but moved forward to a whole number of periods after `start`. The renewals
+    /// of all shards then share one wake-up of this process, and one of each store.
+    pub(crate) fn shared_renewal(&self, start: Instant, deadline: Instant) -> Instant {
+        let latest = self.renewal(deadline);
+        let period = self.ttl.saturating_sub(self.margin) / 3;
+        let since = latest.saturating_duration_since(start).as_nanos();
+        let early = since.checked_rem(period.as_nanos()).unwrap_or(0);
+        latest - Duration::from_nanos(u64::try_from(early).unwrap_or(0))
+    }
 }
 
 /// How long somebody may work on a shard's letters: until a deadline that moves while the lease is
@@ -39,6 +54,7 @@ impl Terms {
 pub struct Tenure {
     deadline: Arc<Mutex<Instant>>,
     lost: CancellationToken,
+    activity: Activity,
 }
 
 impl Tenure {
@@ -47,7 +63,13 @@ impl Tenure {
         Self {
             deadline: Arc::new(Mutex::new(deadline)),
             lost,
+            activity: Activity::default(),
         }
+    }
+
+    /// Whether there is work under this tenure.
+    pub(crate) fn activity(&self) -> &Activity {
+        &self.activity
     }
 
     /// The deadline, as of the last renewal.
@@ -102,6 +124,19 @@ mod tests {
 
     fn tenure(deadline: Instant) -> Tenure {
         Tenure::until(deadline, CancellationToken::new())
+    }
+
+    #[test]
+    fn leases_of_different_ages_are_renewed_together() {
+        let start = Instant::now();
+        let period = Duration::from_secs(8) / 3;
+        for granted_ms in [0, 1, 1000, 2600] {
+            let mut asked = start + Duration::from_millis(granted_ms);
+            for round in 1..4 {
+                asked = TERMS.shared_renewal(start, TERMS.deadline(asked));
+                assert_eq!(asked, start + period * round);
+            }
+        }
     }
 
     #[test]

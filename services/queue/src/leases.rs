@@ -1,6 +1,6 @@
 //! Taking shards: for each one, the lease is asked for, kept, and given back.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -11,9 +11,12 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::lease::{Lease, Tenure, Terms};
+use crate::lease::{Lease, Renewal, Tenure, Terms};
 use crate::peers::Peers;
 use crate::ports::Store;
+
+/// The time from which the renewals of all shards are counted.
+static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// Works a shard under its lease: until the lease is lost, or `draining` is cancelled and what was
 /// begun has ended.
@@ -168,17 +171,25 @@ impl Leases {
 
     /// Waits for the time to renew and renews once.
     async fn renewed(&self, lease: &Lease) {
-        sleep_until(self.terms.renewal(lease.tenure.deadline())).await;
+        let activity = lease.tenure.activity();
+        tokio::select! {
+            () = sleep_until(self.terms.shared_renewal(*START, lease.tenure.deadline())) => {}
+            () = activity.waking() => {}
+        }
+        let renewal = activity.begin_renewal();
         let asked = Instant::now();
         let request = RenewLeaseRequest {
             shard: lease.shard.get(),
             holder: self.holder.to_string(),
             lease_epoch: lease.epoch.get(),
             ttl_ms: crate::schedule::millis(self.terms.ttl),
-            idle: false,
+            idle: renewal == Renewal::Idle,
         };
         match self.store.renew(request).await {
-            Ok(true) => lease.tenure.extend(self.terms.deadline(asked)),
+            Ok(true) => {
+                lease.tenure.extend(self.terms.deadline(asked));
+                activity.renewed(renewal);
+            }
             Ok(false) => lease.tenure.lose(),
             Err(error) => {
                 tracing::debug!(shard = lease.shard.get(), %error, "lease not renewed yet");

@@ -1,5 +1,5 @@
-//! Recording outcomes: what ends while one commit is under way goes into the next, so that many
-//! letters share a commit without waiting for each other.
+//! Recording outcomes. A busy shard gets one commit per [`INTERVAL`], which many messages share. The
+//! first outcome after a pause is committed at once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,12 +7,16 @@ use std::time::Duration;
 use postino_proto::store::v1::{LetterOutcome, SettleRequest};
 use prost::Message;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{Instrument, Span};
 
 use crate::lease::Lease;
 use crate::metrics::Metrics;
 use crate::ports::{CallError, Store};
+
+/// The time between the starts of two commits, unless a full batch is waiting. No client waits for an
+/// outcome, but a crash within this time repeats the remote deliveries.
+const INTERVAL: Duration = Duration::from_millis(20);
 
 /// The outcome was not recorded; the recipients stay as they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -84,7 +88,11 @@ async fn run(
     metrics: Metrics,
     mut orders: mpsc::Receiver<Order>,
 ) {
+    let mut not_before = Instant::now();
     while let Some(first) = orders.recv().await {
+        if Instant::now() < not_before && orders.len() + 1 < settings.letters {
+            sleep_until(not_before).await;
+        }
         let mut batch = vec![first];
         let mut size = weight(&batch[0].outcome);
         while batch.len() < settings.letters && size < settings.size {
@@ -92,6 +100,8 @@ async fn run(
             size += weight(&next.outcome);
             batch.push(next);
         }
+        let is_full = batch.len() >= settings.letters || size >= settings.size;
+        not_before = Instant::now() + if is_full { Duration::ZERO } else { INTERVAL };
         if !settings.delay.is_zero() {
             sleep(settings.delay).await;
         }

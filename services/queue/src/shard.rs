@@ -116,8 +116,12 @@ impl Shard {
         // After a failure, not at once.
         let mut list_not_before = list_again;
         let lost = self.lease.tenure.lost().clone();
+        let activity = self.lease.tenure.activity().clone();
         loop {
             let room = self.start_due();
+            if room == Room::Free && self.letters.is_empty() {
+                activity.end_work();
+            }
             self.count();
             let may_list = listing.is_none() && Instant::now() >= list_not_before;
             if may_list && self.wants_listing(list_again) {
@@ -132,6 +136,7 @@ impl Shard {
                 () = sleep_until(list_again) => {}
                 // Room for another letter may be made by another shard.
                 () = sleep(Duration::from_millis(50)), if room == Room::Full => {}
+                () = activity.awake(), if room == Room::AfterRenewal => {}
                 Some(ended) = self.letters.join_next_with_id() => self.ended(ended),
                 Some(news) = events.recv() => match news {
                     News::Letters(letters) => {
@@ -161,6 +166,9 @@ impl Shard {
             .next_due_ms()
             .is_some_and(|due_ms| due_ms <= now_ms())
         {
+            if !self.lease.tenure.activity().begin_work() {
+                return Room::AfterRenewal;
+            }
             if !self.lease.tenure.holds(Instant::now()) {
                 return Room::Full;
             }
@@ -283,6 +291,8 @@ impl Drop for Shard {
 enum Room {
     Free,
     Full,
+    /// The lease needs a confirmed renewal first.
+    AfterRenewal,
 }
 
 fn as_gauge(count: usize) -> i64 {

@@ -843,6 +843,41 @@ async fn an_account_that_is_gone_and_a_sender_that_does_not_exist() {
 }
 
 #[tokio::test]
+async fn after_an_idle_renewal_no_work_starts_without_a_confirmed_one() {
+    let store = MemoryStore::new();
+    let queue = start_one(config(), &store, &MemoryRouting::to(&[]));
+    until("an idle renewal", || store.state().idle_renewals > 0).await;
+    store.state().unconfirmed_renewals = Some(0);
+    let id = store.spool("a@example.org", &["7:x@example.org"], LETTER);
+    let failed = || store.state().unconfirmed_renewals >= Some(2);
+    until("two renewals have failed", failed).await;
+    assert!(store.state().reads.is_empty());
+    store.state().unconfirmed_renewals = None;
+    until("it is settled", || store.is_settled(id)).await;
+    assert_eq!(store.state().epoch, 1, "the lease never changed");
+    queue.stop().await;
+}
+
+#[tokio::test]
+async fn outcomes_that_follow_each_other_share_commits() {
+    let store = MemoryStore::new();
+    let queue = start_one(config(), &store, &MemoryRouting::to(&[]));
+    let began = std::time::Instant::now();
+    for count in 1..=200 {
+        store.spool("a@example.org", &["7:x@example.org"], LETTER);
+        while store.state().deliveries < count {
+            assert!(began.elapsed() < Duration::from_secs(60), "not delivered");
+            tokio::task::yield_now().await;
+        }
+    }
+    until("all are settled", || store.state().letters.is_empty()).await;
+    // A slow machine raises the limit.
+    let limit = began.elapsed().as_millis() / 20 + 1;
+    assert!(u128::from(store.state().settles) <= limit);
+    queue.stop().await;
+}
+
+#[tokio::test]
 async fn a_holder_that_lost_its_lease_records_nothing() {
     let store = MemoryStore::new();
     let settle_delay = postino_config::Duration::millis(300);

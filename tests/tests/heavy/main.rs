@@ -6,6 +6,7 @@ mod crash;
 mod faults;
 mod growth;
 mod large;
+mod mail_path;
 mod moves;
 mod recovery;
 mod upgrade;

@@ -42,6 +42,9 @@ pub(crate) struct State {
     pub(crate) filed: HashSet<(String, u32)>,
     pub(crate) refused_settles: u32,
     pub(crate) settles: u32,
+    pub(crate) idle_renewals: u32,
+    /// If set, renewals that need a quorum fail, and are counted.
+    pub(crate) unconfirmed_renewals: Option<u32>,
     /// Deliveries that fail as if the shard had no leader.
     pub(crate) failing_deliveries: u32,
     pub(crate) deliveries: u32,
@@ -310,6 +313,12 @@ impl Store for MemoryStore {
         let mut state = self.state();
         if state.epoch != request.lease_epoch {
             return Ok(false);
+        }
+        if request.idle {
+            state.idle_renewals += 1;
+        } else if let Some(failed) = &mut state.unconfirmed_renewals {
+            *failed += 1;
+            return Err(CallError::Unavailable("no quorum".to_owned()));
         }
         let until = Instant::now() + Duration::from_millis(request.ttl_ms);
         state.lease = Some((request.holder, until));

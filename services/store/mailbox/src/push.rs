@@ -15,7 +15,7 @@ use postino_proto::store::v1::{
 use postino_store_cluster::shards::{broken, elsewhere};
 use postino_store_db::{DbError, Space};
 use postino_store_identity::web_login::accepts_login;
-use postino_store_request::leadership::{followed, led_until, ticks};
+use postino_store_request::leadership::{followed, led_until, shared_ticks, ticks};
 use postino_store_request::pages::{self, End, Pages};
 use postino_store_state::model::account::{self, Standing};
 use postino_store_state::model::{Rows, documents};
@@ -63,8 +63,7 @@ impl Push for MailboxService {
         Ok(Response::new(pages::stream(move |pages| async move {
             let over = led_until(group.leadership(), term);
             tokio::pin!(over);
-            let (mut heartbeats, mut rounds) = (ticks(), tokio::time::interval(INTERVAL));
-            rounds.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            let (mut heartbeats, mut rounds) = (ticks(), shared_ticks(INTERVAL));
             loop {
                 tokio::select! {
                     biased;

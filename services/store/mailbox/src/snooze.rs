@@ -12,6 +12,7 @@ use postino_proto::store::v1::{
 use postino_store_cluster::shards::{Shards, broken, unexpected};
 use postino_store_raft::Group;
 use postino_store_request::accounts;
+use postino_store_request::leadership::shared_ticks;
 use postino_store_state::model::snooze;
 use tonic::{Request, Response, Status};
 
@@ -47,10 +48,10 @@ impl Snooze for MailboxService {
 /// Wakes the shard's snoozed emails when they are due. Runs for as long as this node leads the shard.
 #[postino_boxed::boxed]
 pub async fn wake_snoozed(shards: &Shards, group: &Group) {
+    let mut ticks = shared_ticks(INTERVAL);
     loop {
-        if wake_page(shards, group).await < PAGE {
-            tokio::time::sleep(INTERVAL).await;
-        }
+        ticks.tick().await;
+        while wake_page(shards, group).await == PAGE {}
     }
 }
 

@@ -1,20 +1,31 @@
 //! Heartbeats and leadership checks for streams that only a shard's leader may serve.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use postino_proto::Fault;
 use postino_store_raft::{Group, Leadership, ReadError};
 use tokio::sync::watch::Receiver;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tonic::Status;
 
 /// A sign of life comes this often, if nothing else does.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
 
 /// The timer for a stream's heartbeats.
-pub fn ticks() -> tokio::time::Interval {
-    let mut ticks = tokio::time::interval(SIGN_OF_LIFE);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+pub fn ticks() -> Interval {
+    shared_ticks(SIGN_OF_LIFE)
+}
+
+/// A timer that ticks at once, and then together with every other one of this period. An idle node
+/// then wakes once per period, not once per shard and stream.
+pub fn shared_ticks(period: Duration) -> Interval {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let (start, now) = (*START, Instant::now());
+    let phase = now.saturating_duration_since(start).as_nanos() % period.as_nanos();
+    let last = now - Duration::from_nanos(u64::try_from(phase).unwrap_or(0));
+    let mut ticks = tokio::time::interval_at(last, period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     ticks
 }
 

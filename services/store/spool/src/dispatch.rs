@@ -24,7 +24,7 @@ impl Dispatch for SpoolService {
         let id = convert::queue_id(&request.into_inner().queue_id)?;
         let group = self.shards.mail(id.shard().get())?;
         let read = || {
-            self.shards.read(&group, move |snapshot, space| {
+            self.shards.read_small(&group, move |snapshot, space| {
                 let letter = letter::read(snapshot, space, &id).map_err(broken)?;
                 let letter = letter.ok_or_else(super::service::no_letter)?;
                 // Content that cannot be read is left out: `ReadBody` reports the reason.

@@ -26,7 +26,7 @@ pub(crate) fn follow(context: &SpoolService, group: Group, epoch: u64) -> Pages<
                     let check = move |snapshot: &postino_store_db::Snapshot<'_>, space| {
                         check_epoch(snapshot, space, epoch)
                     };
-                    context.shards.look(group.shard(), check).await?;
+                    context.shards.look_small(group.shard(), check).await?;
                 }
                 () = &mut over => return Err(elsewhere(&group).into()),
                 () = pages.closed() => return Ok::<(), End>(()),

@@ -51,6 +51,13 @@ impl Leases {
         until.saturating_duration_since(now)
     }
 
+    /// Whether this node has seen the lease behind a read barrier in this term. It has then applied
+    /// every entry of earlier terms.
+    pub(crate) fn is_known(&self, shard: ShardId, term: u64, epoch: u64) -> bool {
+        let held = self.lock().get(&shard).copied();
+        held.is_some_and(|held| held.term == term && held.epoch == epoch)
+    }
+
     /// The holder has shown up: the lease lasts `ttl` from now.
     pub(crate) fn renew(&self, shard: ShardId, term: u64, epoch: u64, ttl: Duration, now: Instant) {
         let until = now + ttl;

@@ -9,7 +9,7 @@ use postino_proto::store::v1::spool_server::Spool;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::{broken, unexpected};
-use postino_store_db::{Family, Space};
+use postino_store_db::{Family, Snapshot, Space};
 use postino_store_raft::Group;
 use postino_store_request::intake::Intake;
 use postino_store_request::pages::Pages;
@@ -144,11 +144,20 @@ impl Spool for SpoolService {
     ) -> Result<Response<ListDueResponse>, Status> {
         let request = request.into_inner();
         let group = self.shards.mail(request.shard)?;
-        let response = self.shards.read(&group, move |snapshot, space| {
+        let is_leading = self.leads_lease(&group, request.lease_epoch);
+        let read = move |snapshot: &Snapshot<'_>, space| {
             check_epoch(snapshot, space, request.lease_epoch)?;
             due_page(snapshot, space, &request)
-        });
-        Ok(Response::new(response.await?))
+        };
+        // An empty page takes no barrier: `Follow` reports what is applied later, and breaks if the
+        // leader has changed.
+        if is_leading
+            && let Ok(page) = self.shards.look_small(group.shard(), read.clone()).await
+            && page.letters.is_empty()
+        {
+            return Ok(Response::new(page));
+        }
+        Ok(Response::new(self.shards.read(&group, read).await?))
     }
 
     type FollowStream = Pages<FollowEvent>;
@@ -231,7 +240,10 @@ impl Spool for SpoolService {
     ) -> Result<Response<RenewLeaseResponse>, Status> {
         let request = request.into_inner();
         let group = self.shards.mail(request.shard)?;
-        let row = self.lease_row(&group).await?;
+        let row = match request.idle && self.leads_lease(&group, request.lease_epoch) {
+            true => self.shards.look_small(group.shard(), read_lease).await?,
+            false => self.lease_row(&group).await?,
+        };
         let term = group.leadership().borrow().term;
         let now = Instant::now();
         let ttl = self.lease_ttl(request.ttl_ms);
@@ -309,6 +321,11 @@ impl Spool for SpoolService {
             command.after_queue_id = answer.next_after;
         }
     }
+}
+
+fn read_lease(snapshot: &Snapshot<'_>, space: Space) -> Result<LeaseRow, Status> {
+    let row = snapshot.row(Family::Spool, rows::lease(space));
+    Ok(row.map_err(broken)?.unwrap_or_default())
 }
 
 fn accept_response(accepted: Accepted) -> AcceptResponse {
@@ -392,13 +409,14 @@ impl SpoolService {
     }
 
     async fn lease_row(&self, group: &Group) -> Result<LeaseRow, Status> {
-        let row = self.shards.read(group, |snapshot, space| {
-            let row = snapshot
-                .row(Family::Spool, rows::lease(space))
-                .map_err(broken)?;
-            Ok(row.unwrap_or_default())
-        });
-        row.await
+        self.shards.read_small(group, read_lease).await
+    }
+
+    /// Whether this node has confirmed the lease as leader, and still hears from a quorum. An idle holder
+    /// then gets answers without a read barrier, which would wake a quiet Raft group.
+    fn leads_lease(&self, group: &Group, epoch: u64) -> bool {
+        let term = group.leadership().borrow().term;
+        self.leases.is_known(group.shard(), term, epoch) && group.is_followed()
     }
 
     fn lease_ttl(&self, ttl_ms: u64) -> std::time::Duration {
