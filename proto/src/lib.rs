@@ -5,6 +5,7 @@
 
 pub mod convert;
 mod destination;
+pub mod directory;
 mod dkim;
 mod email;
 pub mod fault;

@@ -110,7 +110,7 @@ these are others than before, its pods must start anew.
       "net" $net
       "telemetry" $telemetry
       "store_client" (dict "endpoints" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
-{{- $sections := list "store_client" "net" "grpc" "telemetry" -}}
+{{- $sections := list "store_client" "directory" "net" "grpc" "telemetry" -}}
 {{- if eq $role "store" -}}
 {{- $sections = append $sections "store" -}}
 {{- $own = set $own "store" (dict "shards" (int $.Values.cluster.shards) "join" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}

@@ -260,7 +260,6 @@ fn told(json: bool, sentence: &str, address: &str) {
 }
 
 async fn show(admin: &AdminClient, domain: String, json: bool) -> Result<(), AdminError> {
-    let rows = list(admin, domain).await?;
     let columns = [
         "address",
         "account",
@@ -272,8 +271,18 @@ async fn show(admin: &AdminClient, domain: String, json: bool) -> Result<(), Adm
         "used_messages",
         "used_percent",
     ];
-    output::rows(json, &columns, &rows);
-    Ok(())
+    let mut printed = output::Pages::new(json, &columns);
+    let mut after = String::new();
+    loop {
+        let (entries, more) = pages::accounts_after(admin, &domain, after).await?;
+        let next = entries.last().filter(|_| more).map(|it| it.address.clone());
+        printed.add(&with_usage(admin, entries).await);
+        let Some(next) = next else {
+            printed.end();
+            return Ok(());
+        };
+        after = next;
+    }
 }
 
 async fn set_password(
@@ -330,13 +339,12 @@ pub async fn add(
     Ok(())
 }
 
-async fn list(admin: &AdminClient, domain: String) -> Result<Vec<Row>, AdminError> {
-    let entries = pages::accounts(admin, &domain).await?;
+async fn with_usage(admin: &AdminClient, entries: Vec<AccountEntry>) -> Vec<Row> {
     let mut usage = usage::of(admin, &entries).await;
     let rows = entries
         .into_iter()
         .map(|it| row(usage.remove(&it.account), it));
-    Ok(rows.collect())
+    rows.collect()
 }
 
 fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {

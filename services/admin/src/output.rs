@@ -67,6 +67,69 @@ pub fn rows<T: Serialize>(json: bool, columns: &[&str], rows: &[T]) {
     }
 }
 
+/// Prints what [`rows`] prints, a page at a time. A column widens when a later page needs it to.
+pub(crate) struct Pages<'a> {
+    json: bool,
+    columns: &'a [&'a str],
+    /// The widest cell so far of each column; `None` before the first page.
+    widest: Option<Value>,
+    /// The last JSON object, which waits for its comma.
+    held: Option<String>,
+}
+
+impl<'a> Pages<'a> {
+    pub(crate) fn new(json: bool, columns: &'a [&'a str]) -> Self {
+        Self {
+            json,
+            columns,
+            widest: None,
+            held: None,
+        }
+    }
+
+    pub(crate) fn add<T: Serialize>(&mut self, rows: &[T]) {
+        let values = rows.iter().map(object);
+        let text = match self.json {
+            true => self.objects(values),
+            false => self.lines(values.collect()),
+        };
+        if !text.is_empty() {
+            line(&text);
+        }
+    }
+
+    pub(crate) fn end(self) {
+        match self.held {
+            Some(last) => line(&format_args!("{last}\n]")),
+            None if self.json => line(&"[]"),
+            None => {}
+        }
+    }
+
+    fn objects(&mut self, values: impl Iterator<Item = Value>) -> String {
+        let next = |value: Value| {
+            let indented = format!("  {value:#}").replace('\n', "\n  ");
+            let before = self.held.replace(indented);
+            before.map_or_else(|| "[".to_owned(), |before| before + ",")
+        };
+        values.map(next).collect::<Vec<_>>().join("\n")
+    }
+
+    fn lines(&mut self, mut values: Vec<Value>) -> String {
+        // A later page is laid out below the heading and the widest cells, which are not printed.
+        let hidden = 2 * usize::from(self.widest.is_some());
+        values.splice(..0, self.widest.take());
+        let widest = self.columns.iter().map(|column| {
+            let cells = values.iter().map(|row| cell(&row[*column]));
+            let widest = cells.max_by_key(|text| text.chars().count());
+            ((*column).to_owned(), Value::from(widest))
+        });
+        self.widest = Some(Value::Object(widest.collect()));
+        let table = table(self.columns, &values);
+        table.lines().skip(hidden).collect::<Vec<_>>().join("\n")
+    }
+}
+
 /// Rows as people read them, without blanks behind them: they would have each row fill as many lines of a
 /// terminal as the longest.
 fn table(columns: &[&str], rows: &[Value]) -> String {
@@ -162,6 +225,19 @@ mod tests {
         let text = table(&["id", "reply"], &[row("short"), row(&"long ".repeat(99))]);
         let first = text.lines().nth(1).unwrap_or_default();
         assert!(first.ends_with("short"), "{first:?}");
+    }
+
+    #[test]
+    fn pages_print_what_one_list_would() {
+        let rows =
+            ["a-long-name", "b", "c"].map(|name| serde_json::json!({ "name": name, "n": 1 }));
+        let columns = ["name", "n"];
+        let mut pages = Pages::new(false, &columns);
+        let text = [&rows[..1], &rows[1..]].map(|page| pages.lines(page.to_vec()));
+        assert_eq!(text.join("\n"), table(&columns, &rows));
+        let text = [&rows[..1], &rows[1..]].map(|page| pages.objects(page.iter().cloned()));
+        let text = format!("{}\n{}\n]", text.join("\n"), pages.held.unwrap_or_default());
+        assert_eq!(text, format!("{:#}", Value::from(rows.to_vec())));
     }
 
     #[test]

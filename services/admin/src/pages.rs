@@ -35,17 +35,24 @@ pub(super) async fn accounts(
 ) -> Result<Vec<AccountEntry>, AdminError> {
     all(
         |entry: &AccountEntry| &entry.address,
-        async |after_address| {
-            let request = ListAccountsRequest {
-                after_address,
-                limit: PAGE,
-                domain: domain.to_owned(),
-            };
-            let page = admin.list_accounts(request).await?;
-            Ok((page.accounts, page.more))
-        },
+        async |after| accounts_after(admin, domain, after).await,
     )
     .await
+}
+
+/// One page of them, and whether there are more.
+pub(super) async fn accounts_after(
+    admin: &AdminClient,
+    domain: &str,
+    after_address: String,
+) -> Result<(Vec<AccountEntry>, bool), AdminError> {
+    let request = ListAccountsRequest {
+        after_address,
+        limit: PAGE,
+        domain: domain.to_owned(),
+    };
+    let page = admin.list_accounts(request).await?;
+    Ok((page.accounts, page.more))
 }
 
 /// All aliases.

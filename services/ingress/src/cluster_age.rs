@@ -29,7 +29,9 @@ impl ClusterAge {
         if let Some((is_new, _)) = cached.filter(|(_, read)| read.elapsed() < CACHE_TTL) {
             return Ok(is_new);
         }
-        let record = self.store.record(RecordKind::Cluster, CREATED_AT_LEVEL);
+        let record = self
+            .store
+            .cached_record(RecordKind::Cluster, CREATED_AT_LEVEL);
         let is_new = match record.await {
             Ok(record) => record.is_some(),
             Err(error) => cached.ok_or(error)?.0,

@@ -14,7 +14,9 @@ use anyhow::{Context, Result};
 use postino_access::AccessConfig;
 use postino_admin::output;
 use postino_admin::target::DEFAULT_DATA;
-use postino_client::{IngressClientConfig, RoutingClientConfig, StoreClientConfig};
+use postino_client::{
+    DirectoryConfig, IngressClientConfig, RoutingClientConfig, StoreClientConfig,
+};
 use postino_config::reports::ReportsConfig;
 use postino_config::smart_host::OutboundSection;
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
@@ -52,6 +54,7 @@ pub(crate) struct Config {
     pub(crate) store_reads: ReadsConfig,
     pub(crate) quota: QuotaConfig,
     pub(crate) store_client: StoreClientConfig,
+    pub(crate) directory: DirectoryConfig,
     pub(crate) routing: RoutingConfig,
     pub(crate) routing_client: RoutingClientConfig,
     pub(crate) queue: QueueConfig,

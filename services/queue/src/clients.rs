@@ -136,7 +136,7 @@ impl Store for StoreClient {
     }
 
     async fn dkim_keys(&self, domain: &str) -> Result<DkimKeys, CallError> {
-        let record = self.record(RecordKind::Dkim, domain).await?;
+        let record = self.cached_record(RecordKind::Dkim, domain).await?;
         DkimKeys::decode(record.unwrap_or_default().value)
             .map_err(|_| CallError::Refused(format!("the DKIM keys of {domain} are damaged")))
     }

@@ -25,18 +25,54 @@ pub trait Directory: Send + Sync + 'static {
         address: &str,
     ) -> impl Future<Output = Result<LookupResponse, DirectoryUnavailable>> + Send;
 
+    /// The same for the first of several addresses: at least one, and all if that is as cheap.
+    fn lookup_many(
+        &self,
+        addresses: &[String],
+    ) -> impl Future<Output = Result<Vec<LookupResponse>, DirectoryUnavailable>> + Send {
+        async move {
+            match addresses.first() {
+                Some(first) => Ok(vec![self.lookup(first).await?]),
+                None => Ok(Vec::new()),
+            }
+        }
+    }
+
+    /// Whether a mailbox's own shard confirms that it exists. Asked after a stale answer.
+    fn confirms(&self, _mailbox: LocalTarget) -> impl Future<Output = bool> + Send {
+        std::future::ready(false)
+    }
+
     /// Whether a mailbox with a quota has room for so many octets; so it is said to have while nobody
     /// knows.
     fn has_room(&self, mailbox: LocalTarget, octets: u64) -> impl Future<Output = bool> + Send;
 }
 
-/// The store's directory, remembered for at most a second.
+/// The store's directory, as of at most a second ago unless an answer is stale.
 impl Directory for DirectoryCache {
     async fn lookup(&self, address: &str) -> Result<LookupResponse, DirectoryUnavailable> {
         match DirectoryCache::lookup(self, address.to_owned()).await {
             Ok(found) => Ok(Arc::unwrap_or_clone(found)),
             Err(error) => Err(DirectoryUnavailable(error.to_string())),
         }
+    }
+
+    async fn lookup_many(
+        &self,
+        addresses: &[String],
+    ) -> Result<Vec<LookupResponse>, DirectoryUnavailable> {
+        match self.store().cached_lookups(addresses).await {
+            Ok(found) => Ok(found.into_iter().map(Arc::unwrap_or_clone).collect()),
+            Err(error) => Err(DirectoryUnavailable(error.to_string())),
+        }
+    }
+
+    async fn confirms(&self, LocalTarget { account, shard }: LocalTarget) -> bool {
+        let account = Some(Account { account, shard });
+        let asked = self
+            .store()
+            .check_room(CheckRoomRequest { account, octets: 0 });
+        matches!(timeout(PATIENCE, asked).await, Ok(Ok(_)))
     }
 
     async fn has_room(&self, mailbox: LocalTarget, octets: u64) -> bool {

@@ -149,6 +149,24 @@ impl<'a> Expansion<'a> {
         }
     }
 
+    /// What the next steps look up, the current one first. It may name addresses that are not needed.
+    pub(crate) fn upcoming(&self) -> impl Iterator<Item = String> {
+        self.open.iter().flat_map(|open| {
+            let untagged = open
+                .address
+                .without_tag()
+                .filter(|_| open.stage == Stage::Exact);
+            std::iter::once(open.question()).chain(untagged.map(|it| it.folded()))
+        })
+    }
+
+    /// Whether the address of the current step is looked up again without its tag if it is absent.
+    pub(crate) fn is_at_tag(&self) -> bool {
+        let is_tagged =
+            |open: &Open| open.stage == Stage::Exact && open.address.without_tag().is_some();
+        self.open.front().is_some_and(is_tagged)
+    }
+
     /// The mailbox that the letter is for, if its quota matters. Where there are several targets, none
     /// is kept from the letter because another one is full; a postmaster's is taken in any case.
     pub fn limited(&self) -> Option<LocalTarget> {

@@ -53,7 +53,7 @@ impl Forwarding {
             && let Some(record) = self
                 .directory
                 .store()
-                .record(RecordKind::Srs, SECRET)
+                .cached_record(RecordKind::Srs, SECRET)
                 .await?
         {
             // Another call may have been first, with the same value.
@@ -77,7 +77,12 @@ impl Forwarding {
             ttl_ms: 0,
         };
         match self.directory.store().put_record(request).await {
-            Ok(_) => self.known().await,
+            Ok(response) => {
+                if let Some(record) = response.record {
+                    let _ = self.srs.set(Srs::new(&record.value));
+                }
+                Ok(self.srs.get())
+            }
             Err(error) if error.code() == Some(Code::FailedPrecondition) => Ok(None),
             Err(error) if error.is_unknown_method() => Ok(None),
             Err(error) => Err(error),

@@ -1,5 +1,6 @@
 //! The `Routing` gRPC service.
 
+mod lookups;
 mod outbound;
 mod relay;
 
@@ -42,6 +43,8 @@ struct Findings {
     /// The mailbox whose quota matters.
     limited: Option<LocalTarget>,
     dead_targets: Vec<String>,
+    /// Whether an answer came from a replica while shard 0 had no quorum.
+    is_stale: bool,
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {
@@ -119,7 +122,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
     ) -> Result<bool, DirectoryUnavailable> {
         let recipient = Recipient::Address(address.clone());
         let expansion = Expansion::new(&self.rules, &recipient, Relay::Denied);
-        let (step, _) = self.finish(expansion.without_forwarding()).await?;
+        let (step, found) = self.finish(expansion.without_forwarding()).await?;
         let leads_there = match step {
             Step::Targets(targets) => targets
                 .iter()
@@ -127,6 +130,9 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                 .any(|local| local.account == account),
             Step::Refused(_) | Step::Lookup(_) => false,
         };
+        if found.is_stale && !leads_there {
+            return Err(lookups::no_quorum());
+        }
         Ok(leads_there && account != 0)
     }
 
@@ -165,24 +171,6 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
         self.finish(Expansion::new(&self.rules, recipient, relay))
             .await
-    }
-
-    async fn finish(
-        &self,
-        mut expansion: Expansion<'_>,
-    ) -> Result<(Step, Findings), DirectoryUnavailable> {
-        loop {
-            match expansion.step() {
-                Step::Lookup(address) => expansion.answer(self.directory.lookup(&address).await?),
-                end => {
-                    let found = Findings {
-                        limited: expansion.limited(),
-                        dead_targets: expansion.into_dead_targets(),
-                    };
-                    return Ok((end, found));
-                }
-            }
-        }
     }
 }
 

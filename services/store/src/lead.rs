@@ -65,6 +65,7 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
     if group.shard().is_control() {
         tokio::join!(
             complete(context),
+            postino_store_directory::index_aliases(&context.shards, group),
             expire_history(&context.shards, &context.config, group),
             context.accounts.conduct_moves(),
             scrub::run(&context.scrubber, context.config.scrub_interval),

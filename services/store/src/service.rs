@@ -5,8 +5,8 @@ use std::sync::Arc;
 use postino_config::AuthConfig;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
-use postino_store_directory::DirectoryService;
 use postino_store_directory::accounts::Accounts;
+use postino_store_directory::{DirectoryReader, DirectoryService};
 use postino_store_filter::FilterService;
 use postino_store_identity::IdentityService;
 use postino_store_mailbox::MailboxService;
@@ -34,6 +34,7 @@ pub(crate) struct Services {
     pub(crate) filter: FilterService,
     pub(crate) identity: IdentityService,
     directory: DirectoryService,
+    pub(crate) reader: DirectoryReader,
     pub(crate) spool: SpoolService,
     pub(crate) mailbox: MailboxService,
     pub(crate) admin: AdminServices,
@@ -61,6 +62,7 @@ impl Services {
             checksummer,
         };
         let accounts = Accounts::new(config.clone(), shards.clone(), reaper.clone());
+        let reader = DirectoryReader::new(shards.clone(), notifier.clone());
         let filter = FilterService::new(config.clone(), shards.clone(), everywhere.clone());
         let identity = IdentityService::new(config.clone(), shards.clone(), everywhere.clone());
         let spool = SpoolService::new(
@@ -111,6 +113,7 @@ impl Services {
                     scrubs: Arc::default(),
                 },
             },
+            reader,
             filter,
             identity,
             spool,
@@ -131,6 +134,7 @@ impl Services {
         self.filter.add_routes(&mut router);
         self.identity.add_routes(&mut router, &auth.throttle);
         self.directory.add_routes(&mut router);
+        self.reader.add_routes(&mut router);
         self.spool.add_routes(&mut router);
         self.mailbox.add_routes(&mut router);
         self.admin.add_routes(&mut router, auth);

@@ -187,6 +187,8 @@ impl Store {
         let shards = Shards::new(db, cluster.clone(), channels, config.forward_patience.get());
         let services = Services::new(config, shards, notifier, checksummer);
         services.search.start_sweeping();
+        let (reader, stopped) = (services.reader.clone(), stop.clone());
+        tokio::spawn(async move { stopped.run_until_cancelled(reader.track_age()).await });
         tokio::spawn(look_after(
             services.jobs.clone(),
             cluster.nodes(),

@@ -3,6 +3,7 @@
 mod backup;
 mod cluster;
 mod crash;
+mod directory;
 mod faults;
 mod growth;
 mod large;

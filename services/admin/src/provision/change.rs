@@ -1,5 +1,7 @@
 //! Planned changes, and the calls that carry them out.
 
+mod bulk;
+
 use futures::StreamExt as _;
 use postino_client::credential::{GivenPassword, Params};
 use postino_client::{AdminClient, CallError};
@@ -194,8 +196,13 @@ impl Writer<'_> {
         let progress = Progress::new(Unit::Steps, steps.len() as u64);
         report.unfinished = steps.len();
         for stage in 0..=2 {
-            let steps = steps.iter().filter(|step| step.stage() == stage);
-            let results = steps.map(|step| async move { (step, self.one(step).await) });
+            let steps = steps.iter().filter(|step| step.stage() == stage).collect();
+            let Some(steps) = self.in_bulk(steps, &progress, report).await else {
+                return;
+            };
+            let results = steps
+                .into_iter()
+                .map(|step| async move { (step, self.one(step).await) });
             let mut results = futures::stream::iter(results).buffer_unordered(STEPS_AT_ONCE);
             while let Some((step, result)) = results.next().await {
                 report.unfinished -= 1;

@@ -3,7 +3,6 @@
 //! Our SPF records permit our address. The next server therefore gives DMARC an aligned SPF pass if the
 //! envelope sender and the From field are both in a domain of ours (RFC 7489 section 3.1.2).
 
-use postino_proto::store::v1::LookupRequest;
 use postino_types::{Domain, Reply, ReversePath};
 
 use super::{Session, unavailable};
@@ -60,7 +59,7 @@ impl Session {
         }
         let address = format!("@{domain}");
         let store = &self.server.clients.store;
-        match store.lookup(LookupRequest { address }).await {
+        match store.cached_lookup(address).await {
             Ok(found) => Ok(found.domain_is_local),
             Err(error) => {
                 tracing::warn!(%error, "the domain of a forwarded message cannot be looked up");

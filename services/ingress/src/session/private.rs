@@ -2,7 +2,7 @@
 
 use postino_message::Structure;
 use postino_net::{Connection, Wire, is_within};
-use postino_proto::store::v1::{LookupRequest, TrackingEvent, TrackingKind};
+use postino_proto::store::v1::{TrackingEvent, TrackingKind};
 use postino_types::{Domain, EmailAddress, EnhancedStatus, Reply, ReversePath};
 
 use super::from::{from_addresses, is_cut};
@@ -101,7 +101,8 @@ impl Session {
         }
         let address = format!("@{domain}");
         let store = &self.server.clients.store;
-        match store.lookup(LookupRequest { address }).await {
+        match store.cached_lookup(address).await {
+            Ok(found) if found.stale && !found.domain_is_local => Err(unavailable()),
             Ok(found) => Ok(found.domain_is_local),
             Err(error) => {
                 tracing::warn!(%error, "a sender cannot be checked");

@@ -2,6 +2,7 @@
 
 mod administrators;
 mod aliases;
+mod bulk;
 mod call;
 mod dkim;
 mod forwards;

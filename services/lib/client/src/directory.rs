@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use postino_cache::Cache;
-use postino_proto::store::v1::{LookupRequest, LookupResponse};
+use postino_proto::store::v1::LookupResponse;
 use postino_types::{Domain, EmailAddress};
 
 use crate::{CallError, StoreClient};
@@ -13,6 +13,10 @@ use crate::{CallError, StoreClient};
 /// The longest that an answer may be used (services/ARCHITECTURE.md, "The store"). A change of what
 /// was there is in force everywhere once this has passed.
 pub const DIRECTORY_MEMORY: Duration = Duration::from_secs(1);
+
+/// The same for the absence of an address or a domain. An addition is in force everywhere once this has
+/// passed.
+pub const ABSENCE_MEMORY: Duration = Duration::from_millis(100);
 
 /// Answers of the store that are used again for a while. It begins when they are asked for: what they
 /// say may have changed while they were on their way.
@@ -42,21 +46,17 @@ where
     }
 }
 
-/// The directory with a bounded cache that is never older than 1 s; clones share it. What is not there
-/// is asked for again each time, so that it is found as soon as it has been added.
+/// The directory through the store client's cache. An answer is at most 1 s old, unless it is marked as
+/// stale because shard 0 has no quorum.
 #[derive(Clone)]
 pub struct DirectoryCache {
     store: StoreClient,
-    answers: Answers<String, Arc<LookupResponse>>,
 }
 
 impl DirectoryCache {
     /// The directory of a store; lifetime and size of the cache are settings of its client.
     pub fn new(store: StoreClient) -> Self {
-        let config = store.config();
-        let lifetime = config.directory_ttl.get().min(DIRECTORY_MEMORY);
-        let answers = Answers::new(config.directory_entries, lifetime);
-        Self { store, answers }
+        Self { store }
     }
 
     /// What the directory holds for an address, as it is: no alias expansion, no tag handling.
@@ -71,18 +71,7 @@ impl DirectoryCache {
 
     /// What the directory holds for a folded address.
     pub async fn lookup(&self, address: String) -> Result<Arc<LookupResponse>, CallError> {
-        if let Some(answer) = self.answers.get(&address) {
-            return Ok(answer);
-        }
-        let request = LookupRequest {
-            address: address.clone(),
-        };
-        let asked = Instant::now();
-        let answer = Arc::new(self.store.lookup(request).await?);
-        if answer.entry.is_some() {
-            self.answers.keep(address, asked, Arc::clone(&answer));
-        }
-        Ok(answer)
+        self.store.cached_lookup(address).await
     }
 
     /// The store behind it.

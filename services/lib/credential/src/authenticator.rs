@@ -83,9 +83,9 @@ impl Authenticated {
 
 /// Identifies the main password. A rehash keeps it, so that sessions go on.
 fn main_password(credential: &Credential) -> &[u8] {
-    match credential.import_id.is_empty() {
-        true => credential.password_hash.as_bytes(),
-        false => credential.import_id.as_bytes(),
+    match credential.import_id.split(' ').next() {
+        None | Some("") => credential.password_hash.as_bytes(),
+        Some(id) => id.as_bytes(),
     }
 }
 
@@ -246,12 +246,12 @@ impl Authenticator {
         let user = self.check(login, &password, client, Taken::Rehash).await?;
         let old = self.backend.credential(user.account, user.shard).await?;
         let old = old.filter(|old| user.is_known_to(old) && needs_rehash(old, &password));
-        let Some(Credential { import_id, .. }) = old else {
+        let Some(old) = old else {
             return Ok(None);
         };
-        let new = self.credential_of(password, params).await;
+        let new = self.checker.replace(old, password, params.clone()).await;
         let new = new.map_err(|error| AuthError::Unavailable(error.to_string()))?;
-        Ok(Some((user, Credential { import_id, ..new })))
+        Ok(Some((user, new)))
     }
 
     fn request_rehash(&self, user: &Authenticated, password: &Secret, client: IpAddr) {

@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
-use super::imported::{ImportedHash, is_imported};
+use super::imported::{ImportedHash, is_imported, replaced_id};
 use super::make::{CredentialError, Params, hash, make};
 use super::password::prepare;
 
@@ -210,6 +210,24 @@ impl Checker {
         params: Params,
     ) -> Result<Credential, CredentialError> {
         self.in_turn(move || make(&password, &params))
+            .await
+            .unwrap_or_else(|error| Err(CredentialError::Busy(error.to_string())))
+    }
+
+    /// The same for the credential that replaces the imported hash of `old`.
+    pub(super) async fn replace(
+        &self,
+        old: Credential,
+        password: Secret,
+        params: Params,
+    ) -> Result<Credential, CredentialError> {
+        let replace = move || {
+            Ok(Credential {
+                import_id: replaced_id(&old, &params)?,
+                ..make(&password, &params)?
+            })
+        };
+        self.in_turn(replace)
             .await
             .unwrap_or_else(|error| Err(CredentialError::Busy(error.to_string())))
     }

@@ -12,7 +12,7 @@ use postino_proto::store::v1::Credential;
 use postino_types::Secret;
 
 use super::checker::{Verdict, verify};
-use super::make::{CredentialError, Params, hash};
+use super::make::{CredentialError, Params, hash, salt};
 use super::password::prepare;
 use super::scheme::{Digest, Scheme};
 
@@ -132,13 +132,13 @@ impl GivenPassword {
         }
     }
 
-    /// Makes its credential. Blocks while a hash is computed.
+    /// Makes its credential. Blocks while a plaintext password's hash is computed.
     pub fn credential(&self, params: &Params) -> Result<Credential, CredentialError> {
         match self {
             Self::Plain(password) => super::make(password, params),
             Self::Hashed(imported) => Ok(Credential {
                 password_hash: imported.text.clone(),
-                import_id: hash(&imported.text, &params.argon2)?,
+                import_id: format!("{IMPORT_ID}{}", STANDARD_NO_PAD.encode(salt()?)),
                 ..Credential::default()
             }),
         }
@@ -150,7 +150,8 @@ impl GivenPassword {
         let stored = &credential.password_hash;
         match self {
             Self::Hashed(imported) => {
-                imported.text == *stored || is_right(&credential.import_id, &imported.text)
+                let proof = credential.import_id.rsplit(' ').next().unwrap_or_default();
+                imported.text == *stored || is_right(proof, &imported.text)
             }
             Self::Plain(password) if is_imported(stored) => {
                 ImportedHash::stored(stored).is_ok_and(|hash| hash.verify(password.expose()))
@@ -176,6 +177,22 @@ impl ImportedHash {
         // With a NUL, bcrypt and PBKDF2 take several passwords for one.
         let is_password = (1..=LONGEST).contains(&password.len()) && !password.contains('\0');
         is_password && self.scheme.verify(password.as_bytes())
+    }
+}
+
+/// The start of a random `import_id`. Earlier releases use an argon2id hash of the imported hash.
+const IMPORT_ID: &str = "import:";
+
+/// The `import_id` for the credential that replaces an imported hash. A random id gains an argon2id hash
+/// of that hash, by which `postino apply` recognises it later. Blocks while that is computed.
+pub(super) fn replaced_id(old: &Credential, params: &Params) -> Result<String, CredentialError> {
+    match old.import_id.starts_with(IMPORT_ID) {
+        true => Ok(format!(
+            "{} {}",
+            old.import_id,
+            hash(&old.password_hash, &params.argon2)?
+        )),
+        false => Ok(old.import_id.clone()),
     }
 }
 

@@ -75,6 +75,13 @@ const TABLE: &[Row] = &[
         &[ROUTING, INGRESS, ACCESS, STORE],
     ),
     ("postino.store.v1.Directory", &["Announce"], &[QUEUE]),
+    // The store checks the role again for each question.
+    (
+        "postino.store.v1.DirectoryReads",
+        &["Read", "Probe"],
+        &[STORE, ROUTING, QUEUE, INGRESS, ACCESS],
+    ),
+    ("postino.admin.v1.Bulk", &["AddAccounts"], &[ADMIN, STORE]),
     // The store checks the role again for each kind of record.
     (
         "postino.store.v1.Records",

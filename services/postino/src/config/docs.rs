@@ -31,6 +31,7 @@ const SOURCES: &[&str] = &[
     include_str!("../../../lib/net/src/config.rs"),
     include_str!("../../../lib/telemetry/src/init.rs"),
     include_str!("../../../lib/client/src/store/settings.rs"),
+    include_str!("../../../lib/client/src/store/cached/settings.rs"),
     include_str!("../../../lib/client/src/routing.rs"),
     include_str!("../../../lib/client/src/ingress.rs"),
 ];

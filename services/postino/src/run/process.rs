@@ -104,7 +104,11 @@ impl Process {
             config.ingress_client.endpoints.extend(endpoint.clone());
         }
         let channels = Channels::with_tls(config.grpc.clone(), grpc_tls.clone());
-        let store = StoreClient::new(config.store_client.clone(), channels.clone());
+        let store = StoreClient::with_directory(
+            config.store_client.clone(),
+            &config.directory,
+            channels.clone(),
+        );
         let routing = RoutingClient::new(config.routing_client.clone(), channels.clone());
         let tiers = Tiers::new(config.net.drain.get());
         let registry = Registry::new();

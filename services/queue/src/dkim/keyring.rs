@@ -1,9 +1,8 @@
-//! The active keys of domains, cached briefly.
+//! The active keys of domains, parsed once. The store's client caches their records.
 
 use std::sync::Arc;
 
 use postino_cache::Cache;
-use postino_client::DIRECTORY_MEMORY;
 use postino_dkim::{Selector, SigningKey};
 use postino_proto::store::v1::{DkimKey, DkimKeyState};
 use postino_types::Domain;
@@ -19,27 +18,31 @@ pub(crate) struct DomainKeys {
     pub(crate) keys: Vec<(Selector, SigningKey)>,
 }
 
+/// Keys as they are stored, and what they parse to.
+struct Parsed {
+    stored: Vec<DkimKey>,
+    keys: Option<Arc<DomainKeys>>,
+}
+
 /// Reads keys from the store. Clones share the cache.
 #[derive(Clone)]
 pub(crate) struct Keyring {
     store: Arc<dyn Store>,
-    cache: Cache<String, Option<Arc<DomainKeys>>>,
+    cache: Cache<String, Arc<Parsed>>,
 }
 
 impl Keyring {
     pub(crate) fn new(store: Arc<dyn Store>) -> Self {
-        let cache = Cache::builder(CAPACITY)
-            .time_to_live(DIRECTORY_MEMORY)
-            .build();
+        let cache = Cache::new(CAPACITY);
         Self { store, cache }
     }
 
     /// The keys of exactly this domain.
     pub(crate) async fn of(&self, domain: &str) -> Result<Option<Arc<DomainKeys>>, CallError> {
-        if let Some(cached) = self.cache.get(domain) {
-            return Ok(cached);
-        }
         let stored = self.store.dkim_keys(domain).await?.keys;
+        if let Some(parsed) = self.cache.get(domain).filter(|it| it.stored == stored) {
+            return Ok(parsed.keys.clone());
+        }
         let parse = |key: &DkimKey| {
             let selector = key.selector.parse().ok()?;
             Some((selector, SigningKey::from_pkcs8(&key.private_key).ok()?))
@@ -56,7 +59,9 @@ impl Keyring {
             let domain = domain.to_owned();
             Arc::new(DomainKeys { domain, keys })
         });
-        self.cache.insert(domain.to_owned(), found.clone());
+        let keys = found.clone();
+        self.cache
+            .insert(domain.to_owned(), Arc::new(Parsed { stored, keys }));
         Ok(found)
     }
 

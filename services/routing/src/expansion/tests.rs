@@ -55,12 +55,14 @@ impl Directory {
             });
             let oldest = accounts.min_by_key(|entry| entry.account).cloned();
             return LookupResponse {
+                stale: false,
                 domain_is_local: true,
                 entry: oldest.map(Entry::Account),
             };
         }
         let domain_is_local = address.ends_with("@example.org");
         LookupResponse {
+            stale: false,
             domain_is_local,
             entry: self.0.get(address).cloned(),
         }

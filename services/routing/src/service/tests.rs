@@ -34,6 +34,7 @@ impl Directory for Entries {
             _ => None,
         };
         Ok(LookupResponse {
+            stale: false,
             domain_is_local: address.ends_with("@example.org"),
             entry,
         })
@@ -46,7 +47,7 @@ impl Directory for Entries {
 }
 
 /// A DNS where every name has one address.
-struct OneHost;
+pub(super) struct OneHost;
 
 impl Dns for OneHost {
     async fn mx(&self, _: &str) -> Timed<MxRecord> {
@@ -65,6 +66,10 @@ impl Dns for OneHost {
 }
 
 fn service() -> RoutingService<Entries, OneHost> {
+    service_of(Entries, 10)
+}
+
+pub(super) fn service_of<R: Directory>(directory: R, targets: usize) -> RoutingService<R, OneHost> {
     let second = Duration::from_secs(1);
     let ttls = Ttls {
         min: second,
@@ -83,9 +88,9 @@ fn service() -> RoutingService<Entries, OneHost> {
         own_addresses: Vec::new(),
         postmaster: None,
         depth: 5,
-        targets: 10,
+        targets,
     };
-    RoutingService::new(Entries, planner, rules, Metrics::new(&Registry::new()))
+    RoutingService::new(directory, planner, rules, Metrics::new(&Registry::new()))
 }
 
 async fn resolve(recipient: &str, authenticated_account: u64) -> String {

@@ -1,10 +1,15 @@
 //! The store's directory services: lookups on shard 0, and the life cycle of accounts.
 //!
 //! [`saga`] creates and removes accounts. [`mover`] drives their moves, and `transfer` copies their mail.
+//! [`bulk`] creates many at once. [`DirectoryReader`] serves the caches of other processes.
 
 pub mod accounts;
+mod alias_index;
 mod announce;
+pub mod bulk;
+mod currency;
 pub mod mover;
+mod reads;
 pub mod saga;
 mod service;
 mod transfer;
@@ -20,7 +25,9 @@ use postino_store_request::records::SharedRecords;
 use postino_store_request::router::Router;
 
 use accounts::Accounts;
+pub use alias_index::index_aliases;
 use announce::Announced;
+pub use reads::DirectoryReader;
 
 /// The directory services of a node. Clones share their state.
 #[derive(Clone)]

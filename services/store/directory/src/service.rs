@@ -22,15 +22,8 @@ impl Directory for DirectoryService {
     ) -> Result<Response<LookupResponse>, Status> {
         let address = request.into_inner().address;
         let group = self.shards.replica(ShardId::CONTROL)?;
-        let split = address.rsplit_once('@');
-        let (local_part, domain) =
-            split.ok_or_else(|| Status::invalid_argument("an address needs an @"))?;
-        if domain.contains('\0') || local_part.contains('\0') {
-            return Err(Status::invalid_argument("the address is not valid"));
-        }
-        let (local_part, domain) = (local_part.to_owned(), domain.to_owned());
         let found = self.shards.read(&group, move |snapshot, space| {
-            lookup(snapshot, space, &domain, &local_part).map_err(broken)
+            find(snapshot, space, &address)
         });
         found.await.map(Response::new)
     }
@@ -77,6 +70,21 @@ impl Directory for DirectoryService {
     }
 }
 
+/// What the directory holds for the address of a `LookupRequest`.
+pub(crate) fn find(
+    rows: &impl Rows,
+    space: Space,
+    address: &str,
+) -> Result<LookupResponse, Status> {
+    let split = address.rsplit_once('@');
+    let (local_part, domain) =
+        split.ok_or_else(|| Status::invalid_argument("an address needs an @"))?;
+    if address.contains('\0') {
+        return Err(Status::invalid_argument("the address is not valid"));
+    }
+    lookup(rows, space, domain, local_part).map_err(broken)
+}
+
 fn lookup(
     rows: &impl Rows,
     space: Space,
@@ -85,6 +93,7 @@ fn lookup(
 ) -> Result<LookupResponse, DbError> {
     if domain.is_empty() && local_part.is_empty() {
         return Ok(LookupResponse {
+            stale: false,
             domain_is_local: true,
             entry: oldest_account(rows, space)?.map(Entry::Account),
         });
@@ -117,6 +126,7 @@ fn lookup(
             .map(|entry| Entry::Account(AccountEntry { forward, ..entry })),
     };
     Ok(LookupResponse {
+        stale: false,
         domain_is_local: true,
         entry,
     })

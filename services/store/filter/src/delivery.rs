@@ -7,7 +7,7 @@ use postino_clock::now_ms;
 use postino_proto::mail::v1::Envelope;
 use postino_proto::sieve::REJECTED;
 use postino_proto::store::v1::{
-    AcceptCommand, DeliverCommand, DeliverTarget, FilterReport, GetLetterRequest, LookupRequest,
+    AcceptCommand, DeliverCommand, DeliverTarget, FilterReport, GetLetterRequest,
 };
 use postino_store_cluster::shards::{broken, internal};
 use postino_store_db::{Family, Snapshot, Space};
@@ -190,7 +190,11 @@ impl FilterService {
                 return Err(moving());
             }
             let domain = match row.address.rsplit_once('@') {
-                Some((_, domain)) => self.sieve.of_domain(&self.shards, shard, domain).await?,
+                Some((_, domain)) => {
+                    self.sieve
+                        .of_domain((&self.shards, &self.everywhere), shard, domain)
+                        .await?
+                }
                 None => None,
             };
             if domain.is_some() || row.sieve.is_some_and(|state| state.in_use) {
@@ -246,7 +250,7 @@ impl FilterService {
             && let Ok(sender) = envelope.reverse_path.parse::<postino_types::EmailAddress>()
         {
             let address = format!("@{}", sender.domain());
-            let found = Box::pin(self.everywhere.lookup(LookupRequest { address })).await;
+            let found = Box::pin(self.everywhere.cached_lookup(address)).await;
             is_spoofed = found.ok().is_none_or(|found| found.domain_is_local);
         }
         Delivery {
@@ -271,7 +275,10 @@ impl FilterService {
         targets: &mut Vec<DeliverTarget>,
         body: &mut Option<Bytes>,
     ) -> Result<(), Status> {
-        let global = self.sieve.global(&self.shards).await;
+        let global = self
+            .sieve
+            .global((&self.shards, &self.everywhere), shard)
+            .await;
         delivery.global = global.map_err(|status| Status::unavailable(status.message()))?;
         let delivery = Arc::new(delivery);
         let span = |job: &Job| {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use postino_cache::Cache;
-use postino_client::Channel;
+use postino_client::{Channel, StoreClient};
 use postino_proto::admin::v1::sieve_client::SieveClient;
 use postino_proto::admin::v1::{
     DomainScripts, GetDomainScriptsRequest, GetGlobalScriptsRequest, GlobalScripts,
@@ -166,10 +166,13 @@ impl Library {
     /// A domain's scripts, for a delivery on `shard`.
     pub(super) async fn of_domain(
         &self,
-        shards: &Shards,
+        (shards, store): (&Shards, &StoreClient),
         shard: ShardId,
         domain: &str,
     ) -> Result<Option<Arc<Compiled>>, Status> {
+        if reads_by_client(shards, shard) {
+            return self.by_client(store, domain, Compiled::of_domain).await;
+        }
         let known = self.domains.get(domain);
         if matches!(known, Some(None)) || shards.level(shard) < levels::SIEVE {
             return Ok(None);
@@ -184,13 +187,35 @@ impl Library {
     }
 
     /// The global scripts.
-    pub(super) async fn global(&self, shards: &Shards) -> Result<Option<Arc<Compiled>>, Status> {
+    pub(super) async fn global(
+        &self,
+        (shards, store): (&Shards, &StoreClient),
+        shard: ShardId,
+    ) -> Result<Option<Arc<Compiled>>, Status> {
+        if reads_by_client(shards, shard) {
+            return self.by_client(store, global::KEY, Compiled::of_site).await;
+        }
         if let Some(known) = self.domains.get(global::KEY) {
             return Ok(known);
         }
         let scripts = Box::pin(read_global(shards)).await?;
         let encoded = scripts.encode_to_vec();
         self.remember(global::KEY, &encoded, move || Compiled::of_site(&scripts))
+            .await
+    }
+
+    /// The scripts of a record in the client's cache of the directory, which outlasts an outage of shard 0.
+    async fn by_client<T: Message + Default + 'static>(
+        &self,
+        store: &StoreClient,
+        key: &str,
+        compile: fn(&T) -> Compiled,
+    ) -> Result<Option<Arc<Compiled>>, Status> {
+        let Some(record) = store.cached_record(RecordKind::Sieve, key).await? else {
+            return Ok(None);
+        };
+        let scripts = T::decode(record.value.clone()).map_err(internal)?;
+        self.remember(key, &record.value, move || compile(&scripts))
             .await
     }
 
@@ -233,6 +258,14 @@ impl Library {
             series.put(&[("outcome", outcome)], runs.load(Ordering::Relaxed));
         }
     }
+}
+
+/// Whether this node has no replica of shard 0, and the cluster has `DirectoryReads`.
+fn reads_by_client(shards: &Shards, shard: ShardId) -> bool {
+    !shards
+        .group(ShardId::CONTROL)
+        .is_ok_and(|group| group.is_member())
+        && shards.level(shard) >= levels::LARGE_DIRECTORY
 }
 
 /// Reads a record from this node's replica of the control group without a barrier, so that deliveries

@@ -11,7 +11,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::broken;
-use postino_store_request::lookup::{self, in_force};
+use postino_store_request::lookup::{self, addition_in_force, in_force};
 use postino_store_request::names::domain;
 use postino_store_state::model::{directory, grants};
 use tonic::{Request, Response, Status};
@@ -123,6 +123,7 @@ impl Administrators for IdentityService {
             .get();
         let command = Kind::SetGrant(SetGrantCommand { account, grant });
         self.shards.propose(&group, command, None).await?;
+        addition_in_force().await;
         Ok(Response::new(GrantAdministratorResponse {}))
     }
 
@@ -143,6 +144,7 @@ impl Administrators for IdentityService {
         let grant = None;
         let command = Kind::SetGrant(SetGrantCommand { account, grant });
         self.shards.propose(&group, command, None).await?;
+        addition_in_force().await;
         // They are powerless already, but a later grant must not bring them back.
         let change = |_: &Stored, logins: &mut WebLogins| {
             let tokens = &mut logins.tokens;

@@ -1,6 +1,6 @@
 //! Looks up accounts and domains in the directory on shard 0.
 
-use postino_client::DIRECTORY_MEMORY;
+use postino_client::{ABSENCE_MEMORY, DIRECTORY_MEMORY};
 use postino_proto::store::v1::*;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{DbError, Family, Space};
@@ -82,4 +82,9 @@ pub fn account_entry(
 /// Returns once no process remembers what a change has replaced: what is answered is in force.
 pub async fn in_force() {
     tokio::time::sleep(DIRECTORY_MEMORY).await;
+}
+
+/// Returns once no process remembers that a new address or domain was absent, or an old grant.
+pub async fn addition_in_force() {
+    tokio::time::sleep(ABSENCE_MEMORY).await;
 }

@@ -51,7 +51,12 @@ fn authorize<T>(request: &Request<T>, kind: RecordKind, access: Access) -> Resul
 
 /// The same for reading one record. Ingress reads the ACME certificate, but not the account key.
 fn authorize_get(request: &Request<GetRecordRequest>) -> Result<(), Status> {
-    match (request.get_ref().kind(), request.get_ref().key.as_str()) {
+    authorize_record(request, request.get_ref())
+}
+
+/// The same for a record that a call of another service asks for.
+pub fn authorize_record<T>(request: &Request<T>, record: &GetRecordRequest) -> Result<(), Status> {
+    match (record.kind(), record.key.as_str()) {
         (kind @ RecordKind::Acme, postino_proto::ACME_CERTIFICATE) => {
             admit(request, kind, &[Role::Ingress, Role::Access])
         }

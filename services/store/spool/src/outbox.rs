@@ -1,7 +1,6 @@
 //! `Outbox`: an account's view of the messages that it has submitted, and their release.
 
 mod progress;
-mod senders;
 
 use postino_clock::now_ms;
 use postino_proto::store::v1::command::Kind;
@@ -13,7 +12,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
-use postino_store_request::convert;
+use postino_store_request::{convert, senders};
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 

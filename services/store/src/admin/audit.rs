@@ -18,6 +18,7 @@ use postino_proto::admin::v1::administrators_server::Administrators;
 use postino_proto::admin::v1::aliases_server::Aliases;
 use postino_proto::admin::v1::audit_server::Audit;
 use postino_proto::admin::v1::backup_server::Backup;
+use postino_proto::admin::v1::bulk_server::Bulk;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::formation_server::Formation;
 use postino_proto::admin::v1::forwards_server::Forwards;
@@ -248,6 +249,16 @@ audited! {
         others {
             check_alias(CheckAliasRequest) -> CheckAliasResponse;
         }
+    }
+}
+
+audited! {
+    Bulk by directory {
+        acts {
+            add_accounts(AddAccountsRequest) -> AddAccountsResponse;
+        }
+        polls {}
+        others {}
     }
 }
 

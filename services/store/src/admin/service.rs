@@ -18,7 +18,7 @@ use postino_store_directory::accounts::Accounts;
 use postino_store_directory::{mover, saga};
 use postino_store_identity::{IdentityService, app_passwords};
 use postino_store_raft::Group;
-use postino_store_request::lookup::{self, account_entry, in_force};
+use postino_store_request::lookup::{self, account_entry, addition_in_force, in_force};
 use postino_store_request::names::{account_address, address, alias_address, domain};
 use postino_store_request::pages::Pages;
 use postino_store_request::required;
@@ -65,7 +65,7 @@ fn page_size(limit: u32) -> usize {
 }
 
 /// A credential made by the client: it must at least have a hash.
-fn credential(credential: Option<Credential>) -> Result<Credential, Status> {
+pub(super) fn credential(credential: Option<Credential>) -> Result<Credential, Status> {
     let credential = required(credential, "the credential")?;
     match credential.password_hash.is_empty() {
         true => Err(Status::invalid_argument("the credential has no hash")),
@@ -95,6 +95,7 @@ impl Admin for DirectoryAdmin {
         let domain = domain(&request.domain)?;
         self.control(&group, Kind::AddDomain(AddDomainCommand { domain }))
             .await?;
+        addition_in_force().await;
         Ok(Response::new(AddDomainResponse {}))
     }
 
@@ -173,6 +174,7 @@ impl Admin for DirectoryAdmin {
         saga::advance(&self.accounts, entry.account)
             .await
             .map_err(|status| saga::under_way(&entry, &status))?;
+        addition_in_force().await;
         Ok(Response::new(AddAccountResponse {
             account: entry.account,
             shard: entry.shard,
@@ -406,6 +408,7 @@ impl Admin for DirectoryAdmin {
         };
         self.control(&group, Kind::SetAlias(command)).await?;
         let Some(old) = old else {
+            addition_in_force().await;
             return Ok(Response::new(AddAliasResponse::default()));
         };
         in_force().await;

@@ -113,6 +113,8 @@ pub(crate) const PACKED_RUNS: u32 = 8;
 pub(crate) const METADATA: u32 = 8;
 /// The level at which `SetAlias` can depend on the alias's current targets.
 const ALIAS_MEMBERS: u32 = 9;
+/// The level that brings the index of aliases, `DirectoryReads`, and imports of accounts in bulk.
+pub const LARGE_DIRECTORY: u32 = 9;
 /// The level that brings the document of quota warnings.
 pub const QUOTA_WARNINGS: u32 = 9;
 /// The level that brings Sieve scripts.
@@ -174,7 +176,12 @@ pub fn needed(kind: &Kind) -> u32 {
     let imported = |credential: &Option<Credential>| {
         credential.iter().any(|known| !known.import_id.is_empty())
     };
+    let has_proof = |credential: &Option<Credential>| {
+        credential.iter().any(|known| known.import_id.contains(' '))
+    };
     match kind {
+        Kind::IndexAliases(_) | Kind::InitAccounts(_) => LARGE_DIRECTORY,
+        Kind::SetCredential(set) if has_proof(&set.credential) => LARGE_DIRECTORY,
         Kind::CreateAccount(create) if imported(&create.credential) => IMPORTED_HASHES,
         Kind::InitAccount(init) if imported(&init.credential) => IMPORTED_HASHES,
         Kind::SetCredential(set) if set.rehash || imported(&set.credential) => IMPORTED_HASHES,

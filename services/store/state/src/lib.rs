@@ -4,6 +4,7 @@
 pub mod apply;
 pub mod checksum;
 pub mod command;
+pub mod directory_changes;
 pub mod levels;
 #[expect(
     missing_docs,

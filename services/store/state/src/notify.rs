@@ -10,6 +10,8 @@ use bytes::Bytes;
 use postino_types::ShardId;
 use tokio::sync::Notify;
 
+use crate::directory_changes::DirectoryChanges;
+
 /// What one batch of entries has changed.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct News {
@@ -58,6 +60,7 @@ pub struct Notifier {
     slots: Mutex<HashMap<Topic, Vec<Weak<Slot>>>>,
     /// Also kept on followers, which may become the leader. At most three entries per account.
     changes: Mutex<HashMap<ShardId, Changes>>,
+    directory: DirectoryChanges,
 }
 
 #[derive(Default)]
@@ -125,6 +128,11 @@ impl Notifier {
     ) -> Follower {
         let among = (Arc::clone(arrivals), id);
         self.follow(Topic::Account(shard, account), Some(among))
+    }
+
+    /// What has changed in the directory.
+    pub fn directory(&self) -> &DirectoryChanges {
+        &self.directory
     }
 
     /// Follows the letters of a shard.

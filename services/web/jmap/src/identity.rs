@@ -7,7 +7,7 @@ use postino_jmap::changes::Changes;
 use postino_jmap::get::Get;
 use postino_jmap::set::{Checks, Set, SetResponse, check_properties, property};
 use postino_jmap::{Arguments, MethodError, Object, SetError, patch};
-use postino_proto::store::v1::{Document, DocumentKind, DocumentWrite, ListSendersRequest};
+use postino_proto::store::v1::{Document, DocumentKind, DocumentWrite};
 use postino_types::EmailAddress;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -113,8 +113,8 @@ fn hashed_id(letter: char, text: &str) -> String {
 /// The stored identities, after the default ones are brought up to date.
 async fn read(call: &Call) -> Result<Documents, MethodError> {
     let account = call.account().account;
-    let senders = call.store().list_senders(ListSendersRequest { account });
-    let senders = senders.await.map_err(failed)?.addresses;
+    let senders = call.store().cached_senders(account);
+    let senders = senders.await.map_err(failed)?;
     let ids: Vec<_> = senders.iter().map(|it| hashed_id('I', it)).collect();
     let mut stored = Documents::read(call, KIND).await?;
     let is_stale = |it: &&Document| it.id.starts_with('I') && !ids.contains(&it.id);

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use futures::future::try_join_all;
 use postino_jmap::{Arguments, MethodError};
+use postino_proto::store::v1::LookupResponse;
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{LookupRequest, LookupResponse};
 use postino_types::EmailAddress;
 use serde_json::json;
 
@@ -45,19 +45,19 @@ async fn reaches_others(call: &Call, address: &str) -> Result<bool, MethodError>
         if seen.len() > MAX_EXPANSION {
             return Ok(true);
         }
-        let found = call.store().lookup(LookupRequest { address }).await;
+        let found = call.store().cached_lookup(address).await;
         let LookupResponse {
             domain_is_local,
             entry,
             ..
-        } = found.map_err(failed)?;
+        } = &*found.map_err(failed)?;
         match entry {
             Some(Entry::Account(entry)) if entry.account == call.account().account => {}
             Some(Entry::Alias(alias)) => {
                 let targets = alias.targets.iter();
                 waiting.extend(targets.filter_map(|it| it.parse::<EmailAddress>().ok()));
             }
-            None if domain_is_local => waiting.extend(next.without_tag()),
+            None if *domain_is_local => waiting.extend(next.without_tag()),
             Some(Entry::Account(_)) | None => return Ok(true),
         }
     }

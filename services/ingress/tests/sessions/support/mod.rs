@@ -120,6 +120,7 @@ impl Node {
             ..AccountEntry::default()
         };
         LookupResponse {
+            stale: false,
             domain_is_local: true,
             entry: (address == "alice@example.org").then_some(Entry::Account(entry)),
         }

@@ -61,8 +61,12 @@ impl Backend for StoreBackend {
     fn user(&self, address: EmailAddress) -> Lookup<'_, Option<User>> {
         Box::pin(async move {
             let found = self.directory.address(&address).await?;
+            let nobody = || match found.stale {
+                true => Err(AuthError::Unavailable("shard 0 has no quorum".to_owned())),
+                false => Ok(None),
+            };
             let Some(Entry::Account(entry)) = &found.entry else {
-                return Ok(None);
+                return nobody();
             };
             match entry.state() {
                 AccountState::Active => Ok(Some(User::new(
@@ -74,7 +78,7 @@ impl Backend for StoreBackend {
                     let why = "the account is being created";
                     Err(AuthError::Unavailable(why.to_owned()))
                 }
-                AccountState::Removing | AccountState::Unspecified => Ok(None),
+                AccountState::Removing | AccountState::Unspecified => nobody(),
             }
         })
     }
@@ -120,7 +124,11 @@ impl Backend for StoreBackend {
 
     fn decoy_secret(&self, proposed: [u8; 32]) -> Lookup<'_, Option<Bytes>> {
         Box::pin(async move {
-            if let Some(record) = self.store().record(RecordKind::Sasl, DECOY_RECORD).await? {
+            if let Some(record) = self
+                .store()
+                .cached_record(RecordKind::Sasl, DECOY_RECORD)
+                .await?
+            {
                 return Ok(Some(record.value));
             }
             let request = PutRecordRequest {

@@ -3,6 +3,7 @@
 mod account;
 mod append;
 mod blobs;
+mod cached;
 mod call;
 mod catalog;
 pub(crate) mod console;
@@ -48,6 +49,7 @@ use crate::retry::{Backoff, Verdict, judge};
 use crate::topology::View;
 use crate::{CallError, Channel, Channels};
 
+pub use cached::DirectoryConfig;
 use homes::Homes;
 pub(crate) use homes::{MOVES, Place};
 pub use reads::FetchPages;
@@ -84,6 +86,7 @@ struct Inner {
     /// When was last said that stores of another cluster answer.
     foreign: Mutex<Option<Instant>>,
     reads_missing: reads::Missing,
+    directory: cached::State,
 }
 
 /// How long a call may take, and each attempt of it.
@@ -102,8 +105,18 @@ pub(crate) struct Limits {
 impl StoreClient {
     /// The store behind the endpoints of `config`. Connects when it is first used, within tokio.
     pub fn new(config: StoreClientConfig, channels: Channels) -> Self {
+        Self::with_directory(config, &DirectoryConfig::default(), channels)
+    }
+
+    /// The same, with settings for outages of the directory.
+    pub fn with_directory(
+        config: StoreClientConfig,
+        directory: &DirectoryConfig,
+        channels: Channels,
+    ) -> Self {
         let view = Mutex::new(View::new(&config.endpoints));
         Self(Opaque::new(Inner {
+            directory: cached::State::new(&config, directory),
             config,
             channels: channels.of_one_cluster(),
             view,

@@ -28,9 +28,9 @@ pub struct StoreClientConfig {
     pub replay_limit: ByteSize,
     /// Maximum age of the cached list of shards and leaders.
     pub topology_refresh: Duration,
-    /// How long a directory lookup is cached, counted from the request; at most 1s.
+    /// How long cached directory lookups are used before shard 0 is asked for changes; at most 1s.
     pub directory_ttl: Duration,
-    /// Maximum number of cached directory lookups.
+    /// Maximum number of cached directory lookups. A large alias counts as several.
     pub directory_entries: u64,
 }
 

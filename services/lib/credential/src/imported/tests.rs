@@ -120,7 +120,7 @@ fn unsupported_and_expensive_hashes_are_refused() {
 #[test]
 fn a_rehashed_credential_still_matches_the_hash_it_came_from() {
     let rehashed = Credential {
-        import_id: imported(HASHES[10]).import_id,
+        import_id: replaced_id(&imported(HASHES[10]), &params()).expect("made"),
         ..plain(PASSWORD).credential(&params()).expect("made")
     };
     let matches = |text| GivenPassword::parse(text).expect("read").matches(&rehashed);
@@ -133,4 +133,27 @@ fn a_password_that_bcrypt_truncates_is_not_rehashed() {
     let long = Secret::new("x".repeat(BCRYPT_BYTES));
     assert!(!needs_rehash(&imported(HASHES[2]), &long));
     assert!(needs_rehash(&imported(HASHES[0]), &long));
+}
+
+#[test]
+fn an_import_runs_no_argon2() {
+    let mut impossible = params();
+    impossible.argon2.passes = 0;
+    assert!(plain(PASSWORD).credential(&impossible).is_err());
+    let given = GivenPassword::parse(HASHES[10]).expect("read");
+    let ids = [(); 2].map(|()| given.credential(&impossible).expect("made").import_id);
+    assert_ne!(ids[0], ids[1]);
+}
+
+#[test]
+fn the_id_of_an_earlier_release_stays_and_still_matches() {
+    let mut old = imported(HASHES[10]);
+    old.import_id = hash(&old.password_hash, &params().argon2).expect("made");
+    assert_eq!(replaced_id(&old, &params()).as_ref(), Ok(&old.import_id));
+    old.password_hash.clear();
+    assert!(
+        GivenPassword::parse(HASHES[10])
+            .expect("read")
+            .matches(&old)
+    );
 }

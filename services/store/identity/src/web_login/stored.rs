@@ -26,7 +26,8 @@ const ATTEMPTS: usize = 32;
 /// An argon2id record without its hash, for an account whose own record is an imported one.
 const ARGON2: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA";
 
-/// An active account, as of every acknowledged change.
+/// An active account, as of every acknowledged change. While shard 0 has no quorum, its entry and grant are
+/// those from before.
 pub(crate) struct Stored {
     pub(crate) entry: AccountEntry,
     pub(crate) grant: Option<Grant>,
@@ -79,8 +80,7 @@ pub fn accepts_login(credential: &Credential, fingerprint: &[u8], now_ms: u64) -
 impl IdentityService {
     /// NOT_FOUND unless the account is active.
     async fn stored(&self, account: u64) -> Result<Stored, Status> {
-        let request = GetLoginAccountRequest { account };
-        let found = self.everywhere.get_login_account(request).await?;
+        let found = self.everywhere.cached_login_account(account).await?;
         let entry = found.entry;
         let entry = entry.filter(|entry| entry.state() == AccountState::Active);
         let entry = entry.ok_or_else(no_account)?;

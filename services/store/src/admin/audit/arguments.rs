@@ -87,6 +87,19 @@ arguments! {
     AddMemberRequest { endpoint };
 }
 
+impl Arguments for AddAccountsRequest {
+    fn arguments(&self) -> Vec<AuditArgument> {
+        let addresses = self.accounts.iter().take(super::super::bulk::ACCOUNTS);
+        let addresses = addresses.map(|account| argument("", &account.address).value);
+        // The record names every account.
+        let all = AuditArgument {
+            value: addresses.collect::<Vec<_>>().join(" "),
+            ..argument("addresses", "")
+        };
+        vec![argument("count", &self.accounts.len().to_string()), all]
+    }
+}
+
 impl Arguments for SetGlobalScriptRequest {
     fn arguments(&self) -> Vec<AuditArgument> {
         vec![

@@ -27,6 +27,9 @@ use super::targets::{self, Targets};
 use super::view::Side;
 use super::{Session, bad_cursor, cut, local, page_size, until_past};
 
+/// Addresses that one page examines. A search goes on in the next page.
+const EXAMINED: usize = 200_000;
+
 /// A checked [`Listing`] of accounts or aliases.
 struct Addresses {
     /// Sorted; `None`: all.
@@ -35,6 +38,7 @@ struct Addresses {
     /// In lower case.
     text: String,
     limit: usize,
+    examined: usize,
 }
 
 impl Addresses {
@@ -42,12 +46,13 @@ impl Addresses {
         value.to_lowercase().contains(&self.text)
     }
 
-    /// The entries that `select` makes of the rows, up to one more than the limit.
+    /// The entries that `select` makes of the rows, up to one more than the limit; and the last address
+    /// examined, if the scan ended there.
     fn scan<T>(
         &self,
         (rows, space): (&impl Rows, Space),
         select: impl Fn(AddressRow) -> Result<Option<T>, DbError>,
-    ) -> Result<Vec<T>, DbError> {
+    ) -> Result<(Vec<T>, Option<String>), DbError> {
         let ranges = match &self.domains {
             None => vec![(None, directory::addresses(space))],
             Some(domains) => {
@@ -56,7 +61,7 @@ impl Addresses {
                 ranges.collect()
             }
         };
-        let mut found = Vec::new();
+        let (mut found, mut examined, mut last) = (Vec::new(), 0, None);
         for (domain, mut range) in ranges {
             if let Some(after) = &self.after {
                 if domain.is_some_and(|domain| *domain < after.domain) {
@@ -68,14 +73,21 @@ impl Addresses {
                 }
             }
             rows.visit(Family::Directory, &range, &mut |_, value| {
-                found.extend(select(decode(Bytes::copy_from_slice(value))?)?);
-                Ok(until_past(found.len(), self.limit))
+                let row: AddressRow = decode(Bytes::copy_from_slice(value))?;
+                examined += 1;
+                last = (examined == self.examined).then(|| row.address.clone());
+                found.extend(select(row)?);
+                Ok(match last {
+                    Some(_) => Flow::Break(()),
+                    None => until_past(found.len(), self.limit),
+                })
             })?;
-            if found.len() > self.limit {
+            if found.len() > self.limit || last.is_some() {
                 break;
             }
         }
-        Ok(found)
+        let last = last.filter(|_| found.len() <= self.limit);
+        Ok((found, last))
     }
 }
 
@@ -101,6 +113,7 @@ impl Session {
             },
             text: listing.text.to_lowercase(),
             limit: page_size(listing.limit),
+            examined: EXAMINED,
         })
     }
 
@@ -114,8 +127,9 @@ impl Session {
                     false => Ok(None),
                 }
             });
-            let mut accounts = found.map_err(broken)?;
-            let next = cut(&mut accounts, list.limit, |it| it.address.clone());
+            let (mut accounts, last) = found.map_err(broken)?;
+            let next =
+                last.unwrap_or_else(|| cut(&mut accounts, list.limit, |it| it.address.clone()));
             Ok(AccountPage { accounts, next })
         });
         page.await
@@ -138,8 +152,9 @@ impl Session {
                         || alias.targets.iter().any(|to| list.has_text(to))
                 }))
             });
-            let mut aliases = found.map_err(broken)?;
-            let next = cut(&mut aliases, list.limit, |it| it.address.clone());
+            let (mut aliases, last) = found.map_err(broken)?;
+            let next =
+                last.unwrap_or_else(|| cut(&mut aliases, list.limit, |it| it.address.clone()));
             let mut targets = Targets::new((snapshot, space), &view);
             for alias in &mut aliases {
                 targets.mark(alias).map_err(broken)?;
@@ -244,5 +259,47 @@ impl Session {
         let overview =
             Nodes::get_overview(&self.context.nodes, local(GetOverviewRequest::default()));
         Ok(overview.await?.into_inner())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_store_db::{Db, DbSettings};
+    use postino_store_state::model::encode;
+    use postino_types::ShardId;
+
+    use super::*;
+
+    #[test]
+    fn a_search_examines_a_bounded_number_of_addresses_per_page() {
+        let folder = tempfile::tempdir().unwrap();
+        let db = Db::open(folder.path(), &DbSettings::default()).unwrap();
+        let (space, mut batch) = (db.space(ShardId::CONTROL).unwrap(), db.batch());
+        for local in ["a", "b", "c", "d", "e"] {
+            let row = AddressRow {
+                address: format!("{local}@x.test"),
+                ..AddressRow::default()
+            };
+            batch.put(
+                Family::Directory,
+                directory::address(space, "x.test", local),
+                encode(&row),
+            );
+        }
+        db.write(batch).unwrap();
+        let page = |after: &str| {
+            let list = Addresses {
+                domains: None,
+                after: alias_address(after).ok(),
+                text: "d@".to_owned(),
+                limit: 50,
+                examined: 2,
+            };
+            let select = |row: AddressRow| Ok(list.has_text(&row.address).then_some(row.address));
+            let (found, last) = list.scan((&db, space), select).unwrap();
+            format!("{}|{}", found.join(" "), last.unwrap_or_default())
+        };
+        let pages = ["", "b@x.test", "d@x.test"].map(page);
+        assert_eq!(pages, ["|b@x.test", "d@x.test|d@x.test", "|"]);
     }
 }

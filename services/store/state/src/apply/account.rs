@@ -3,8 +3,8 @@
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AddAppPasswordCommand, AppPassword, Credential, Done, DropAccountAnswer, DropAccountCommand,
-    InitAccountCommand, RefusalKind, RevokeAppPasswordCommand, SetCredentialCommand,
-    SetDisabledCommand, SetQuotaCommand, SpecialUse,
+    InitAccountCommand, InitAccountsCommand, RefusalKind, RevokeAppPasswordCommand,
+    SetCredentialCommand, SetDisabledCommand, SetQuotaCommand, SpecialUse,
 };
 use postino_store_db::Family;
 use postino_types::MailboxName;
@@ -71,6 +71,14 @@ pub(super) fn init(commit: &mut Commit<'_>, command: InitAccountCommand) -> Outc
     };
     let key = account::credential(commit.space(), id);
     commit.put(Family::Mailbox, key, &credential);
+    Ok(Answer::Done(Done {}))
+}
+
+/// Makes several accounts, or none.
+pub(super) fn init_all(commit: &mut Commit<'_>, command: InitAccountsCommand) -> Outcome {
+    for account in command.accounts {
+        init(commit, account)?;
+    }
     Ok(Answer::Done(Done {}))
 }
 
@@ -151,8 +159,9 @@ fn change_credential(
 /// Gives an account another main password.
 pub(super) fn set_credential(commit: &mut Commit<'_>, command: SetCredentialCommand) -> Outcome {
     change_credential(commit, command.account, |old| {
-        let is_same =
-            |new: &Credential| !new.import_id.is_empty() && new.import_id == old.import_id;
+        // A rehash may append a proof of the imported hash, after a space.
+        let id = |of: &Credential| of.import_id.split(' ').next().map(str::to_owned);
+        let is_same = |new: &Credential| !new.import_id.is_empty() && id(new) == id(&old);
         if command.rehash && !command.credential.as_ref().is_some_and(is_same) {
             let why = "the password has changed since it was checked";
             return Err(refuse(RefusalKind::FailedPrecondition, why));

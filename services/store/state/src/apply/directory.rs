@@ -103,7 +103,7 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
             let message = "the domain has domain aliases; remove them first";
             return Err(refuse(RefusalKind::FailedPrecondition, message));
         }
-        Some(row) => super::forwards::release_target(commit, &row)?,
+        Some(row) => super::forwards::release_target(commit, &command.domain, &row)?,
     }
     let key = directory::domain(commit.space(), &command.domain);
     commit.rows.delete(Family::Directory, key);
@@ -308,6 +308,7 @@ pub(super) fn record_disabled(commit: &mut Commit<'_>, command: &SetDisabledComm
 pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Outcome {
     commit.domain(&command.domain)?;
     let old = commit.address(&command.domain, &command.local_part)?;
+    let name = (command.domain.as_str(), command.local_part.as_str());
     let expected = &command.if_targets;
     if !expected.is_empty() && old.as_ref().is_none_or(|old| old.targets != *expected) {
         let message = "the alias was changed at the same time; try again";
@@ -318,9 +319,10 @@ pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
             let message = "the address is an account; remove that first";
             return Err(refuse(RefusalKind::AlreadyExists, message));
         }
-        Some(_) => {}
+        Some(old) => super::aliases::unindex(commit, name, &old.targets),
         None => commit.count_address(&command.domain, |count| count + 1)?,
     }
+    super::aliases::index(commit, name, &command.targets, &command.address);
     let row = AddressRow {
         account: 0,
         targets: command.targets,
@@ -334,9 +336,11 @@ pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
 
 pub(super) fn remove_alias(commit: &mut Commit<'_>, command: &RemoveAliasCommand) -> Outcome {
     let address = commit.address(&command.domain, &command.local_part)?;
-    if address.is_none_or(|address| address.account != 0) {
+    let Some(alias) = address.filter(|address| address.account == 0) else {
         return Err(refuse(RefusalKind::NotFound, "there is no such alias"));
-    }
+    };
+    let name = (command.domain.as_str(), command.local_part.as_str());
+    super::aliases::unindex(commit, name, &alias.targets);
     let key = directory::address(commit.space(), &command.domain, &command.local_part);
     commit.rows.delete(Family::Directory, key);
     commit.count_address(&command.domain, |count| count.saturating_sub(1))?;

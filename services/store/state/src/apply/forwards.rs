@@ -31,7 +31,7 @@ pub(super) fn set_domain_alias(commit: &mut Commit<'_>, command: SetDomainAliasC
             let why = format!("{domain} is not a domain alias");
             return Err(refuse(RefusalKind::NotFound, why));
         }
-        release_target(commit, &row)?;
+        release_target(commit, &domain, &row)?;
         let alias_of = String::new();
         put(commit, &domain, &DomainRow { alias_of, ..row });
         return Ok(Answer::Done(Done {}));
@@ -50,18 +50,24 @@ pub(super) fn set_domain_alias(commit: &mut Commit<'_>, command: SetDomainAliasC
         return Err(refuse(RefusalKind::FailedPrecondition, why));
     }
     if row.alias_of != target {
-        release_target(commit, &row)?;
+        release_target(commit, &domain, &row)?;
         target_row.alias_domains += 1;
         put(commit, &target, &target_row);
         row.alias_of = target;
+        super::aliases::index_domain(commit, &domain, &row.alias_of);
         put(commit, &domain, &row);
     }
     Ok(Answer::Done(Done {}))
 }
 
 /// If `row` is a domain alias, its target no longer counts it.
-pub(super) fn release_target(commit: &mut Commit<'_>, row: &DomainRow) -> Outcome<()> {
+pub(super) fn release_target(
+    commit: &mut Commit<'_>,
+    domain: &str,
+    row: &DomainRow,
+) -> Outcome<()> {
     if !row.alias_of.is_empty() {
+        super::aliases::unindex(commit, (domain, ""), std::slice::from_ref(&row.alias_of));
         let mut target = commit.domain(&row.alias_of)?;
         target.alias_domains = target.alias_domains.saturating_sub(1);
         put(commit, &row.alias_of, &target);

@@ -6,6 +6,7 @@
 //! why; a command that is not known halts the replica.
 
 mod account;
+mod aliases;
 mod append;
 mod append_all;
 mod audit;
@@ -108,6 +109,7 @@ impl Machine for Applier {
         let last = entries.last();
         let last = last.filter(|last| self.is_last(shard, last));
         let summed_up = last.map(|last| (last.index, bodies_upto(last)));
+        let first = entries.first().map(|entry| entry.index);
         for entry in entries {
             commit.enter(&entry);
             let mut entry_answers = Vec::with_capacity(entry.commands.len());
@@ -131,6 +133,11 @@ impl Machine for Applier {
                 entry_answers.push(command::encode_answer(answer));
             }
             answers.push(entry_answers);
+        }
+        if let Some(first) = first.filter(|_| shard.is_control()) {
+            // Before the write, so that no reader sees a version without its changes.
+            let (changes, rows) = (self.notifier.directory(), commit.rows.directory_writes());
+            changes.note(&self.db, commit.space(), first..=commit.index, rows)?;
         }
         let mut batch = self.db.batch();
         progress.put(&mut batch);
@@ -160,6 +167,9 @@ impl Machine for Applier {
     }
 
     fn accepts(&self, space: Space) -> Result<(), ApplyHalt> {
+        if space.shard().is_control() {
+            self.notifier.directory().forget();
+        }
         let level = levels::of_space(&self.db, space)?;
         match level.and_then(|level| self.levels.refusal(space.shard(), level)) {
             Some(refusal) => Err(ApplyHalt::new(refusal)),
@@ -213,6 +223,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::Expunge(command) => expunge::expunge(commit, &command),
         Kind::ClaimRecent(command) => mailbox::claim_recent(commit, &command),
         Kind::InitAccount(command) => account::init(commit, command),
+        Kind::InitAccounts(command) => account::init_all(commit, command),
+        Kind::IndexAliases(command) => aliases::backfill(commit, &command),
         Kind::DropAccount(command) => account::drop(commit, &command),
         Kind::SetCredential(command) => account::set_credential(commit, command),
         Kind::SetWebLogins(command) => web_logins::set(commit, command),

@@ -128,6 +128,12 @@ impl<'a> Overlay<'a> {
         }
     }
 
+    /// The keys and new values of the directory rows that this batch writes.
+    pub(crate) fn directory_writes(&self) -> impl Iterator<Item = (&[u8], Option<&Bytes>)> {
+        let rows = self.families[place(Family::Directory)].iter();
+        rows.map(|(key, value)| (key.as_slice(), value.as_ref()))
+    }
+
     /// Puts all writes into a batch.
     pub(crate) fn write_into(self, batch: &mut WriteBatch) {
         for (family, rows) in Family::STATE.into_iter().zip(self.families) {

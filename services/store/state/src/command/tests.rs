@@ -680,6 +680,19 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01fa01060a0161120162",
         ),
         (
+            Kind::IndexAliases(proto::IndexAliasesCommand { limit: 5 }),
+            "01d20c020805",
+        ),
+        (
+            Kind::InitAccounts(proto::InitAccountsCommand {
+                accounts: vec![proto::InitAccountCommand {
+                    account: 2,
+                    ..Default::default()
+                }],
+            }),
+            "01da0c040a020802",
+        ),
+        (
             Kind::RecordBackup(proto::RecordBackupCommand { taken_ms: 9 }),
             "01ca04020809",
         ),

@@ -15,6 +15,7 @@
 //! | Directory 11, 12                    | see `records`                                  |
 //! | Directory 20 to 22                  | see `tracking`                                 |
 //! | Directory 200                       | see `grants`                                   |
+//! | Directory 202, 203                  | see `aliases`                                  |
 //!
 //! Domains and local parts are folded; an empty local part is the domain's catch-all. One row per
 //! address, so that no address is both account and alias.
@@ -24,9 +25,9 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Flow, Range, Rows, decode, last_u32, last_u64};
 
-const DOMAIN: u8 = 1;
-const ADDRESS: u8 = 2;
-const ACCOUNT: u8 = 3;
+pub(crate) const DOMAIN: u8 = 1;
+pub(crate) const ADDRESS: u8 = 2;
+pub(crate) const ACCOUNT: u8 = 3;
 const LOAD: u8 = 4;
 const SAGA: u8 = 5;
 pub const CONTROL: u8 = 6;

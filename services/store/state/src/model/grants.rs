@@ -10,7 +10,7 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Flow, Range, Rows, decode, last_u64};
 
-const GRANT: u8 = 200;
+pub(crate) const GRANT: u8 = 200;
 
 /// The key of an account's grant.
 pub fn key(space: Space, account: u64) -> Key {

@@ -23,10 +23,12 @@
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
 //! | `grants`    | Directory           | administrators' grants                                  |
+//! | `aliases`   | Directory           | aliases by their targets                                |
 //! | `tracking`  | Directory           | the tracking history and its index                      |
 //! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
 
 pub mod account;
+pub mod aliases;
 pub mod blobs;
 pub mod catalog;
 pub mod directory;

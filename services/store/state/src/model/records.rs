@@ -10,7 +10,7 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Flow, Range, Rows, decode};
 
-const RECORD: u8 = 11;
+pub(crate) const RECORD: u8 = 11;
 const EXPIRY: u8 = 12;
 
 /// Bytes of values after which a page ends.

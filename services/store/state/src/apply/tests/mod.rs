@@ -1,6 +1,7 @@
 //! Apply on a real database, with entries made up: no Raft is needed to see what a command does.
 
 mod accounts;
+mod aliases;
 mod auditing;
 mod blobs;
 mod catalog;

@@ -1,0 +1,290 @@
+//! Cached reads of the directory.
+//!
+//! Each `DirectoryReads/Read` reports what has changed since the last one, and so renews a lease on all
+//! other cached answers. An idle process makes no calls. `known` keeps the answers, and `outage` reads a
+//! replica while shard 0 has no quorum.
+
+mod known;
+mod outage;
+mod settings;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use postino_proto::directory::MAX_QUESTIONS;
+use postino_proto::store::v1::directory_question::About;
+use postino_proto::store::v1::directory_reads_client::DirectoryReadsClient;
+use postino_proto::store::v1::{
+    DirectoryAnswer, DirectoryQuestion, GetLoginAccountRequest, GetLoginAccountResponse,
+    GetRecordRequest, ListSendersRequest, LookupRequest, LookupResponse, ReadDirectoryRequest,
+    ReadDirectoryResponse, Record, RecordKind,
+};
+use postino_types::ShardId;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Status;
+
+use super::{Limits, StoreClient, StoreClientConfig, timed};
+use crate::retry::Repeat;
+use crate::{CallError, Channel};
+use known::{Answer, Cached, Known};
+use outage::Outage;
+pub use settings::DirectoryConfig;
+
+/// How long the first read may take before the nodes are asked whether shard 0 has quorum.
+const FIRST_READ: Duration = Duration::from_secs(2);
+/// How long a lookup waits for another one to renew the lease.
+const RENEWAL_WAIT: Duration = Duration::from_millis(200);
+/// The pause before a read is repeated during an outage.
+const PAUSE: Duration = Duration::from_millis(100);
+/// How long stores without `DirectoryReads` are not asked for it again.
+const OLD_STORES: Duration = Duration::from_secs(5);
+
+pub(super) struct State {
+    known: Known,
+    outage: Outage,
+    /// Held by the lookup that renews the lease.
+    renewal: tokio::sync::Mutex<()>,
+    old_stores_until: Mutex<Option<Instant>>,
+}
+
+impl State {
+    pub(super) fn new(client: &StoreClientConfig, directory: &DirectoryConfig) -> Self {
+        Self {
+            known: Known::new(client.directory_entries, client.directory_ttl.get()),
+            outage: Outage::new(directory),
+            renewal: tokio::sync::Mutex::default(),
+            old_stores_until: Mutex::default(),
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl StoreClient {
+    /// What the directory holds for a folded address, as of at most 1 s ago unless it is marked as stale.
+    pub async fn cached_lookup(&self, address: String) -> Result<Arc<LookupResponse>, CallError> {
+        self.ask(About::Address(address)).await?.into_address()
+    }
+
+    /// The same for many addresses, in one call for each 1,000 that are not cached.
+    #[postino_boxed::boxed]
+    pub async fn cached_lookups(
+        &self,
+        addresses: &[String],
+    ) -> Result<Vec<Arc<LookupResponse>>, CallError> {
+        let questions: Vec<About> = addresses.iter().cloned().map(About::Address).collect();
+        let answers = self.ask_all(&questions).await?;
+        answers.into_iter().map(Answer::into_address).collect()
+    }
+
+    /// A stored record of shard 0, as of at most 1 s ago, or from before an outage of that shard.
+    pub async fn cached_record(
+        &self,
+        kind: RecordKind,
+        key: &str,
+    ) -> Result<Option<Record>, CallError> {
+        let (kind, key) = (kind.into(), key.to_owned());
+        let answer = self
+            .ask(About::Record(GetRecordRequest { kind, key }))
+            .await?;
+        let now_ms = postino_clock::now_ms();
+        let record = answer.record.map(Arc::unwrap_or_clone);
+        Ok(record.filter(|record| record.expires_ms == 0 || record.expires_ms > now_ms))
+    }
+
+    /// The addresses that lead to an account, as of at most 1 s ago, or from before an outage of shard 0.
+    pub async fn cached_senders(&self, account: u64) -> Result<Vec<String>, CallError> {
+        Ok(self.ask(About::SendersOf(account)).await?.senders)
+    }
+
+    /// An account's entry and grant, as of at most [`ABSENCE_MEMORY`](crate::ABSENCE_MEMORY) ago, or from
+    /// before an outage of shard 0. Only for store nodes.
+    pub async fn cached_login_account(
+        &self,
+        account: u64,
+    ) -> Result<GetLoginAccountResponse, CallError> {
+        let found = self.ask(About::LoginAccount(account)).await?.login_account;
+        found.map(Arc::unwrap_or_clone).ok_or_else(no_answer)
+    }
+
+    #[postino_boxed::boxed]
+    async fn ask(&self, question: About) -> Result<Answer, CallError> {
+        if let Cached::Current(answer) = self.0.directory.known.get(&question, Instant::now()) {
+            return Ok(answer);
+        }
+        let mut answers = self.ask_all(&[question]).await?;
+        answers.pop().ok_or_else(no_answer)
+    }
+
+    #[postino_boxed::boxed]
+    async fn ask_all(&self, questions: &[About]) -> Result<Vec<Answer>, CallError> {
+        let state = &self.0.directory;
+        let mut answers: Vec<Option<Answer>> = vec![None; questions.len()];
+        // A lease that was renewed after this time is as good as a call of our own.
+        let arrived = Instant::now();
+        let mut renewal = None;
+        loop {
+            let (mut open, mut is_expired) = (Vec::new(), true);
+            for (place, question) in questions.iter().enumerate() {
+                if answers[place].is_some() {
+                    continue;
+                }
+                match state.known.get(question, arrived) {
+                    Cached::Current(answer) => answers[place] = Some(answer),
+                    cached => {
+                        is_expired &= matches!(cached, Cached::Expired);
+                        open.push(place);
+                    }
+                }
+            }
+            if open.is_empty() {
+                return Ok(answers.into_iter().flatten().collect());
+            }
+            if is_expired
+                && renewal.is_none()
+                && !self.has_old_stores()
+                && !state.outage.is_suspected()
+            {
+                renewal = Some(timeout(RENEWAL_WAIT, state.renewal.lock()).await);
+                continue;
+            }
+            open.truncate(MAX_QUESTIONS);
+            let asked: Vec<About> = open.iter().map(|at| questions[*at].clone()).collect();
+            let found = self.read_directory(&asked).await?;
+            if found.is_empty() {
+                return Err(no_answer());
+            }
+            for (place, answer) in open.into_iter().zip(found) {
+                answers[place] = Some(answer);
+            }
+        }
+    }
+
+    fn has_old_stores(&self) -> bool {
+        lock(&self.0.directory.old_stores_until).is_some_and(|until| Instant::now() < until)
+    }
+
+    /// The answers to the first questions, from the store.
+    async fn read_directory(&self, questions: &[About]) -> Result<Vec<Answer>, CallError> {
+        let (state, whole) = (&self.0.directory, self.quick().call);
+        let deadline = Instant::now() + whole;
+        let mut limit = FIRST_READ.min(whole);
+        loop {
+            if self.has_old_stores() {
+                return Ok(vec![self.read_singly(&questions[0]).await?]);
+            }
+            let error = match self.stand_in().await {
+                Some(stand_in) => match self.read_stale(&stand_in.endpoint, questions).await {
+                    // It may be no more than an election, after which an absence is certain.
+                    Ok(found)
+                        if stand_in.since.elapsed() < whole
+                            && Instant::now() + PAUSE < deadline
+                            && found.iter().any(Answer::is_absent) =>
+                    {
+                        sleep(PAUSE).await;
+                        continue;
+                    }
+                    Ok(found) => return Ok(found),
+                    Err(error) => error,
+                },
+                None => match self.read_current(questions, limit).await {
+                    Ok(found) => {
+                        state.outage.end();
+                        return Ok(found);
+                    }
+                    Err(error) if error.is_unknown_method() => {
+                        *lock(&state.old_stores_until) = Some(Instant::now() + OLD_STORES);
+                        state.outage.end();
+                        continue;
+                    }
+                    Err(error @ (CallError::Unavailable(_) | CallError::Unknown(_))) => {
+                        state.outage.suspect();
+                        error
+                    }
+                    Err(error) => return Err(error),
+                },
+            };
+            let left = deadline.saturating_duration_since(Instant::now() + PAUSE);
+            if left.is_zero() {
+                return Err(error);
+            }
+            limit = left.min(self.quick().attempt);
+            sleep(PAUSE).await;
+        }
+    }
+
+    async fn read_current(
+        &self,
+        questions: &[About],
+        limit: Duration,
+    ) -> Result<Vec<Answer>, CallError> {
+        let known = &self.0.directory.known;
+        let (asked, since) = (Instant::now(), known.version());
+        let limits = Limits {
+            call: limit,
+            ..self.quick()
+        };
+        let attempt =
+            |channel, limit| self.send_read(channel, timed(request(since, questions), limit));
+        let response = self
+            .call(ShardId::CONTROL, Repeat::Always, limits, attempt)
+            .await?;
+        Ok(known.learn(asked, since, questions, response))
+    }
+
+    async fn send_read(
+        &self,
+        channel: Channel,
+        request: tonic::Request<ReadDirectoryRequest>,
+    ) -> Result<ReadDirectoryResponse, Status> {
+        let mut stub =
+            DirectoryReadsClient::new(channel).max_decoding_message_size(self.max_message());
+        Ok(stub.read(request).await?.into_inner())
+    }
+
+    /// Asks a store below feature level 9.
+    async fn read_singly(&self, question: &About) -> Result<Answer, CallError> {
+        let (asked, mut answer) = (Instant::now(), DirectoryAnswer::default());
+        match question.clone() {
+            About::Address(address) => {
+                answer.address = Some(self.lookup(LookupRequest { address }).await?)
+            }
+            About::Record(record) => {
+                answer.record = self.record(record.kind(), &record.key).await?
+            }
+            About::LoginAccount(account) => {
+                let request = GetLoginAccountRequest { account };
+                answer.login_account = Some(self.get_login_account(request).await?);
+            }
+            About::SendersOf(account) => {
+                answer.senders = self
+                    .list_senders(ListSendersRequest { account })
+                    .await?
+                    .addresses;
+            }
+        }
+        let answer = Answer::from(answer);
+        self.0
+            .directory
+            .known
+            .keep_briefly(asked, question, &answer);
+        Ok(answer)
+    }
+}
+
+fn request(since: u64, questions: &[About]) -> ReadDirectoryRequest {
+    let question = |about: &About| DirectoryQuestion {
+        about: Some(about.clone()),
+    };
+    ReadDirectoryRequest {
+        since,
+        questions: questions.iter().map(question).collect(),
+        stale: false,
+    }
+}
+
+fn no_answer() -> CallError {
+    CallError::Unavailable("the directory gave no answer".to_owned())
+}

@@ -1,0 +1,287 @@
+//! The cached answers of the directory, and how long each may be used.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use postino_cache::Cache;
+use postino_proto::directory::slot_of;
+use postino_proto::store::v1::directory_question::About;
+use postino_proto::store::v1::lookup_response::Entry;
+use postino_proto::store::v1::{
+    AccountState, DirectoryAnswer, GetLoginAccountResponse, LookupResponse, ReadDirectoryResponse,
+    Record,
+};
+use tokio::time::Instant;
+
+use super::{lock, no_answer};
+use crate::{ABSENCE_MEMORY, CallError, DIRECTORY_MEMORY};
+
+/// An answer counts as one more entry for each this many bytes.
+const ENTRY_BYTES: usize = 512;
+
+/// Has the field that belongs to its question.
+#[derive(Clone)]
+pub(super) struct Answer {
+    address: Option<Arc<LookupResponse>>,
+    pub(super) record: Option<Arc<Record>>,
+    pub(super) senders: Vec<String>,
+    pub(super) login_account: Option<Arc<GetLoginAccountResponse>>,
+}
+
+impl From<DirectoryAnswer> for Answer {
+    fn from(answer: DirectoryAnswer) -> Self {
+        // As it is, the value would keep the whole response in memory.
+        let detached = |record: Record| Record {
+            value: record.value.to_vec().into(),
+            ..record
+        };
+        Self {
+            address: answer.address.map(Arc::new),
+            record: answer.record.map(detached).map(Arc::new),
+            senders: answer.senders,
+            login_account: answer.login_account.map(Arc::new),
+        }
+    }
+}
+
+impl Answer {
+    pub(super) fn into_address(self) -> Result<Arc<LookupResponse>, CallError> {
+        self.address.ok_or_else(no_answer)
+    }
+
+    fn entry(&self) -> Option<&Entry> {
+        self.address.as_ref()?.entry.as_ref()
+    }
+
+    /// Whether it is about an address that takes no mail.
+    pub(super) fn is_absent(&self) -> bool {
+        match self.entry() {
+            Some(Entry::Account(account)) => account.state() != AccountState::Active,
+            Some(Entry::Alias(_)) => false,
+            None => self.address.is_some(),
+        }
+    }
+
+    /// Whether an addition, or a change of a grant, can change it.
+    fn is_open(&self) -> bool {
+        self.is_absent() || (self.address.is_none() && self.record.is_none())
+    }
+
+    fn weight(&self) -> u32 {
+        let targets = match self.entry() {
+            Some(Entry::Account(account)) => account.forward.as_ref().map(|it| &it.targets),
+            Some(Entry::Alias(alias)) => Some(&alias.targets),
+            None => Some(&self.senders),
+        };
+        let texts = targets.into_iter().flatten();
+        let bytes = texts
+            .map(|text| size_of::<String>() + text.len())
+            .sum::<usize>()
+            + self.record.as_ref().map_or(0, |record| record.value.len());
+        u32::try_from(1 + bytes / ENTRY_BYTES).unwrap_or(u32::MAX)
+    }
+}
+
+#[derive(Clone)]
+struct Kept {
+    answer: Answer,
+    asked: Instant,
+    /// The history and the version at which it was read; `None` if the store reports no changes.
+    read_at: Option<(u64, u64)>,
+}
+
+pub(super) enum Cached {
+    Current(Answer),
+    /// Current again once the lease is renewed, unless it has changed.
+    Expired,
+    Missing,
+}
+
+/// What the store has reported.
+#[derive(Default)]
+struct Changes {
+    /// Rises when the store's versions go back, which makes all older ones meaningless.
+    history: u64,
+    /// All changes up to this version are in `floor` and `slots`.
+    version: u64,
+    /// Answers from before this version are void.
+    floor: u64,
+    /// The same for each slot.
+    slots: HashMap<u32, u64>,
+    /// Every change from before this time is known.
+    renewed: Option<Instant>,
+}
+
+pub(super) struct Known {
+    answers: Cache<About, Kept>,
+    changes: Mutex<Changes>,
+    lease: Duration,
+}
+
+impl Known {
+    pub(super) fn new(entries: u64, lease: Duration) -> Self {
+        let answers = Cache::builder(entries).weigher(|kept: &Kept| kept.answer.weight());
+        Self {
+            answers: answers.build(),
+            changes: Mutex::default(),
+            lease: lease.min(DIRECTORY_MEMORY),
+        }
+    }
+
+    pub(super) fn version(&self) -> u64 {
+        lock(&self.changes).version
+    }
+
+    /// Whether a replica at this version lacks a change of the answer that this process has heard of.
+    pub(super) fn is_behind(&self, question: &About, version: u64) -> bool {
+        let changes = lock(&self.changes);
+        changes
+            .slots
+            .get(&slot_of(question))
+            .is_some_and(|changed| *changed > version)
+    }
+
+    /// The answer for a lookup that began at `now`.
+    pub(super) fn get(&self, question: &About, now: Instant) -> Cached {
+        let Some(kept) = self.answers.get(question) else {
+            return Cached::Missing;
+        };
+        let mut confirmed = kept.asked;
+        if let Some((history, version)) = kept.read_at {
+            let changes = lock(&self.changes);
+            let changed = changes.slots.get(&slot_of(question)).copied().unwrap_or(0);
+            if history != changes.history || version < changed.max(changes.floor) {
+                return Cached::Missing;
+            }
+            confirmed = confirmed.max(changes.renewed.unwrap_or(confirmed));
+        }
+        let lease = match kept.answer.is_open() {
+            true => self.lease.min(ABSENCE_MEMORY),
+            false => self.lease,
+        };
+        match now.saturating_duration_since(confirmed) < lease {
+            true => Cached::Current(kept.answer),
+            false if kept.read_at.is_some() => Cached::Expired,
+            false => Cached::Missing,
+        }
+    }
+
+    /// Takes in the response to a request that was made at `asked` with the version `since`.
+    pub(super) fn learn(
+        &self,
+        asked: Instant,
+        since: u64,
+        questions: &[About],
+        response: ReadDirectoryResponse,
+    ) -> Vec<Answer> {
+        let version = response.version;
+        let mut changes = lock(&self.changes);
+        if version < since {
+            let history = changes.history + 1;
+            *changes = Changes {
+                history,
+                ..Changes::default()
+            };
+        }
+        if response.all_changed {
+            changes.floor = changes.floor.max(version);
+        }
+        for slot in response.changed_slots {
+            let changed = changes.slots.entry(slot).or_default();
+            *changed = version.max(*changed);
+        }
+        changes.version = changes.version.max(version);
+        changes.renewed = changes.renewed.max(Some(asked));
+        let read_at = Some((changes.history, version));
+        drop(changes);
+        let answers: Vec<Answer> = response.answers.into_iter().map(Answer::from).collect();
+        for (question, answer) in questions.iter().zip(answers.iter().cloned()) {
+            self.answers.insert(
+                question.clone(),
+                Kept {
+                    answer,
+                    asked,
+                    read_at,
+                },
+            );
+        }
+        answers
+    }
+
+    /// Keeps the answer of a store that reports no changes, for one lease. Such a store does not wait
+    /// for absences to expire, so only a record's is kept.
+    pub(super) fn keep_briefly(&self, asked: Instant, question: &About, answer: &Answer) {
+        if !answer.is_open() || matches!(question, About::Record(_)) {
+            let (answer, read_at) = (answer.clone(), None);
+            self.answers.insert(
+                question.clone(),
+                Kept {
+                    answer,
+                    asked,
+                    read_at,
+                },
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::store::v1::AliasEntry;
+
+    use super::*;
+
+    fn about(name: &str) -> About {
+        About::Address(format!("{name}@a.test"))
+    }
+
+    fn response(version: u64, exists: &[bool], changed: &[&str]) -> ReadDirectoryResponse {
+        let answer = |exists: &bool| DirectoryAnswer {
+            address: Some(LookupResponse {
+                entry: exists.then(|| Entry::Alias(AliasEntry::default())),
+                ..LookupResponse::default()
+            }),
+            ..DirectoryAnswer::default()
+        };
+        ReadDirectoryResponse {
+            version,
+            answers: exists.iter().map(answer).collect(),
+            changed_slots: changed.iter().map(|name| slot_of(&about(name))).collect(),
+            all_changed: false,
+        }
+    }
+
+    fn states(known: &Known, now: Instant) -> String {
+        let state = |name| match known.get(&about(name), now) {
+            Cached::Current(_) => 'c',
+            Cached::Expired => 'e',
+            Cached::Missing => '-',
+        };
+        ["ann", "bob", "nobody"].map(state).iter().collect()
+    }
+
+    #[test]
+    fn an_answer_lasts_while_the_lease_is_renewed_and_its_slot_is_unchanged() {
+        let (known, start) = (Known::new(100, DIRECTORY_MEMORY), Instant::now());
+        let at = |ms| start + Duration::from_millis(ms);
+        let all = ["ann", "bob", "nobody"].map(about);
+        known.learn(start, 0, &all, response(5, &[true, true, false], &[]));
+        assert_eq!(states(&known, at(99)), "ccc");
+        assert_eq!(states(&known, at(100)), "cce");
+        assert_eq!(states(&known, at(1000)), "eee");
+        known.learn(at(60_000), 5, &[], response(8, &[], &["bob"]));
+        assert_eq!(states(&known, at(60_050)), "c-c");
+        // An answer from before the change arrives late.
+        known.learn(at(59_999), 5, &all[1..2], response(6, &[true], &[]));
+        assert_eq!(states(&known, at(60_050)), "c-c");
+        assert!(known.is_behind(&all[1], 7) && !known.is_behind(&all[0], 7));
+        let mut everything = response(9, &[true], &[]);
+        everything.all_changed = true;
+        known.learn(at(61_000), 8, &all[1..2], everything);
+        assert_eq!(states(&known, at(61_000)), "-c-");
+        // The store's history was replaced.
+        known.learn(at(62_000), 9, &all[..1], response(2, &[true], &[]));
+        assert_eq!(states(&known, at(62_000)), "c--");
+    }
+}

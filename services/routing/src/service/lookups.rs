@@ -1,0 +1,83 @@
+//! Feeds an expansion with the directory's answers, many in one call.
+//!
+//! A stale answer may lack a change, so it can only accept mail, and only for an account that its own
+//! shard confirms. Everything else is a temporary failure.
+
+use std::collections::HashMap;
+
+use futures::StreamExt as _;
+use postino_proto::mail::v1::LocalTarget;
+use postino_proto::store::v1::lookup_response::Entry;
+use postino_proto::store::v1::{AccountState, LookupResponse};
+
+use super::{Findings, RoutingService};
+use crate::directory::{Directory, DirectoryUnavailable};
+use crate::dns::Dns;
+use crate::expansion::{Expansion, Step};
+
+/// Mailboxes that are confirmed at once.
+const CONFIRMATIONS: usize = 32;
+
+pub(super) fn no_quorum() -> DirectoryUnavailable {
+    DirectoryUnavailable("shard 0 has no quorum, and the address is not a known one".to_owned())
+}
+
+/// Whether an address of a hosted domain has no account or alias.
+fn is_unknown(found: &LookupResponse) -> bool {
+    match &found.entry {
+        Some(Entry::Account(account)) => account.state() != AccountState::Active,
+        Some(Entry::Alias(_)) => false,
+        None => found.domain_is_local,
+    }
+}
+
+impl<R: Directory, D: Dns> RoutingService<R, D> {
+    pub(super) async fn finish(
+        &self,
+        mut expansion: Expansion<'_>,
+    ) -> Result<(Step, Findings), DirectoryUnavailable> {
+        let mut answers: HashMap<String, LookupResponse> = HashMap::new();
+        let mut is_stale = false;
+        let end = loop {
+            let address = match expansion.step() {
+                Step::Lookup(address) => address,
+                end => break end,
+            };
+            if !answers.contains_key(&address) {
+                let upcoming = expansion.upcoming().filter(|it| !answers.contains_key(it));
+                let asked: Vec<String> = upcoming.collect();
+                let found = self.directory.lookup_many(&asked).await?;
+                answers.extend(asked.into_iter().zip(found));
+            }
+            let missing = || DirectoryUnavailable("a lookup has no answer".to_owned());
+            let found = answers.get(&address).cloned().ok_or_else(missing)?;
+            if found.stale && is_unknown(&found) && !expansion.is_at_tag() {
+                return Err(no_quorum());
+            }
+            is_stale |= found.stale;
+            expansion.answer(found);
+        };
+        if is_stale && !self.is_confirmed(&end).await {
+            return Err(no_quorum());
+        }
+        let found = Findings {
+            limited: expansion.limited(),
+            dead_targets: expansion.into_dead_targets(),
+            is_stale,
+        };
+        Ok((end, found))
+    }
+
+    async fn is_confirmed(&self, end: &Step) -> bool {
+        let Step::Targets(targets) = end else {
+            return false;
+        };
+        let mailboxes: Vec<LocalTarget> = targets.iter().filter_map(|it| it.local).collect();
+        let asked = futures::stream::iter(mailboxes).map(|it| self.directory.confirms(it));
+        let answers = asked.buffer_unordered(CONFIRMATIONS);
+        Box::pin(answers.all(std::future::ready)).await
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,107 @@
+//! When each slot of the directory last changed on this replica; see `postino_proto::directory`.
+//!
+//! The table has a fixed size and is not stored. A client whose version is older than the table is told
+//! that everything has changed.
+
+use std::ops::RangeInclusive;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use postino_proto::directory::{OLDEST, SENDERS, SLOTS, slot};
+use postino_store_db::{Db, DbError, Family, Space};
+
+use crate::model::directory::{ACCOUNT, ADDRESS, AccountRow, DOMAIN, DomainRow};
+use crate::model::grants::GRANT;
+use crate::model::records::RECORD;
+use crate::model::{Rows, decode};
+
+/// The changes that this process has applied to shard 0.
+#[derive(Default)]
+pub struct DirectoryChanges(Mutex<Option<Table>>);
+
+struct Table {
+    space: Space,
+    /// The table has all changes after this log index.
+    floor: u64,
+    /// The log index of each slot's last change, and the highest of them.
+    slots: Vec<u64>,
+    latest: u64,
+}
+
+impl DirectoryChanges {
+    fn lock(&self) -> MutexGuard<'_, Option<Table>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The slots that have changed after the log index `since`; `None` if any may have. The caller has
+    /// read `space` at the index `applied`.
+    pub fn since(&self, space: Space, applied: u64, since: u64) -> Option<Vec<u32>> {
+        let table = self.lock();
+        match table.as_ref().filter(|table| table.space == space) {
+            _ if since == applied => Some(Vec::new()),
+            Some(table) if since < table.floor => None,
+            Some(table) if since >= table.latest => Some(Vec::new()),
+            Some(table) => {
+                let changed = (0..).zip(&table.slots).filter(|(_, at)| **at > since);
+                Some(changed.map(|(slot, _)| slot).collect())
+            }
+            None => None,
+        }
+    }
+
+    /// The rows are replaced by other means than apply.
+    pub(crate) fn forget(&self) {
+        *self.lock() = None;
+    }
+
+    /// Notes the directory rows that these entries are about to write to `db`.
+    pub(crate) fn note<'a>(
+        &self,
+        db: &Db,
+        space: Space,
+        entries: RangeInclusive<u64>,
+        writes: impl Iterator<Item = (&'a [u8], Option<&'a Bytes>)>,
+    ) -> Result<(), DbError> {
+        let (mut changed, mut all_changed) = (Vec::new(), false);
+        let skip = space.key().as_slice().len();
+        for (key, value) in writes {
+            match &key[skip..] {
+                // Each new address rewrites its domain's row, which changes no answer.
+                tail @ [DOMAIN, ..] => {
+                    let old = db.row::<DomainRow>(Family::Directory, space.key().bytes(tail))?;
+                    let new = value.cloned().map(decode::<DomainRow>).transpose()?;
+                    all_changed |= old.map(|row| row.alias_of) != new.map(|row| row.alias_of);
+                }
+                [ADDRESS, name @ ..] => {
+                    changed.extend(name.split(|byte| *byte == 0).nth(1).map(slot));
+                    changed.push(SENDERS);
+                }
+                [GRANT, id @ ..] => changed.push(slot(id)),
+                [ACCOUNT, id @ ..] => {
+                    let new = value.cloned().map(decode::<AccountRow>).transpose()?;
+                    changed.extend(new.map(|row| slot(row.local_part.as_bytes())));
+                    changed.extend([OLDEST, slot(id)]);
+                }
+                [RECORD, _, _, _, _, key @ ..] => changed.push(slot(key)),
+                _ => {}
+            }
+        }
+        let mut table = self.lock();
+        table.take_if(|table| table.space != space);
+        let table = table.get_or_insert_with(|| Table {
+            space,
+            floor: entries.start().saturating_sub(1),
+            slots: vec![0; SLOTS],
+            latest: 0,
+        });
+        let index = *entries.end();
+        if all_changed {
+            table.floor = table.floor.max(index);
+        }
+        for slot in changed {
+            table.latest = table.latest.max(index);
+            table.slots[slot as usize] = table.latest;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,48 @@
+//! Aliases by their targets, from feature level 9.
+//!
+//! | key                                       | value                                                |
+//! |-------------------------------------------|------------------------------------------------------|
+//! | Directory 202, target, domain, local part | the alias as it was given                            |
+//! | Directory 203                             | where the backfill goes on; nothing once it is done  |
+//!
+//! A target is an address in lower case. The target of a domain alias is a domain, and its local part is
+//! empty. Catch-alls have no rows.
+
+use postino_store_db::{DbError, Family, Key, Space};
+
+use super::{Range, Rows};
+
+const TARGET: u8 = 202;
+const BACKFILL: u8 = 203;
+
+fn of_target(space: Space, target: &str) -> Key {
+    space.key().u8(TARGET).text(&target.to_ascii_lowercase())
+}
+
+pub(crate) fn alias(space: Space, target: &str, (domain, local_part): (&str, &str)) -> Key {
+    of_target(space, target).text(domain).text(local_part)
+}
+
+pub(crate) fn backfill(space: Space) -> Key {
+    space.key().u8(BACKFILL)
+}
+
+/// Whether the index has every alias.
+pub fn is_complete(rows: &impl Rows, space: Space) -> Result<bool, DbError> {
+    let row = rows.get(Family::Directory, backfill(space))?;
+    Ok(row.is_some_and(|row| row.len() == 1))
+}
+
+/// The first `limit` aliases of an address or a domain.
+pub fn of(
+    rows: &impl Rows,
+    space: Space,
+    target: &str,
+    limit: usize,
+) -> Result<Vec<String>, DbError> {
+    let range = Range::prefix(of_target(space, target));
+    let found = rows.page(Family::Directory, &range, limit)?.into_iter();
+    let text =
+        |value: &[u8]| String::from_utf8_lossy(value.get(1..).unwrap_or_default()).into_owned();
+    Ok(found.map(|(_, value)| text(&value)).collect())
+}
