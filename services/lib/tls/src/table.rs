@@ -451,6 +451,7 @@ const TABLE: &[Row] = &[
         &[
             "DescribeAccount",
             "ImportAccounts",
+            "ChangeAlias",
             "ResetTotp",
             "AddAppPassword",
             "RevokeAppPassword",
@@ -463,6 +464,8 @@ const TABLE: &[Row] = &[
             "ImportKey",
             "AddDomainAlias",
             "RemoveDomainAlias",
+            "GetGlobalScripts",
+            "SetGlobalScript",
             "MoveAccount",
             "CancelAccountMove",
             "ListAccountMoves",

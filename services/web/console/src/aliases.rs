@@ -1,7 +1,7 @@
 //! Aliases.
 
 use axum::http::StatusCode;
-use postino_proto::admin::v1::{AddAliasRequest, RemoveAliasRequest};
+use postino_proto::admin::v1::{AddAliasRequest, ChangeAliasRequest, RemoveAliasRequest};
 use postino_proto::console::v1 as wire;
 use postino_web_login::Json;
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,13 @@ pub(crate) struct Alias {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Targets {
     targets: Vec<String>,
+}
+
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct TargetChange {
+    add: Vec<String>,
+    remove: Vec<String>,
 }
 
 impl From<wire::Alias> for Alias {
@@ -63,6 +70,23 @@ pub(crate) async fn set_alias(
     admin
         .set_alias(AddAliasRequest { address, targets })
         .await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Add and remove targets of an alias, and keep its other targets.
+#[utoipa::path(patch, path = "/api/admin/aliases/{address}", params(("address" = String, Path)),
+    request_body = TargetChange, responses((status = 204, description = "Changed")))]
+pub(crate) async fn change_alias(
+    Admin(admin): Admin,
+    Named(address): Named,
+    Json(TargetChange { add, remove }): Json<TargetChange>,
+) -> Done {
+    let request = ChangeAliasRequest {
+        address,
+        add,
+        remove,
+    };
+    admin.change_alias(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -14,6 +14,7 @@ mod domain_aliases;
 mod domains;
 mod extract;
 mod flow;
+mod global_scripts;
 mod import;
 mod logins;
 mod messages;

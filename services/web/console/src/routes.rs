@@ -1,11 +1,12 @@
 //! The table of routes, which makes the router and the list of operations for OpenAPI.
 
 use axum::Router;
-use axum::routing::{delete, get, post, put};
+use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
     Console, account_details, accounts, administrators, aliases, audit, cluster, domain_aliases,
-    domains, flow, import, logins, messages, moves, openapi, queue, reports, scripts,
+    domains, flow, global_scripts, import, logins, messages, moves, openapi, queue, reports,
+    scripts,
 };
 
 macro_rules! routes {
@@ -70,11 +71,16 @@ routes! {
     put "/api/admin/accounts/{address}/scripts/{name}" => scripts::put_script;
     delete "/api/admin/accounts/{address}/scripts/{name}" => scripts::remove_script;
     put "/api/admin/accounts/{address}/active-script" => scripts::set_active_script;
+    get "/api/admin/scripts" => global_scripts::list_global_scripts;
+    get "/api/admin/scripts/{name}" => global_scripts::get_global_script;
+    put "/api/admin/scripts/{name}" => global_scripts::put_global_script;
+    delete "/api/admin/scripts/{name}" => global_scripts::remove_global_script;
     get "/api/admin/moves" => moves::list_moves;
     put "/api/admin/moves/{address}" => moves::move_account;
     delete "/api/admin/moves/{address}" => moves::cancel_move;
     get "/api/admin/aliases" => aliases::list_aliases;
     put "/api/admin/aliases/{address}" => aliases::set_alias;
+    patch "/api/admin/aliases/{address}" => aliases::change_alias;
     delete "/api/admin/aliases/{address}" => aliases::remove_alias;
     get "/api/admin/reports/dmarc" => reports::sum_dmarc_reports;
     get "/api/admin/reports/tls" => reports::sum_tls_reports;

@@ -26,7 +26,7 @@ pub(crate) struct Script {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ScriptSource {
-    source: String,
+    pub(crate) source: String,
 }
 
 #[derive(Deserialize, ToSchema)]

@@ -96,6 +96,7 @@ impl ConsoleClient {
     calls! { ProvisioningClient:
         describe_account(console::Name) -> console::AccountDetails;
         import_accounts(console::ImportAccountsRequest) -> console::ImportReport;
+        change_alias(admin::ChangeAliasRequest) -> console::Empty;
         reset_totp(admin::ResetTotpRequest) -> console::Empty;
         add_app_password(admin::AddAppPasswordRequest) -> admin::AddAppPasswordResponse;
         revoke_app_password(admin::RevokeAppPasswordRequest) -> console::Empty;
@@ -108,6 +109,8 @@ impl ConsoleClient {
         import_key(admin::ImportDkimKeyRequest) -> admin::DkimKeyList;
         add_domain_alias(admin::AddDomainAliasRequest) -> console::Empty;
         remove_domain_alias(admin::RemoveDomainAliasRequest) -> console::Empty;
+        get_global_scripts(console::Empty) -> admin::GlobalScripts;
+        set_global_script(admin::SetGlobalScriptRequest) -> console::Empty;
         move_account(admin::MoveAccountRequest) -> console::Empty;
         cancel_account_move(admin::CallOffAccountMoveRequest) -> console::Empty;
         list_account_moves(console::Empty) -> admin::ListAccountMovesResponse;

@@ -30,6 +30,7 @@ const OF_ONE_DOMAIN: &[&str] = &[
     "Admin/RemoveAlias",
     "Accounts/SetDisabled",
     "Administrators/ResetTotp",
+    "Aliases/ChangeAlias",
     "Forwards/SetForward",
     "Forwards/AddDomainAlias",
     "Forwards/RemoveDomainAlias",
@@ -93,7 +94,8 @@ fn visible(view: &View, reader: &str, mut action: Action) -> Option<Action> {
             return None;
         }
         arguments.retain(|it| it.name != "target" || is_own(&it.value));
-        for targets in arguments.iter_mut().filter(|it| it.name == "targets") {
+        let lists = arguments.iter_mut();
+        for targets in lists.filter(|it| matches!(it.name.as_str(), "targets" | "add" | "remove")) {
             // The domain of a target that was cut off is not known.
             let is_shown = |to: &&str| view.side(to) != Side::Other && !to.ends_with('…');
             let shown: Vec<&str> = targets.value.split(' ').filter(is_shown).collect();

@@ -49,7 +49,8 @@ impl Session {
         let view = self.view("").await?;
         for target in targets {
             if view.side_of_domain(&address(target)?.domain) == Side::Other {
-                let why = format!("only a global administrator can add the target {target}");
+                let why =
+                    format!("only a global administrator can add or remove the target {target}");
                 return Err(Status::permission_denied(why));
             }
         }

@@ -197,6 +197,7 @@ calls! { Provisioning:
     scoped {
         describe_account(Name) -> AccountDetails;
         import_accounts(ImportAccountsRequest) -> ImportReport;
+        change_alias(admin::ChangeAliasRequest) -> Empty;
         reset_totp(admin::ResetTotpRequest) -> Empty;
         add_app_password(admin::AddAppPasswordRequest) -> admin::AddAppPasswordResponse;
         revoke_app_password(admin::RevokeAppPasswordRequest) -> Empty;
@@ -211,6 +212,8 @@ calls! { Provisioning:
         remove_domain_alias(admin::RemoveDomainAliasRequest) -> Empty;
     }
     global {
+        get_global_scripts(Empty) -> admin::GlobalScripts;
+        set_global_script(admin::SetGlobalScriptRequest) -> Empty;
         move_account(admin::MoveAccountRequest) -> Empty;
         cancel_account_move(admin::CallOffAccountMoveRequest) -> Empty;
         list_account_moves(Empty) -> admin::ListAccountMovesResponse;

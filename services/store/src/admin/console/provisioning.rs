@@ -1,14 +1,16 @@
-//! Changes of logins, forwarding, domain aliases and the shards of accounts. As in `changes`, the scope
-//! is checked after the action is recorded.
+//! Changes of logins, forwarding, alias members, domain aliases and the shards of accounts. As in
+//! `changes`, the scope is checked after the action is recorded.
 
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::administrators_server::Administrators;
+use postino_proto::admin::v1::aliases_server::Aliases;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::forwards_server::Forwards;
 use postino_proto::admin::v1::*;
 use postino_proto::console::v1::Empty;
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
+use postino_store_request::names::alias_address;
 use postino_store_state::model::Rows;
 use postino_store_state::model::directory::{self, DomainRow};
 use tonic::Status;
@@ -57,6 +59,17 @@ impl Session {
             Forwards::set_forward(&self.context.directory, local(request.clone())).await
         };
         self.audited("Forwards/SetForward", &request, work).await?;
+        Ok(Empty {})
+    }
+
+    pub(super) async fn change_alias(&self, request: ChangeAliasRequest) -> Result<Empty, Status> {
+        let work = async {
+            self.own_domain(&alias_address(&request.address)?.domain)?;
+            self.check_targets(&request.add).await?;
+            self.check_targets(&request.remove).await?;
+            Aliases::change_alias(&self.context.directory, local(request.clone())).await
+        };
+        self.audited("Aliases/ChangeAlias", &request, work).await?;
         Ok(Empty {})
     }
 

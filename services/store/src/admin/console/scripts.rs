@@ -1,4 +1,4 @@
-//! The Sieve scripts of accounts and domains.
+//! The Sieve scripts of accounts and domains, and the global ones.
 
 use postino_proto::admin::v1::sieve_server::Sieve;
 use postino_proto::admin::v1::*;
@@ -86,5 +86,22 @@ impl Session {
             outcome(done.await?.into_inner().refusal)
         };
         self.audited("Sieve/SetDomainScript", &request, work).await
+    }
+
+    pub(super) async fn get_global_scripts(&self, _: Empty) -> Result<GlobalScripts, Status> {
+        let request = local(GetGlobalScriptsRequest {});
+        let scripts = Sieve::get_global_scripts(&self.context.filter, request).await?;
+        Ok(scripts.into_inner())
+    }
+
+    pub(super) async fn set_global_script(
+        &self,
+        request: SetGlobalScriptRequest,
+    ) -> Result<Empty, Status> {
+        let work = async {
+            let done = Sieve::set_global_script(&self.context.filter, local(request.clone()));
+            outcome(done.await?.into_inner().refusal)
+        };
+        self.audited("Sieve/SetGlobalScript", &request, work).await
     }
 }

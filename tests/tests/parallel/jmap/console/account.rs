@@ -252,3 +252,29 @@ async fn the_last_administrator_keeps_her_access() -> Result<()> {
     Imap::login(bench.postino.imap(), survivor, PASSWORD).await?;
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changing_one_member_keeps_the_hidden_ones() -> Result<()> {
+    let bench = Bench::start().await?;
+    let (alice, olga) = (&bench.alice, olga(&bench).await?);
+    let (put, patch) = ("PUT /aliases/t@other.test", "PATCH /aliases/t@other.test");
+    alice
+        .call(put, json!({"targets": ["a@remote.test"]}))
+        .await?;
+    alice.call(patch, json!({"add": [BOB]})).await?;
+    let change = json!({"add": [OLGA], "remove": ["A@remote.test"]});
+    olga.call(patch, change).await?;
+    for change in [json!({"add": [BOB]}), json!({"remove": [BOB]})] {
+        assert_eq!(olga.send(patch, &change).await?.status, 403);
+    }
+    let aliases = alice.get("/aliases").await?;
+    assert_eq!(aliases["items"][0]["targets"], json!([BOB, OLGA]));
+    // The oldest action is Alice's, which added Bob.
+    let has_all = |it: &Value| it["items"][3]["result"] == "done";
+    let log = olga.until("/audit?q=ChangeAlias", has_all).await?;
+    assert!(
+        !log["items"][3].to_string().contains("example.org"),
+        "{log}"
+    );
+    Ok(())
+}

@@ -34,8 +34,8 @@ admin revoke: DELETE /administrators/{address}
 admin list: GET /administrators
 admin token: POST /administrators/{address}/tokens
 alias add: PUT /aliases/{address}
-alias member add: PUT /aliases/{address}
-alias member remove: PUT /aliases/{address}
+alias member add: PATCH /aliases/{address}
+alias member remove: PATCH /aliases/{address}
 alias list: GET /aliases
 alias remove: DELETE /aliases/{address}
 alias import: PUT /aliases/{address}, PUT /accounts/{address}/forwarding, PUT /domains/{domain}/alias
@@ -52,12 +52,12 @@ domain dkim rotate: POST /domains/{domain}/keys
 domain dkim import: PUT /domains/{domain}/keys/{selector}
 domain dkim retire: DELETE /domains/{domain}/keys/{selector}
 domain dkim list: GET /domains/{domain}
-sieve put: PUT /accounts/{address}/scripts/{name}, PUT /domains/{domain}/scripts/{stage}
-sieve get: GET /accounts/{address}/scripts/{name}, GET /domains/{domain}/scripts
-sieve list: GET /accounts/{address}/scripts, GET /domains/{domain}/scripts
+sieve put: PUT /accounts/{address}/scripts/{name}, PUT /domains/{domain}/scripts/{stage}, PUT /scripts/{name}
+sieve get: GET /accounts/{address}/scripts/{name}, GET /domains/{domain}/scripts, GET /scripts/{name}
+sieve list: GET /accounts/{address}/scripts, GET /domains/{domain}/scripts, GET /scripts
 sieve activate: PUT /accounts/{address}/active-script
 sieve deactivate: PUT /accounts/{address}/active-script
-sieve remove: DELETE /accounts/{address}/scripts/{name}, PUT /domains/{domain}/scripts/{stage}
+sieve remove: DELETE /accounts/{address}/scripts/{name}, PUT /domains/{domain}/scripts/{stage}, DELETE /scripts/{name}
 sieve import: PUT /accounts/{address}/scripts/{name}, PUT /accounts/{address}/active-script
 sieve test: (runs scripts on the operator's machine, and changes nothing)
 ";
@@ -142,12 +142,35 @@ async fn keys_scripts_and_tokens_of_the_api_are_those_of_the_command_line() -> R
     let scripts = api.get("/domains/example.org/scripts").await?;
     assert_eq!(scripts, json!({"before": "keep;", "after": ""}));
 
+    let (global, keep) = ("/scripts/shared", json!({"source": "keep;"}));
+    let (put, delete) = (format!("PUT {global}"), format!("DELETE {global}"));
+    api.call(&put, keep.clone()).await?;
+    for (source, detail) in [("\nkep;", "line 2"), ("", "empty")] {
+        let reply = api.send(&put, &json!({"source": source})).await?;
+        assert_eq!(reply.status, 400, "{}", reply.text());
+        assert!(reply.text().contains(detail), "{}", reply.text());
+    }
+    assert_eq!(api.get(global).await?, keep);
+    let listed = json!([{"name": "shared", "size": 5}]);
+    assert_eq!(api.get("/scripts").await?["items"], listed);
+    let printed = postino
+        .done(&["sieve", "get", "--global", "shared"])
+        .await?;
+    assert_eq!(printed.trim_end(), "keep;");
+    api.call(&delete, Value::Null).await?;
+    assert_eq!(api.send(&delete, &Value::Null).await?.status, 404);
+
     let request = "POST /administrators/alice@example.org/tokens";
     let made = api.call(request, json!({"name": "second"})).await?;
     let token = made["token"].as_str().context("a token")?;
     let second = super::Api::bearer(api.server, token);
     let log = second.get("/audit?limit=200").await?.to_string();
-    for action in ["ImportKey", "GetAccountScript", "SetDomainScript"] {
+    for action in [
+        "ImportKey",
+        "GetAccountScript",
+        "SetDomainScript",
+        "SetGlobalScript",
+    ] {
         assert!(log.contains(action), "{action}");
     }
     assert!(!log.contains(token) && !log.contains("nWGxne"));

@@ -88,6 +88,9 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "DELETE /accounts/{address}/scripts/{name}",
         "DELETE /domains/{domain}/alias",
         "GET /domains/{domain}/scripts",
+        "GET /scripts",
+        "GET /scripts/{name}",
+        "DELETE /scripts/{name}",
         "GET /moves",
         "DELETE /moves/{address}",
     ];
@@ -104,11 +107,13 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
             "PUT /domains/{domain}/alias",
             json!({"target": "other.test"}),
         ),
+        ("PUT /scripts/{name}", source.clone()),
         ("PUT /domains/{domain}/scripts/{stage}", source),
         (
             "PUT /domains/{domain}/keys/{selector}",
             json!({"privateKey": "k"}),
         ),
+        ("PATCH /aliases/{address}", json!({"add": [OLGA]})),
         ("PUT /moves/{address}", json!({"to": 1})),
         ("POST /administrators/{address}/tokens", named),
     ];
