@@ -158,6 +158,8 @@ test("replies reach the team and the list, and a forward keeps an invitation", a
     { subject: "Review", files: [invitation] },
   ];
   for (const message of messages) await deliver(server, alice, { from: CARLA, text: "See attached.", ...message });
+  const form = { from: alice.address, to: team, subject: "Form", headers: ["Reply-To: visitor@remote.test"] };
+  await deliver(server, alice, { ...form, text: "See attached." });
   await logIn(page, alice);
 
   async function answer(subject: string, action: string, to = ""): Promise<Record<string, string[]>> {
@@ -177,6 +179,7 @@ test("replies reach the team and the list, and a forward keeps an invitation", a
   expect(await answer("Question", "Reply all")).toEqual({ from: [alice.address], to: ["dan@remote.test"], cc: [team] });
   await expect.poll(async () => (await emailsIn(server, bob, "inbox")).length).toBe(2);
   await expect(button(page, "Reply to list")).toHaveCount(0);
+  expect(await answer("Form", "Reply all")).toEqual({ from: [alice.address], to: ["visitor@remote.test"], cc: [team] });
   await open(page, "Digest");
   await expect(button(page, "Reply to list")).toBeVisible();
   await screenshots(page, "list");

@@ -127,7 +127,7 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
   ]);
   const own = email && request.kind !== "draft" ? await personal(all, email) : all;
   // A follow-up to a message that went out under a shared alias keeps that sender.
-  const isSent = email?.mailboxIds[findRole("sent")?.id ?? ""];
+  const isSent = Boolean(email?.mailboxIds[findRole("sent")?.id ?? ""]);
   const known = isSent ? [...own, ...all.filter(({ email: address }) => address === email?.from?.[0]?.email)] : own;
   const identity = (email && identityFor(email, known)) ?? identityOf("");
   const { format } = preferences.value;
@@ -170,8 +170,9 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
     });
   }
   const list = request.kind === "replyList" && listAddress(email);
+  const kind = request.kind === "reply" ? "reply" : "replyAll";
   return start({
-    ...(list ? { to: [list] } : replyRecipients(email, known, request.kind === "reply" ? "reply" : "replyAll")),
+    ...(list ? { to: [list] } : replyRecipients({ ...email, isSent }, known, kind)),
     bcc: content.bcc,
     subject: prefixed("Re", email.subject),
     body: firstBody(identity, format, quoted(email, format)),

@@ -4,11 +4,11 @@ import { LIST_POST, listAddress } from "./list";
 import { identityFor, prefixed, referencesOf, replyRecipients } from "./reply";
 
 const list = (names = "") => (names ? names.split(" ").map((name) => ({ name: null, email: `${name}@x.test` })) : null);
-const IDENTITIES = list("me alias") ?? [];
+const IDENTITIES = (list("me alias") ?? []).map((address) => ({ ...address, replyTo: list("office") }));
 
-type Fields = Partial<Record<"from" | "replyTo" | "to" | "cc" | "bcc", string>>;
-function email({ from, replyTo, to, cc, bcc }: Fields) {
-  return { from: list(from), replyTo: list(replyTo), to: list(to), cc: list(cc), bcc: list(bcc) };
+type Fields = Partial<Record<"from" | "replyTo" | "to" | "cc" | "bcc", string>> & { isSent?: boolean };
+function email({ from, replyTo, to, cc, bcc, isSent = false }: Fields) {
+  return { from: list(from), replyTo: list(replyTo), to: list(to), cc: list(cc), bcc: list(bcc), isSent };
 }
 
 test("a reply has the right recipients", () => {
@@ -18,6 +18,11 @@ test("a reply has the right recipients", () => {
     [{ from: "alias", to: "a b me", cc: "c", bcc: "secret" }, "a b", "c"],
     [{ from: "me", to: "me" }, "me", ""],
     [{ from: "me", replyTo: "visitor", to: "me" }, "visitor", ""],
+    [{ from: "me", replyTo: "visitor", to: "team" }, "visitor", "team"],
+    [{ from: "me", replyTo: "assistant", to: "team", isSent: true }, "team", ""],
+    [{ from: "me", replyTo: "visitor", to: "me", isSent: true }, "visitor", ""],
+    [{ from: "me", replyTo: "office", to: "a" }, "a", ""],
+    [{ from: "me", replyTo: "alias", to: "team" }, "team", ""],
     [{ from: "bob", replyTo: "me dan", to: "me" }, "dan", ""],
     [{ from: "bob", replyTo: "alias", to: "me" }, "bob", ""],
     [{ to: "me" }, "", ""],

@@ -26,13 +26,22 @@ export function identityFor<T extends Own>(email: Addressed, identities: T[]): T
 /**
  * A reply to the user's own message goes to its recipients. Blind recipients are never copied.
  * `identities` are those that reach only the user: an alias that colleagues share is a recipient like any other.
+ * `isSent` says whether the message is in Sent.
  */
-export function replyRecipients(email: Addressed, identities: Own[], kind: "reply" | "replyAll"): Recipients {
+export function replyRecipients(
+  email: Addressed & { isSent: boolean },
+  identities: (Own & Partial<Pick<Identity, "replyTo">>)[],
+  kind: "reply" | "replyAll",
+): Recipients {
   const isOther = (address: Own): boolean => !owner(identities, address);
   const [from, replyTo, addressees] = [email.from ?? [], email.replyTo ?? [], (email.to ?? []).filter(isOther)];
   const isOwn = !from.every(isOther);
-  // A web form sends from and to the user's address, with the visitor in Reply-To.
-  const choices = [isOwn ? addressees : [], replyTo.filter(isOther), from];
+  // A web form sends from the user's address, to the user or a shared alias, with the visitor in Reply-To.
+  const named = replyTo.filter(isOther);
+  // Sent mail that was moved to another folder has the Reply-To of its identity.
+  const configured = from.flatMap((address) => owner(identities, address)?.replyTo ?? []);
+  const visitors = email.isSent || !isOwn ? [] : distinct(named, configured);
+  const choices = [visitors, isOwn ? addressees : [], named, from];
   const to = distinct(choices.find((list) => list.length) ?? []);
   const others = kind === "replyAll" ? [...addressees, ...(email.cc ?? []).filter(isOther)] : [];
   return { to, cc: distinct(others, to), bcc: [] };
