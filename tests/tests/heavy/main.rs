@@ -10,4 +10,6 @@ mod large;
 mod mail_path;
 mod moves;
 mod recovery;
+mod sendmail;
+mod servers;
 mod upgrade;

@@ -1,14 +1,11 @@
 //! End-to-end tests that mostly wait. Many of them run at a time.
 
-mod archive;
 mod audit;
 mod authentication;
 mod certificates;
 mod directory;
 mod dkim;
-mod exporter;
 mod extensions;
-mod far_end;
 mod forwarding;
 mod imap;
 mod inbound;
@@ -24,11 +21,7 @@ mod releases;
 mod remote;
 mod reports;
 mod routes;
-mod sendmail;
-mod servers;
-mod setup;
 mod sieve;
 mod spam;
-mod traces;
 mod tracking;
 mod web;

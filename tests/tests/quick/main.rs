@@ -1,6 +1,11 @@
 //! The end-to-end tests of `tests/run.sh --quick`, and the checks of the source tree.
 
 mod architecture;
+mod archive;
+mod exporter;
+mod far_end;
 mod first_letter;
 mod licences;
 mod refusals;
+mod setup;
+mod traces;
