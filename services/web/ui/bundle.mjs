@@ -4,7 +4,7 @@
 // Each file also has a .gz and a .br variant.
 import { createHash } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { basename, join, relative } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
@@ -12,11 +12,11 @@ const out = process.argv[2];
 if (!out) throw new Error("usage: node bundle.mjs DIRECTORY");
 const TITLES = { mail: "Postino", admin: "Postino console" };
 const ICON = "src/shared/icon.svg";
+const mainOf = (name) => `src/${name}/main.tsx`;
 
 await rm(join(out, "assets"), { recursive: true, force: true });
 await mkdir(out, { recursive: true });
-const { metafile } = await build({
-  entryPoints: { mail: "src/mail/main.tsx", admin: "src/admin/main.tsx", icon: ICON },
+const options = {
   outdir: join(out, "assets"),
   entryNames: "[name]-[hash]",
   chunkNames: "chunk-[hash]",
@@ -30,9 +30,33 @@ const { metafile } = await build({
   banner: { js: "/*! Licences: /assets/licences.txt */" },
   metafile: true,
   logLevel: "warning",
+};
+
+/**
+ * esbuild makes a chunk for each set of lazy modules that share code, and the first load needs most of them.
+ * If every lazy module imports `main`, the first load is one chunk.
+ */
+const oneFirstChunk = (main) => ({
+  name: "one-first-chunk",
+  setup(bundler) {
+    bundler.onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) =>
+      kind === "dynamic-import" ? { namespace: "lazy", path: relative(".", join(resolveDir, path)) } : undefined,
+    );
+    bundler.onLoad({ filter: /./, namespace: "lazy" }, ({ path }) => ({
+      contents: `import "./${main}"; export * from ${JSON.stringify(`./${path}`)};`,
+      resolveDir: ".",
+    }));
+  },
 });
 
-const outputs = Object.entries(metafile.outputs);
+// Separate builds, so that the applications share no chunk.
+const metafiles = [];
+for (const name of Object.keys(TITLES)) {
+  const entryPoints = { [name]: mainOf(name), icon: ICON };
+  metafiles.push((await build({ ...options, entryPoints, plugins: [oneFirstChunk(mainOf(name))] })).metafile);
+}
+
+const outputs = metafiles.flatMap((metafile) => Object.entries(metafile.outputs));
 const url = (path) => `/assets/${basename(path)}`;
 const [icon] = outputs.find(([path]) => path.endsWith(".svg"));
 
@@ -62,9 +86,15 @@ await build({
   logLevel: "warning",
 });
 
+// Web mail's first requests run while its script loads.
+const preloads = ["/jmap/start", "/api/session"].map(
+  (path) => `<link rel="preload" as="fetch" href="${path}" crossorigin>`,
+);
+
 for (const [name, title] of Object.entries(TITLES)) {
-  const [script, entry] = outputs.find(([, output]) => output.entryPoint === `src/${name}/main.tsx`);
-  const chunks = entry.imports.filter(({ kind }) => kind === "import-statement");
+  const [, entry] = outputs.find(([, output]) => output.entryPoint === mainOf(name));
+  // Web mail's entry point only imports this chunk.
+  const [script] = outputs.find(([path, { inputs }]) => path.endsWith(".js") && inputs[mainOf(name)]?.bytesInOutput);
   const page = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -74,7 +104,7 @@ for (const [name, title] of Object.entries(TITLES)) {
 <link rel="icon" href="${url(icon)}">
 ${name === "mail" ? installable : ""}
 <link rel="stylesheet" href="${url(entry.cssBundle)}">
-${chunks.map(({ path }) => `<link rel="modulepreload" href="${url(path)}">`).join("\n")}
+${name === "mail" ? preloads.join("\n") : ""}
 <script type="module" src="${url(script)}"></script>
 <div id="app"></div>
 <noscript>Postino needs JavaScript.</noscript>
@@ -84,7 +114,9 @@ ${chunks.map(({ path }) => `<link rel="modulepreload" href="${url(path)}">`).joi
 }
 
 const packages = new Set(
-  Object.keys(metafile.inputs).flatMap((path) => path.match(/^.*node_modules\/(?:@[^/]+\/)?[^/]+/) ?? []),
+  metafiles
+    .flatMap(({ inputs }) => Object.keys(inputs))
+    .flatMap((path) => path.match(/^.*node_modules\/(?:@[^/]+\/)?[^/]+/) ?? []),
 );
 let licences = "";
 for (const directory of [...packages].sort()) {

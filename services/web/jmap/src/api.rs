@@ -20,8 +20,8 @@ use crate::{methods, session};
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Responses {
-    method_responses: Vec<Invocation>,
+pub(crate) struct Responses {
+    pub(crate) method_responses: Vec<Invocation>,
     #[serde(skip_serializing_if = "Option::is_none")]
     created_ids: Option<CreatedIds>,
     session_state: String,
@@ -63,7 +63,7 @@ pub(crate) async fn serve(
     running.await.map_err(Problem::unavailable)
 }
 
-async fn run(mut call: Call, request: Request) -> Responses {
+pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
     let wants_ids = request.created_ids.is_some();
     call.using = request.using;
     call.created = request.created_ids.unwrap_or_default();

@@ -25,6 +25,7 @@ mod server;
 mod session;
 mod shared_addresses;
 mod sieve;
+mod start;
 mod submission;
 mod thread;
 mod vacation;

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use crate::addresses::AddressBooks;
 use crate::concurrency::Concurrency;
 use crate::index::Indexes;
-use crate::{Outside, api, blob, email, push, session};
+use crate::{Outside, api, blob, email, push, session, start};
 
 /// Takes the messages that users have put into Junk or taken out of it, as IMAP copies.
 pub type Copies = mpsc::Sender<(CopyMessagesRequest, CopyMessagesResponse)>;
@@ -94,6 +94,7 @@ pub fn router_with(surroundings: Surroundings, outside: Option<Outside>) -> Rout
     Router::new()
         .route("/.well-known/jmap", get(session::serve))
         .route("/jmap/session", get(session::serve))
+        .route("/jmap/start", get(start::serve))
         .route("/jmap/api", post(api::serve))
         .route("/jmap/upload/{account}", post(blob::upload::serve))
         .route(

@@ -14,24 +14,28 @@ pub(crate) async fn serve(
     origin: Origin,
     caller: Caller,
 ) -> Json<Value> {
+    Json(describe(&server, &origin, &caller).await)
+}
+
+pub(crate) async fn describe(server: &Server, origin: &Origin, caller: &Caller) -> Value {
     let account = id::ACCOUNT.format(caller.account().account);
     let address = caller.address().to_string();
     let primary = capability::ALL.map(|name| (name.to_owned(), json!(account)));
     let primary: Object = primary.into_iter().collect();
-    let mut capabilities = capabilities(&server);
+    let mut capabilities = capabilities(server);
     if let Some(outside) = &server.outside
         && let Some(vapid) = outside.pusher.vapid().await
     {
         capabilities[capability::VAPID] = json!({"applicationServerKey": vapid.public_key()});
     }
-    Json(json!({
+    json!({
         "capabilities": capabilities,
         "accounts": {
             account: {
                 "name": address,
                 "isPersonal": true,
                 "isReadOnly": false,
-                "accountCapabilities": account_capabilities(&server),
+                "accountCapabilities": account_capabilities(server),
             },
         },
         "primaryAccounts": primary,
@@ -40,8 +44,8 @@ pub(crate) async fn serve(
         "downloadUrl": format!("{origin}/jmap/download/{{accountId}}/{{blobId}}/{{name}}?type={{type}}"),
         "uploadUrl": format!("{origin}/jmap/upload/{{accountId}}"),
         "eventSourceUrl": format!("{origin}/jmap/events?types={{types}}&closeafter={{closeafter}}&ping={{ping}}"),
-        "state": state(&server, &caller),
-    }))
+        "state": state(server, caller),
+    })
 }
 
 /// Changes with everything that the Session object depends on, except the origin and the VAPID key,

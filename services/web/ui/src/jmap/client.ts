@@ -26,11 +26,39 @@ interface SessionObject {
   primaryAccounts: { [MAIL]: string };
 }
 
-let current: Session | undefined;
+type Invocation = [name: string, arguments: unknown, id: string];
 
-/** Fetches the session. It must have succeeded before anything else here is used. */
-export async function connect(): Promise<Session> {
-  const found = await request<SessionObject>("GET", "/jmap/session");
+interface Exchange {
+  methodCalls: unknown[];
+  methodResponses: Invocation[];
+}
+
+let current: Session | undefined;
+/** Responses that came with the session. */
+let prefetched: Exchange[] = [];
+
+/** Equal values give equal text. */
+const canonical = (value: unknown): string =>
+  JSON.stringify(value, (_, member) =>
+    member?.constructor === Object ? Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1)) : member,
+  );
+
+/** The page preloads this. A process of the previous release does not have the route. */
+async function fetchStart(): Promise<{ session: SessionObject; exchanges: Exchange[] }> {
+  try {
+    return await request("GET", "/jmap/start");
+  } catch (error) {
+    if (error instanceof HttpError && error.status === 401) throw error;
+    return { session: await request("GET", "/jmap/session"), exchanges: [] };
+  }
+}
+
+/**
+ * Fetches the session, which everything else here needs, and then runs `load`. The responses for the inbox come
+ * with the session, so the calls of `load` need no further request.
+ */
+export async function connect(load: () => Promise<void>): Promise<void> {
+  const { session: found, exchanges } = await fetchStart();
   const accountId = found.primaryAccounts[MAIL];
   current = {
     ...found.capabilities[CORE],
@@ -40,7 +68,12 @@ export async function connect(): Promise<Session> {
     applicationServerKey: found.capabilities[VAPID]?.applicationServerKey,
     maxSizeAttachments: found.accounts[accountId]?.accountCapabilities[MAIL].maxSizeAttachmentsPerEmail ?? 0,
   };
-  return current;
+  prefetched = exchanges;
+  try {
+    await load();
+  } finally {
+    prefetched = [];
+  }
 }
 
 export function session(): Session {
@@ -68,11 +101,12 @@ export function ref(index: number, name: string, path: string): object {
 }
 
 /** Throws the first error, also that of an implicit call. */
-async function responsesTo(calls: Call[]): Promise<[string, unknown, string][]> {
+async function responsesTo(calls: Call[]): Promise<Invocation[]> {
   const { accountId, using } = session();
   const methodCalls = calls.map(([method, given], index) => [method, { accountId, ...given }, String(index)]);
-  type Responses = { methodResponses: [string, unknown, string][] };
-  const { methodResponses } = await request<Responses>("POST", "/jmap/api", { using, methodCalls });
+  const known = prefetched.find((exchange) => canonical(exchange.methodCalls) === canonical(methodCalls));
+  const { methodResponses } =
+    known ?? (await request<Pick<Exchange, "methodResponses">>("POST", "/jmap/api", { using, methodCalls }));
   const failure = methodResponses.find(([name]) => name === "error")?.[1] as Failure | undefined;
   // Another tab has logged in to another account.
   if (failure?.type === "accountNotFound") isExpired.value = true;

@@ -6,24 +6,25 @@ import { useLoad } from "../shared/hooks";
 import { Await } from "../shared/Status";
 import { followSnoozes } from "../snooze/state";
 import { loadMailboxes } from "./mailboxes";
+import { expectPaint, painted } from "./paint";
 import { Shell } from "./Shell";
 import { startFeeds, startSync } from "./sync";
 
-const AFTER_PAINT_MS = 100;
-
 async function prepare(): Promise<true> {
-  await connect();
-  await loadMailboxes();
-  await startFeeds();
-  // These cause several requests, which would delay the first paint.
-  setTimeout(() => {
-    startSync();
-    followSnoozes();
-    void resumeNotifications();
-    loadPreferences().catch(() => undefined);
-  }, AFTER_PAINT_MS);
+  await connect(async () => {
+    await loadMailboxes();
+    await startFeeds();
+  });
+  expectPaint();
   return true;
 }
+
+void painted.then(() => {
+  startSync();
+  followSnoozes();
+  void resumeNotifications();
+  loadPreferences().catch(() => undefined);
+});
 
 // With a valid cookie, the list is requested while the login is checked.
 const early = prepare().catch(() => false);

@@ -6,6 +6,7 @@ import type { GetResponse } from "../jmap/types";
 import { count, size } from "../shared/format";
 import { useLoad } from "../shared/hooks";
 import { t } from "./messages";
+import { painted } from "./paint";
 
 interface Limit {
   resourceType: "octets" | "count";
@@ -17,7 +18,7 @@ const share = ({ used, hardLimit }: Limit): number => used / hardLimit;
 
 /** Shows the limit that is nearest. */
 export function Quota(): JSX.Element | null {
-  const { data, reload } = useLoad(() => call<GetResponse<Limit>>("Quota/get"));
+  const { data, reload } = useLoad(() => painted.then(() => call<GetResponse<Limit>>("Quota/get")));
   useEffect(() => onChange("Quota", reload), []);
   const [limit] = data?.list.toSorted((a, b) => share(b) - share(a)) ?? [];
   if (!limit) return null;

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ListRow } from "./ListRow";
 import type { Listing, Slice } from "./listing";
+import { isPainted } from "./paint";
 import { cursorRequests, moveCursor } from "./shortcuts";
 import { isSplit, openThreadId } from "./view";
 
@@ -16,6 +17,8 @@ export function Rows({ list, slice }: { list: Listing; slice: Slice }): JSX.Elem
   const [height] = useState(() => ROW_HEIGHT * Number.parseFloat(getComputedStyle(document.documentElement).fontSize));
   const [first, setFirst] = useState(0);
   const [visible, setVisible] = useState(() => Math.ceil(innerHeight / height));
+  // The first paint has only the visible rows.
+  const overscan = isPainted.value ? OVERSCAN : 0;
   const [cursor, openId] = [list.cursor.value, openThreadId.value];
 
   useEffect(() => {
@@ -72,8 +75,8 @@ export function Rows({ list, slice }: { list: Listing; slice: Slice }): JSX.Elem
 
   // The row after the last one stands for further results.
   const length = slice.total + Number(slice.hasMore);
-  const start = Math.max(0, Math.min(first, length - visible) - OVERSCAN);
-  const indexes = Array.from({ length: Math.min(length - start, visible + 2 * OVERSCAN) }, (_, at) => start + at);
+  const start = Math.max(0, Math.min(first, length - visible) - overscan);
+  const indexes = Array.from({ length: Math.min(length - start, visible + 2 * overscan) }, (_, at) => start + at);
   const tabStop = indexes.includes(cursor) ? cursor : first;
   return (
     <div ref={scroller} class="rows" onScroll={(event) => setFirst(Math.floor(event.currentTarget.scrollTop / height))}>

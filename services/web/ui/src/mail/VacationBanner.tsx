@@ -5,6 +5,7 @@ import { onChange } from "../jmap/push";
 import { useLoad } from "../shared/hooks";
 import { href } from "../shared/router";
 import { t } from "./messages";
+import { painted } from "./paint";
 import { isSettings, isVisible } from "./view";
 
 interface Period {
@@ -14,6 +15,7 @@ interface Period {
 }
 
 async function isReplying(): Promise<boolean> {
+  await painted;
   const properties = ["isEnabled", "fromDate", "toDate"];
   const { list } = await call<{ list: [Period] }>("VacationResponse/get", { properties });
   const [{ isEnabled, fromDate, toDate }] = list;

@@ -1,5 +1,6 @@
 import type { LucideIcon } from "lucide-preact";
 import type { ComponentChildren, JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import { Button } from "./Button";
 import type { Loaded } from "./hooks";
 import { common } from "./messages";
@@ -32,10 +33,18 @@ export function Empty({ icon: Icon, children }: { icon?: LucideIcon; children: C
   );
 }
 
+/** A shorter wait shows nothing: even an invisible animation takes processor time from the load. */
+const NOTICEABLE_MS = 300;
+
 export function Spinner(): JSX.Element {
+  const [isShown, setShown] = useState(false);
+  useEffect(() => {
+    const timer = setTimeout(() => setShown(true), NOTICEABLE_MS);
+    return () => clearTimeout(timer);
+  }, []);
   return (
     <div class="empty" role="status">
-      <div class="spinner" />
+      <div class={isShown ? "spinner is-shown" : "spinner"} />
       <span class="visually-hidden">{common.loading}</span>
     </div>
   );
