@@ -56,6 +56,18 @@ test("an account's page shows and changes its logins and forwarding", async ({ p
   await inspect(page, "aliases");
 });
 
+test("a domain administrator's edit keeps the members in other domains", async ({ page, server, alice, bob }) => {
+  await server.command(["domain", "add", "branch.test"]);
+  await server.command(["alias", "add", "all@branch.test", "old@remote.test", "kept@remote.test", bob.address]);
+  await server.command(["admin", "grant", alice.address, "--domain", "branch.test"]);
+  await logIn(page, alice, "/admin#/aliases");
+  await act(page, "all@branch.test", "Edit");
+  await inspect(page, "alias-members");
+  await fill(page, { Targets: "Kept@remote.test, new@remote.test" }, "Save");
+  await expect(row(page, "all@branch.test")).toContainText(/^all@branch.testkept@remote.test\s*new@remote.test/);
+  expect(await server.command(["alias", "list"])).toContain(bob.address);
+});
+
 test("a domain becomes an alias, and stops being one", async ({ page, server, alice }) => {
   await server.command(["domain", "add", "mirror.test"]);
   await openConsole(page, server, alice, "#/domains");

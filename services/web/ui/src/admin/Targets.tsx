@@ -24,8 +24,17 @@ export function Targets({ targets, hiddenTargets, deadTargets }: Props): JSX.Ele
   );
 }
 
-/** The field `targets` of a dialog. With `ifEmpty`, a hint, it may be left empty. */
-export function TargetsInput({ current, ifEmpty }: { current?: Props; ifEmpty?: string }): JSX.Element {
+interface InputProps {
+  current?: Props;
+  /** A hint. With it, the field may be left empty. */
+  ifEmpty?: string;
+  /** Whether saving keeps the hidden targets. */
+  keepsHidden?: boolean;
+}
+
+/** The field `targets` of a dialog. */
+export function TargetsInput({ current, ifEmpty, keepsHidden }: InputProps): JSX.Element {
+  const hidden = current?.hiddenTargets ?? 0;
   return (
     <>
       <Input
@@ -33,11 +42,11 @@ export function TargetsInput({ current, ifEmpty }: { current?: Props; ifEmpty?: 
         name="targets"
         hint={`${text.targetsHint} ${ifEmpty ?? ""}`.trim()}
         value={current?.targets.join(", ")}
-        isOptional={ifEmpty !== undefined}
+        isOptional={ifEmpty !== undefined || (keepsHidden && hidden > 0)}
       />
-      {current && current.hiddenTargets > 0 && (
-        <Notice tone="warning">
-          {text.hiddenTargets(current.hiddenTargets)} {text.dropped}
+      {hidden > 0 && (
+        <Notice tone={keepsHidden ? "info" : "warning"}>
+          {text.hiddenTargets(hidden)} {!keepsHidden && text.dropped}
         </Notice>
       )}
     </>

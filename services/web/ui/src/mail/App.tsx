@@ -15,7 +15,6 @@ async function prepare(): Promise<true> {
     await loadMailboxes();
     await startFeeds();
   });
-  expectPaint();
   return true;
 }
 
@@ -28,7 +27,13 @@ void painted.then(() => {
 
 // With a valid cookie, the list is requested while the login is checked.
 const early = prepare().catch(() => false);
-const boot = async (): Promise<boolean> => (await early) || prepare();
+
+/** Runs once the user is known, which the work after the paint needs too. */
+async function boot(): Promise<true> {
+  if (!(await early)) await prepare();
+  expectPaint();
+  return true;
+}
 
 export function App(): JSX.Element {
   return <Await value={useLoad(boot)}>{() => <Shell />}</Await>;

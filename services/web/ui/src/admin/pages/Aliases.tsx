@@ -47,20 +47,26 @@ async function refuseExisting(address: string): Promise<void> {
   } while (after);
 }
 
+const without = (all: string[], others: string[]): string[] =>
+  all.filter((one) => !others.some((other) => other.toLowerCase() === one.toLowerCase()));
+
 function edit(alias: Alias | undefined, onDone: () => void): void {
   ask({
     title: alias?.address ?? own.add,
     body: (
       <>
         {!alias && <Input label={text.address} name="address" hint={own.addressHint} />}
-        <TargetsInput current={alias} />
+        <TargetsInput current={alias} keepsHidden />
       </>
     ),
     submit: alias ? common.save : text.add,
     onSubmit: async (value) => {
       const address = alias?.address ?? value("address").trim();
       if (!alias) await refuseExisting(address);
-      await request("PUT", url(["aliases", address]), { targets: items(value("targets")) });
+      const [path, targets] = [url(["aliases", address]), items(value("targets"))];
+      // PUT would drop the targets that this administrator cannot see.
+      if (alias?.hiddenTargets) await request("PATCH", path, { add: targets, remove: without(alias.targets, targets) });
+      else await request("PUT", path, { targets });
       onDone();
     },
   });
