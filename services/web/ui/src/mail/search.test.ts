@@ -36,6 +36,8 @@ test("terms become conditions", () => {
     ["newer_than:2d older_than:3h", and({ after: "2026-03-08T12:00:00Z" }, { before: "2026-03-10T09:00:00Z" })],
     ["newer_than:9999y", { after: "1970-01-01T00:00:00Z" }],
     ["subject:(two words) c", and(and({ subject: "two" }, { subject: "words" }), { text: "c" })],
+    ["(a OR (b c))", or({ text: "a" }, and({ text: "b" }, { text: "c" }))],
+    ["-(from:(a OR b) c) d", and(not(and(or({ from: "a" }, { from: "b" }), { text: "c" })), { text: "d" })],
     ["-from:(a OR b)", not(or({ from: "a" }, { from: "b" }))],
     ['"filename:a" 10:30 f(x)', and({ text: "filename:a" }, { text: "10:30" }, { text: "f(x)" })],
     ["before:2026-3-1", { before: new Date(2026, 2, 1).toISOString().replace(".000", "") }],

@@ -27,8 +27,13 @@ interface Terms {
   namesFolder: boolean;
 }
 
+/** The text between parentheses, which may contain this many further levels. */
+const enclosed = (levels: number): string => (levels ? `(?:[^()]|\\(${enclosed(levels - 1)}\\))*` : "[^()]*");
 // The scheme of a URL is not an operator.
-const TERM = /(-?)(?:([a-z]\w*):(?=\S)(?!\/\/))?(?:["“”]([^"“”]*)["“”]?|\(([^()]*)\)(?!\S)|(\S+))/gi;
+const TERM = new RegExp(
+  String.raw`(-?)(?:([a-z]\w*):(?=\S)(?!//))?(?:["“”]([^"“”]*)["“”]?|\((${enclosed(3)})\)(?!\S)|(\S+))`,
+  "gi",
+);
 const HOURS: Record<string, number> = { h: 1, d: 24, w: 7 * 24, m: 30 * 24, y: 365 * 24 };
 const STATES = new Map<string, Filter>([
   ["unread", { notKeyword: "$seen" }],
