@@ -34,7 +34,7 @@ const options = {
 
 /**
  * esbuild makes a chunk for each set of lazy modules that share code, and the first load needs most of them.
- * If every lazy module imports `main`, the first load is one chunk.
+ * If every lazy module imports `main`, the first load is one chunk. Lazy modules must use named exports.
  */
 const oneFirstChunk = (main) => ({
   name: "one-first-chunk",

@@ -14,5 +14,5 @@ async function load() {
 export function LazySettings(): JSX.Element {
   // A browser does not repeat a failed import, and an upgrade renames the file: only a reload helps.
   const loaded = { ...useLoad(load), reload: () => location.reload() };
-  return <Await value={loaded}>{({ default: Settings }) => <Settings />}</Await>;
+  return <Await value={loaded}>{({ Settings }) => <Settings />}</Await>;
 }

@@ -23,7 +23,7 @@ const PAGES = [
 ] as const;
 
 /** The pages at #/settings/PAGE. */
-export default function Settings(): JSX.Element {
+export function Settings(): JSX.Element {
   const page = PAGES.find(({ name }) => name === route.value.path[1]) ?? PAGES[0];
   return (
     <div class="settings">
