@@ -148,6 +148,8 @@ test("new mail appears after a restart and after the session has ended", async (
   await context.clearCookies();
   await send("Third");
   const login = page.getByRole("dialog", { name: "Log in" });
+  await expect(login).toBeVisible();
+  for (const _ of [1, 2, 3]) await page.keyboard.press("Escape");
   await login.getByLabel("Password").fill(alice.password);
   await screenshots(page, "expired");
   await button(login, "Log in").click();

@@ -31,6 +31,8 @@ export function Dialog({ title, onClose, isWide, children }: Props): JSX.Element
         event.preventDefault();
         onClose?.();
       }}
+      // Chromium closes the dialog on a second Escape, whatever onCancel does.
+      onClose={({ currentTarget }) => !onClose && currentTarget.isConnected && currentTarget.showModal()}
     >
       <div class="row dialog-head">
         <h2 id={id}>{title}</h2>
