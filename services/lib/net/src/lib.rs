@@ -45,7 +45,7 @@ pub use limits::{ConnectionLimits, Permit, Refusal, customer, is_within};
 pub use listener_metrics::{ListenerMetrics, ListenersMetrics};
 pub use listeners::{BindError, Listeners};
 pub use memory::{LetterMemory, LetterShare};
-pub use rates::{NetworkRate, Rate};
+pub use rates::{NetworkLimit, NetworkRate, Rate};
 pub use shutdown::Shutdown;
 pub use tls::{TlsAcceptor, TlsError};
 pub use wire::Wire;

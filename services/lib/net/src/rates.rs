@@ -1,8 +1,10 @@
 //! How much may come per minute. Each process counts for itself.
 
+use std::fmt::Debug;
 use std::hash::Hash;
 use std::net::IpAddr;
 use std::num::NonZeroU32;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -47,11 +49,18 @@ impl<K: Clone + Eq + Hash> Rate<K> {
     }
 }
 
+/// A further limit on each [`customer`], such as one that several processes share.
+pub trait NetworkLimit: Debug + Send + Sync + RefUnwindSafe {
+    /// Counts one more from this network. False if it is over the limit.
+    fn takes(&self, network: IpAddr) -> bool;
+}
+
 /// So many per minute of each [`customer`], but for some networks; clones share the counts.
 #[derive(Debug, Clone)]
 pub struct NetworkRate {
     rate: Arc<Rate<IpAddr>>,
     exempt: Arc<[IpNet]>,
+    further: Option<Arc<dyn NetworkLimit>>,
 }
 
 impl NetworkRate {
@@ -60,12 +69,22 @@ impl NetworkRate {
         Self {
             rate: Arc::new(Rate::per_minute(limit)),
             exempt: exempt.into(),
+            further: None,
         }
+    }
+
+    /// Also applies `limit` to what this rate lets through, except from the exempt networks.
+    #[must_use]
+    pub fn and(mut self, limit: Arc<dyn NetworkLimit>) -> Self {
+        self.further = Some(limit);
+        self
     }
 
     /// Counts one more from this client. False if it is one too many.
     pub fn takes(&self, client: IpAddr) -> bool {
-        is_within(&self.exempt, client) || self.rate.takes(&customer(client))
+        let network = customer(client);
+        is_within(&self.exempt, client)
+            || (self.rate.takes(&network) && self.further.iter().all(|it| it.takes(network)))
     }
 }
 

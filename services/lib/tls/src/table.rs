@@ -100,6 +100,21 @@ const TABLE: &[Row] = &[
         &[QUEUE, STORE],
     ),
     (
+        "postino.store.v1.ShardEvents",
+        &["AppendShardEvents"],
+        &[INGRESS, QUEUE],
+    ),
+    (
+        "postino.store.v1.ShardEvents",
+        &["GetLastCursor", "ReadShardEvents", "ReadTimelines"],
+        &[STORE],
+    ),
+    (
+        "postino.console.v1.ShardHistory",
+        &["FindEvents", "BrowseEvents", "CountEvents"],
+        &[STORE],
+    ),
+    (
         "postino.admin.v1.Tracking",
         &["SearchHistory"],
         &[ADMIN, STORE],
@@ -328,6 +343,11 @@ const TABLE: &[Row] = &[
     // Spam checks.
     ("postino.store.v1.SearchIndex", &["FindText"], &[ACCESS]),
     ("postino.store.v1.Greylist", &["RecordAttempt"], &[INGRESS]),
+    (
+        "postino.store.v1.ClientRates",
+        &["ExchangeRates"],
+        &[INGRESS],
+    ),
     (
         "postino.routing.v1.Reputation",
         &["LookUpClient"],

@@ -83,6 +83,10 @@ const LAST_LOGINS: u32 = 9;
 const FORWARDS: u32 = 8;
 /// The level that brings the tracking history.
 const TRACKING: u32 = 8;
+/// The level at which every shard has a part of the tracking history.
+pub const SPREAD_TRACKING: u32 = 9;
+/// The level at which the audit records of bulk operations have their own limit.
+pub const BULK_AUDIT: u32 = 9;
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
 /// The level at which a delivery can name another mailbox than INBOX, and add header fields.
@@ -224,7 +228,9 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::WriteDocuments(write) if write.writes.iter().any(is_quota_warning) => QUOTA_WARNINGS,
         Kind::SetForward(_) | Kind::SetDomainAlias(_) => FORWARDS,
         Kind::SetWebLogins(_) | Kind::SetGrant(_) => WEB_LOGINS,
+        Kind::RecordAct(record) if record.bulk => BULK_AUDIT,
         Kind::RecordAct(_) => AUDIT,
+        Kind::AppendEvents(append) if append.floor > 0 => SPREAD_TRACKING,
         Kind::AppendEvents(_) => TRACKING,
         Kind::RemoveLetters(_) => REMOVED_LETTERS,
         Kind::Accept(accept) if accept.release_ms > 0 => SCHEDULES,

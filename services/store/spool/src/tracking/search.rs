@@ -57,6 +57,7 @@ pub fn run(
     Ok(SearchHistoryResponse {
         more: timelines.len() < found,
         timelines,
+        unavailable_shards: Vec::new(),
     })
 }
 

@@ -230,6 +230,7 @@ async fn record(context: &AuditLog, act: u64, event: Event) -> Result<bool, Stat
         event: event.encode_to_vec().into(),
         keep_records: limits.records,
         keep_ms: limits.lifetime.as_millis(),
+        bulk: false,
     };
     let control = ShardId::CONTROL;
     let recorded = context

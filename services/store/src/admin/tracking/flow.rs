@@ -58,7 +58,11 @@ impl Flows {
         all.retain(|counts| !is_ours(counts));
         all.push_front(counts);
         all.truncate(VIEWS);
-        Ok(Flow { buckets, counting })
+        Ok(Flow {
+            buckets,
+            counting,
+            unavailable_shards: Vec::new(),
+        })
     }
 }
 

@@ -4,6 +4,7 @@ use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{Done, RecordActCommand};
 use postino_store_db::Family;
 
+use super::bulk_audit::{self, Counts};
 use super::commit::{Commit, Outcome};
 use crate::levels::FIRST_AUDIT;
 use crate::model::{Flow, Rows, directory, fixed};
@@ -35,21 +36,49 @@ pub(super) fn record(commit: &mut Commit<'_>, command: &RecordActCommand) -> Out
     // What was deleted before the first one would be read again each time.
     let first_ms = control.first_audit_ms.min(now);
     let log = log.from(directory::audit(space, first_ms, 0));
+    let stored = Counts::load(commit)?;
+    let mut counts = match stored {
+        Some(counts) => counts,
+        // Without bulk records the numbers have no gaps.
+        None => {
+            let first = commit.rows.head(Family::Directory, &log)?;
+            let first = first.map(|(key, _)| directory::parse_audit(&key));
+            let first = first.transpose()?.map_or(last, |(_, number)| number);
+            Counts::of_regular(last.saturating_sub(first))
+        }
+    };
+    if command.bulk {
+        bulk_audit::mark(commit, now, last);
+        counts.bulk += 1;
+        let surplus = counts.bulk.saturating_sub(command.keep_records.max(1));
+        let surplus = usize::try_from(surplus).map_or(AT_ONCE, |it| it.min(AT_ONCE));
+        counts.evict(commit, surplus)?;
+    } else {
+        counts.regular += 1;
+    }
     let (mut old, mut first_ms) = (Vec::new(), now);
     commit.rows.visit(Family::Directory, &log, &mut |key, _| {
         let (at_ms, number) = directory::parse_audit(key)?;
         let is_late = now.saturating_sub(at_ms) > command.keep_ms;
-        let is_surplus = last.saturating_sub(number) >= command.keep_records;
+        let is_surplus = counts.regular > command.keep_records;
         // The new one stays, whatever the limits say.
         if number == last || old.len() == AT_ONCE || !(is_late || is_surplus) {
             first_ms = at_ms;
             return Ok(Flow::Break(()));
         }
-        old.push(key.to_vec());
+        let is_bulk = counts.bulk > 0 && bulk_audit::is_bulk(commit, number)?;
+        counts.regular = counts.regular.saturating_sub(u64::from(!is_bulk));
+        old.push((key.to_vec(), is_bulk.then_some(number)));
         Ok(Flow::Continue(()))
     })?;
-    for key in old {
+    for (key, bulk) in old {
         commit.rows.delete_raw(Family::Directory, key);
+        if let Some(number) = bulk {
+            counts.unmark(commit, number);
+        }
+    }
+    if command.bulk || stored.is_some() {
+        counts.save(commit);
     }
     if commit.shard.level() >= FIRST_AUDIT {
         control.first_audit_ms = first_ms;
@@ -69,6 +98,9 @@ fn bring_back(commit: &mut Commit<'_>, now: u64) -> Outcome<()> {
         commit.rows.delete_raw(Family::Directory, key);
         let key = directory::audit(space, now, number);
         commit.rows.put(Family::Directory, key, row);
+        if bulk_audit::is_bulk(commit, number)? {
+            bulk_audit::mark(commit, now, number);
+        }
     }
     Ok(())
 }

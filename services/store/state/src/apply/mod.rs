@@ -12,6 +12,7 @@ mod append_all;
 mod audit;
 mod blobs;
 mod body;
+mod bulk_audit;
 mod catalog;
 mod commit;
 mod control;

@@ -31,6 +31,7 @@ pub(super) fn append(commit: &mut Commit<'_>, command: AppendEventsCommand) -> O
     if is_repeated(&mut head, &command) {
         return Ok(Answer::Done(Done {}));
     }
+    head.cursor = head.cursor.max(command.floor);
     let ms = command.keep_ms;
     let mail = (command.mail, &mut head.mail, command.keep_mail_bytes);
     let bytes = command.keep_refusal_bytes;

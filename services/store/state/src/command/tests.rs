@@ -701,8 +701,23 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 event: bytes("E"),
                 keep_records: 2,
                 keep_ms: 3,
+                bulk: false,
             }),
             "01c204070a014510021803",
+        ),
+        (
+            Kind::RecordAct(proto::RecordActCommand {
+                bulk: true,
+                ..Default::default()
+            }),
+            "01c20403900d01",
+        ),
+        (
+            Kind::AppendEvents(proto::AppendEventsCommand {
+                floor: 5,
+                ..Default::default()
+            }),
+            "01e20803900d05",
         ),
         (
             Kind::AppendEvents(proto::AppendEventsCommand {
@@ -719,6 +734,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 keep_ms: 5,
                 keep_mail_bytes: 6,
                 keep_refusal_bytes: 7,
+                floor: 0,
             }),
             "01e2082109010000000000000010021a0c0a016510011a0174200428032200280530063807",
         ),

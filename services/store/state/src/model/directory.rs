@@ -16,6 +16,7 @@
 //! | Directory 20 to 22                  | see `tracking`                                 |
 //! | Directory 200                       | see `grants`                                   |
 //! | Directory 202, 203                  | see `aliases`                                  |
+//! | Directory 210, 211                  | see `apply::bulk_audit`                        |
 //!
 //! Domains and local parts are folded; an empty local part is the domain's catch-all. One row per
 //! address, so that no address is both account and alias.

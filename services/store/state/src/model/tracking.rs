@@ -1,4 +1,4 @@
-//! The tracking history, in the control group.
+//! The tracking history. Each shard has its own part, with its own numbers as cursors.
 //!
 //! | key                                | value                                             |
 //! |------------------------------------|---------------------------------------------------|

@@ -1,5 +1,5 @@
 use super::*;
-use crate::levels::{AUDIT, FIRST_AUDIT};
+use crate::levels::{AUDIT, BULK_AUDIT, FIRST_AUDIT};
 use crate::model::directory as rows;
 
 fn record(event: &'static str, keep_records: u64, keep_ms: u64) -> Kind {
@@ -7,6 +7,7 @@ fn record(event: &'static str, keep_records: u64, keep_ms: u64) -> Kind {
         event: Bytes::from_static(event.as_bytes()),
         keep_records,
         keep_ms,
+        bulk: false,
     })
 }
 
@@ -61,6 +62,42 @@ fn the_oldest_go(mut bench: Bench) {
     // Whatever the limits say, the new one stays.
     bench.done(record("g", 0, 0));
     assert_eq!(kept(&bench), "g");
+}
+
+/// Upper case is bulk.
+#[test]
+fn bulk_records_displace_only_each_other() {
+    let mut bench = groups().last().unwrap();
+    let command = |event: char| {
+        Kind::RecordAct(RecordActCommand {
+            event: event.to_string().into(),
+            keep_records: 3,
+            keep_ms: 1000,
+            bulk: event.is_uppercase(),
+        })
+    };
+    assert_eq!(bench.refused(command('A')), RefusalKind::FailedPrecondition);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: BULK_AUDIT }));
+    let after = |bench: &mut Bench, events: &str| -> String {
+        for event in events.chars() {
+            bench.done(command(event));
+            bench.now_ms += 1;
+        }
+        bench.audit().into_iter().map(|(_, event)| event).collect()
+    };
+    assert_eq!(after(&mut bench, "abcdABCDEFG"), "bcdEFG");
+    let row = |key| Rows::get(&bench.db, Family::Directory, key).unwrap();
+    let counts = row(bench.space.key().u8(210)).unwrap();
+    assert_eq!(counts[..], [1, 8, 3, 16, 3, 24, 9]);
+    assert!(row(bench.space.key().u8(211).u64(9)).is_some());
+    assert_eq!(after(&mut bench, "eH"), "cdFGeH");
+    assert_eq!(after(&mut bench, "fgh"), "Hfgh");
+    assert_eq!(after(&mut bench, "IJK"), "fghIJK");
+    // Records from the future get another key.
+    bench.now_ms += 36_000_000;
+    assert_eq!(after(&mut bench, "LM"), "LM");
+    bench.now_ms -= 30_000_000;
+    assert_eq!(after(&mut bench, "iNOP"), "iNOP");
 }
 
 #[test]
