@@ -135,7 +135,7 @@ these are others than before, its pods must start anew.
 {{- end -}}
 {{- end -}}
 {{- if and (eq $role "access") $.Values.services.web.enabled -}}
-{{- $sections = concat $sections (list "web" "web_egress") -}}
+{{- $sections = concat $sections (list "web" "web_egress" "jmap") -}}
 {{- if $.Values.console.enabled }}{{- $listen = set $listen "console" (printf "%s:2481" $any) }}{{- end -}}
 {{- $own = set $own "web" (include "postino.web.settings" $ | fromJson) -}}
 {{- $own = set $own "ingress_client" (dict "endpoints" (list (printf "http://%s-submit.%s:2090" $full (include "postino.domain" $)))) -}}

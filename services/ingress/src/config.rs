@@ -147,8 +147,8 @@ pub enum DmarcMode {
     Record,
 }
 
-/// Section `[ingress.rates]`: rate limits per minute and per process. The burst size equals the
-/// limit. A client over the limit gets a temporary error. 0: no limit.
+/// Section `[ingress.rates]`: rate limits per minute, over all ingress processes, which exchange their
+/// counts twice a second. The burst size equals the limit. A client over the limit gets a temporary error. 0: no limit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RatesConfig {

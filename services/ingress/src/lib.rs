@@ -176,7 +176,12 @@ impl Ingress {
         // Submissions by gRPC are tracked even if no listener is open.
         let shutdown = server.shutdown.clone();
         tasks.spawn(async move { shutdown.begun().await });
-        let sessions = tasks.join_all();
+        let sessions = async {
+            tokio::select! {
+                _ = tasks.join_all() => {}
+                never = server.rates.keep_sharing(&server.clients.store) => match never {},
+            }
+        };
         let serving = server.tracker.save_during(&server.clients.store, sessions);
         let serving = role(Role::Ingress, serving);
         let Some(counts) = counts else {
@@ -184,7 +189,7 @@ impl Ingress {
             return;
         };
         tokio::select! {
-            _ = serving => {}
+            () = serving => {}
             () = role(Role::Ingress, counts.keep_saving()) => {}
         }
         let saved = tokio::time::timeout(LAST_SAVE, role(Role::Ingress, counts.save()));

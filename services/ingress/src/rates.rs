@@ -1,33 +1,65 @@
-//! How much one network, and one user, may bring per minute. Each process counts for itself.
+//! How much one network, and one user, may bring per minute. Each process applies the limits to its
+//! own count, and to an estimate for all processes.
 
+mod shared;
+
+use std::convert::Infallible;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use ipnet::IpNet;
+use postino_client::StoreClient;
 use postino_net::{NetworkRate, Rate, is_within};
 use postino_types::AccountId;
 
 use crate::config::RatesConfig;
+use shared::{Counts, Limit};
 
 /// What all sessions of the process count.
 pub(crate) struct Rates {
     /// On all ports together.
     pub(crate) connections: NetworkRate,
     network_letters: NetworkRate,
-    user_logins: Rate<AccountId>,
-    user_letters: Rate<AccountId>,
+    user_logins: UserRate,
+    user_letters: UserRate,
     exempt: Vec<IpNet>,
+    counts: Counts,
+}
+
+struct UserRate {
+    own: Rate<AccountId>,
+    shared: Limit,
+}
+
+impl UserRate {
+    fn takes(&self, user: &AccountId) -> bool {
+        self.own.takes(user) && self.shared.takes_user(*user)
+    }
 }
 
 impl Rates {
     pub(crate) fn new(config: &RatesConfig) -> Self {
-        let of_network = |limit| NetworkRate::per_minute(limit, &config.exempt);
+        let counts = Counts::default();
+        let of_network = |name, limit| {
+            NetworkRate::per_minute(limit, &config.exempt).and(Arc::new(counts.limit(name, limit)))
+        };
+        let of_user = |name, limit| UserRate {
+            own: Rate::per_minute(limit),
+            shared: counts.limit(name, limit),
+        };
         Self {
-            connections: of_network(config.network_connections),
-            network_letters: of_network(config.network_letters),
-            user_logins: Rate::per_minute(config.user_logins),
-            user_letters: Rate::per_minute(config.user_letters),
+            connections: of_network("network connections", config.network_connections),
+            network_letters: of_network("network messages", config.network_letters),
+            user_logins: of_user("user logins", config.user_logins),
+            user_letters: of_user("user messages", config.user_letters),
             exempt: config.exempt.clone(),
+            counts,
         }
+    }
+
+    /// Shares the counts with the other ingress processes until it is dropped.
+    pub(crate) async fn keep_sharing(&self, store: &StoreClient) -> Infallible {
+        self.counts.keep_exchanging(store).await
     }
 
     /// Counts a log-in. False if it is one too many.

@@ -28,7 +28,7 @@ use postino_store::{QuotaConfig, ReadsConfig, StoreConfig};
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
 use postino_web::acme::AcmeConfig;
-use postino_web::{EgressConfig, WebConfig};
+use postino_web::{EgressConfig, JmapConfig, WebConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::{ConfigAction, RunArgs};
@@ -65,6 +65,7 @@ pub(crate) struct Config {
     pub(crate) access: AccessConfig,
     pub(crate) web: WebConfig,
     pub(crate) web_egress: EgressConfig,
+    pub(crate) jmap: JmapConfig,
     pub(crate) auth: AuthConfig,
     pub(crate) tls: TlsConfig,
     pub(crate) acme: AcmeConfig,

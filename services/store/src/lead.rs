@@ -88,7 +88,15 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
     let counting = census::keep(&context.census, &context.shards, group, interval);
     let upkeep = crate::upkeep::run(&context.shards, group);
     let waking = postino_store_mailbox::wake_snoozed(&context.shards, group);
-    tokio::join!(reaping, end_holds(context, group), counting, upkeep, waking);
+    let expiring = expire_history(&context.shards, &context.config, group);
+    tokio::join!(
+        reaping,
+        expiring,
+        end_holds(context, group),
+        counting,
+        upkeep,
+        waking
+    );
 }
 
 /// Ends holds that whoever takes a backup has left behind. They end by the shard's time, too; but

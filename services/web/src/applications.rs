@@ -33,6 +33,7 @@ impl Backends {
         directory: &DirectoryCache,
         applications: Applications,
         outside: Option<&Outside>,
+        jmap: &postino_web_jmap::JmapConfig,
     ) -> Router {
         let logins = Logins::new(directory.clone(), self.authenticator.clone(), applications);
         let mut router = Router::new();
@@ -46,6 +47,7 @@ impl Backends {
             router = router.merge(postino_web_jmap::router_with(
                 surroundings,
                 outside.cloned(),
+                jmap,
             ));
             router = router.merge(postino_web_ui::mail());
         }

@@ -21,4 +21,5 @@ pub use applications::Backends;
 pub use config::{MtaStsConfig, MtaStsMode, WebConfig, WebTls};
 pub use listener::{Port, Ports, Surroundings, serve, serve_with};
 pub use postino_web_egress::{Egress, EgressConfig};
+pub use postino_web_jmap::JmapConfig;
 pub use site::Site;

@@ -26,7 +26,7 @@ use postino_net::{
 use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
 use postino_web_egress::Egress;
-use postino_web_jmap::Outside;
+use postino_web_jmap::{JmapConfig, Outside};
 use postino_web_login::Applications;
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
@@ -110,7 +110,7 @@ enum Protocol {
 /// Serves until the process stops and all requests are answered.
 #[postino_boxed::boxed]
 pub async fn serve(config: WebConfig, ports: Ports, around: Surroundings, shutdown: Shutdown) {
-    serve_with(config, ports, around, None, shutdown).await;
+    serve_with(config, ports, around, None, JmapConfig::default(), shutdown).await;
 }
 
 /// The same. With `egress`, JMAP has push subscriptions and one-click unsubscribe.
@@ -120,6 +120,7 @@ pub async fn serve_with(
     ports: Ports,
     around: Surroundings,
     egress: Option<Egress>,
+    jmap: JmapConfig,
     shutdown: Shutdown,
 ) {
     let metrics = Arc::new(Metrics::new(&around.registry));
@@ -162,9 +163,13 @@ pub async fn serve_with(
     };
     let applications = |mail, console| {
         let applications = Applications { mail, console };
-        around
-            .backends
-            .router(&config, &around.directory, applications, outside.as_ref())
+        around.backends.router(
+            &config,
+            &around.directory,
+            applications,
+            outside.as_ref(),
+            &jmap,
+        )
     };
     let has_public_console = config.console == Some(true) && ports.console.is_none();
     let web = ports.web.map(|port| {

@@ -12,4 +12,5 @@ mod moves;
 mod recovery;
 mod sendmail;
 mod servers;
+mod spread;
 mod upgrade;

@@ -111,6 +111,11 @@ pub async fn search(arguments: SearchArgs, target: Target) -> Result<(), AdminEr
     } else if response.timelines.is_empty() {
         output::aside(&"nothing in the tracking history matches");
     }
+    for shard in &response.unavailable_shards {
+        output::aside(&format_args!(
+            "shard {shard} does not answer: its events are left out"
+        ));
+    }
     if response.more {
         output::aside(&"earlier matches are left out: raise --limit, or use --until");
     }

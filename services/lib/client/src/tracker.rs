@@ -3,29 +3,25 @@
 mod buffer;
 mod json;
 mod line;
+mod saver;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use postino_proto::mail::v1::Recipient;
-use postino_proto::store::v1::{AppendEventsRequest, FilterReport, TrackingEvent, TrackingKind};
+use postino_proto::store::v1::{FilterReport, TrackingEvent, TrackingKind};
 use postino_telemetry::metric::Counter;
 use postino_telemetry::{Registry, Role};
 use postino_types::ShardId;
 use tokio::sync::Notify;
-use tokio::time::sleep;
-use tonic::Code;
 
 use crate::StoreClient;
 use buffer::Buffer;
 pub use json::EventJson;
+use saver::Saver;
 
 /// How long an event waits for others to share its commit.
 pub const TRACKING_DELAY: Duration = Duration::from_millis(200);
-/// The wait after the store was unavailable.
-const RETRY: Duration = Duration::from_secs(1);
-/// The wait after the store refused: it is below feature level 8, or its disk is full.
-const REFUSED: Duration = Duration::from_secs(10);
 /// Time to save the last events when the process stops.
 const LAST_SAVE: Duration = Duration::from_secs(1);
 /// Recipients in one stored event.
@@ -143,67 +139,17 @@ impl Tracker {
 
     /// Appends events to the history while `work` runs, and the remaining ones after it.
     pub async fn save_during<T>(&self, store: &StoreClient, work: impl Future<Output = T>) -> T {
-        let mut request = AppendEventsRequest {
-            writer: getrandom::u64().unwrap_or_else(|_| fastrand::u64(..)),
-            ..AppendEventsRequest::default()
-        };
-        let saving = async {
-            loop {
-                if self.buffer().is_empty() {
-                    self.0.filled.notified().await;
-                }
-                if !self.buffer().has_backlog() {
-                    sleep(TRACKING_DELAY).await;
-                }
-                while let Err(wait) = self.save(store, &mut request).await {
-                    sleep(wait).await;
-                }
-            }
-        };
+        let mut saver = Saver::new(self, store);
         let result = tokio::select! {
             result = work => result,
-            never = saving => never,
+            never = saver.keep_saving() => match never {},
         };
-        let last = async {
-            while !(request.events.is_empty() && self.buffer().is_empty()) {
-                self.save(store, &mut request).await?;
-            }
-            Ok::<(), Duration>(())
-        };
-        if tokio::time::timeout(LAST_SAVE, last).await != Ok(Ok(())) {
+        if tokio::time::timeout(LAST_SAVE, saver.finish())
+            .await
+            .is_err()
+        {
             tracing::info!("the latest tracking events were not stored");
         }
         result
-    }
-
-    /// Sends `request` again if it has events, or else the next batch. The error is the time to wait.
-    #[postino_boxed::boxed]
-    async fn save(
-        &self,
-        store: &StoreClient,
-        request: &mut AppendEventsRequest,
-    ) -> Result<(), Duration> {
-        if request.events.is_empty() {
-            request.events = self.buffer().take();
-            request.number += 1;
-        }
-        if request.events.is_empty() {
-            return Ok(());
-        }
-        match store.append_events(request.clone()).await {
-            Ok(_) => {}
-            Err(error) if error.code() == Some(Code::InvalidArgument) => {
-                tracing::error!(%error, "the store refuses tracking events");
-            }
-            Err(error) => {
-                tracing::debug!(%error, "tracking events are not stored yet");
-                return Err(match error.code() {
-                    Some(_) => REFUSED,
-                    None => RETRY,
-                });
-            }
-        }
-        request.events = Vec::new();
-        Ok(())
     }
 }

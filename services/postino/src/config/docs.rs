@@ -23,6 +23,7 @@ const SOURCES: &[&str] = &[
     include_str!("../../../web/src/config.rs"),
     include_str!("../../../web/src/acme/config.rs"),
     include_str!("../../../web/egress/src/config.rs"),
+    include_str!("../../../web/jmap/src/config.rs"),
     include_str!("../../../lib/config/src/shared.rs"),
     include_str!("../../../lib/config/src/throttle.rs"),
     include_str!("../../../lib/config/src/grpc.rs"),

@@ -44,9 +44,11 @@ pub(super) fn start(process: &mut Process) -> Result<()> {
     if ports.web.is_some() || ports.console.is_some() {
         let (config, surroundings) = (process.config.web.clone(), surroundings(process)?);
         let egress = Egress::new(&process.config.web_egress).context("web_egress.ca_file")?;
+        let jmap = process.config.jmap.clone();
         let shutdown = process.tiers.shutdown(Place::Front);
         process.tiers.spawn(Place::Front, "web", async move {
-            let serving = postino_web::serve_with(config, ports, surroundings, egress, shutdown);
+            let serving =
+                postino_web::serve_with(config, ports, surroundings, egress, jmap, shutdown);
             role(Role::Access, serving).await;
             anyhow::Ok(())
         });

@@ -10,6 +10,7 @@ use std::time::Duration;
 use postino_client::{CallError, EventJson, StoreClient};
 use postino_config::outbound::OutboundConfig;
 use postino_net::{ClientTls, Shutdown};
+use postino_proto::FaultKind;
 use postino_proto::store::v1::{
     EventPage, PutRecordRequest, ReadEventsRequest, RecordKind, WebhookProgress,
 };
@@ -92,7 +93,15 @@ impl Webhook {
     }
 
     async fn keep_sending(mut self, shutdown: Shutdown) {
+        let mut is_waiting = false;
         while let Some(claim) = shutdown.until_begun(self.claim()).await {
+            // The store gives this fault while a shard's events are unavailable.
+            let is_incomplete = |error: &&CallError| error.fault() == Some(FaultKind::Overloaded);
+            let incomplete = claim.as_ref().err().filter(is_incomplete);
+            if let Some(error) = incomplete.filter(|_| !is_waiting) {
+                tracing::warn!(%error, "the webhook waits for the history");
+            }
+            is_waiting = incomplete.is_some();
             let more = match claim {
                 Ok(Some(claim)) => self.send(claim, &shutdown).await,
                 Ok(None) => false,

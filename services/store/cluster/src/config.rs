@@ -374,7 +374,7 @@ impl Default for BackupConfig {
 #[serde(default, deny_unknown_fields)]
 pub struct AuditConfig {
     /// Maximum number of records; the oldest are deleted first. An admin action writes two records
-    /// of about 300 bytes each.
+    /// of about 300 bytes each. Bulk operations, such as imports, have a second limit of the same size.
     pub records: u64,
     /// How long a record is kept.
     pub lifetime: Duration,
@@ -389,17 +389,17 @@ impl Default for AuditConfig {
     }
 }
 
-/// Section `[store.tracking]`: the history that `postino trace` searches. The settings of the node that
-/// leads the control group apply, so all nodes should have the same.
+/// Section `[store.tracking]`: the history that `postino trace` searches. Each shard has a part of it,
+/// and the settings of the shard's leader apply, so all nodes should have the same.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TrackingConfig {
     /// How long events are kept.
     pub lifetime: Duration,
-    /// Space for the events of accepted messages, before compression; the oldest are deleted first. A
-    /// message with one recipient takes about 500 bytes.
+    /// Space in each shard for the events of accepted messages, before compression; the oldest are deleted
+    /// first. A message with one recipient takes about 500 bytes.
     pub size: ByteSize,
-    /// Separate space for refusals and for failed TLS handshakes of clients.
+    /// Separate space in each shard for refusals and for failed TLS handshakes of clients.
     pub refusals_size: ByteSize,
 }
 

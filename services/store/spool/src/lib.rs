@@ -1,7 +1,7 @@
 //! The store's queue services: accepted messages, their leases, outcomes and history.
 //!
 //! `service` accepts and settles messages, `dispatch` and `follow` hand due ones to the queue, and
-//! `outbox` shows them to their sender. `greylist` and `sending` keep ingress's counts in memory.
+//! `outbox` shows them to their sender. `greylist`, `rates` and `sending` keep ingress's counts in memory.
 
 mod dispatch;
 mod follow;
@@ -10,6 +10,7 @@ pub mod lease;
 mod letter;
 pub mod letter_filter;
 mod outbox;
+mod rates;
 mod sending;
 mod service;
 pub mod suspensions;
@@ -18,11 +19,13 @@ pub mod tracking;
 
 use std::sync::Arc;
 
+use postino_proto::store::v1::client_rates_server::ClientRatesServer;
 use postino_proto::store::v1::dispatch_server::DispatchServer;
 use postino_proto::store::v1::greylist_server::GreylistServer;
 use postino_proto::store::v1::marks_server::MarksServer;
 use postino_proto::store::v1::outbox_server::OutboxServer;
 use postino_proto::store::v1::sending_server::SendingServer;
+use postino_proto::store::v1::shard_events_server::ShardEventsServer;
 use postino_proto::store::v1::spool_server::SpoolServer;
 use postino_proto::store::v1::suspensions_server::SuspensionsServer;
 use postino_proto::store::v1::tracking_log_server::TrackingLogServer;
@@ -37,7 +40,9 @@ use postino_store_state::notify::Notifier;
 
 use greylist::Greylisting;
 use lease::Leases;
+use rates::SharedRates;
 use sending::SendingLimits;
+use tracking::History;
 
 /// The queue services of a node. Clones share their state.
 #[derive(Clone)]
@@ -49,6 +54,7 @@ pub struct SpoolService {
     uploads: Uploads,
     work: Work,
     filter: FilterService,
+    history: History,
 }
 
 impl SpoolService {
@@ -62,6 +68,7 @@ impl SpoolService {
         filter: FilterService,
     ) -> Self {
         Self {
+            history: History::new(Arc::clone(&config), shards.clone()),
             config,
             shards,
             notifier,
@@ -77,10 +84,17 @@ impl SpoolService {
         Arc::clone(&self.leases)
     }
 
+    /// The tracking history.
+    pub fn history(&self) -> History {
+        self.history.clone()
+    }
+
     /// Adds the services that ingress, the queue and JMAP submission call.
     pub fn add_routes(&self, router: &mut Router) {
         add_routes!(router, *self => SpoolServer, DispatchServer, OutboxServer, SuspensionsServer);
-        add_routes!(router, *self => MarksServer, TrackingLogServer);
+        add_routes!(router, *self => MarksServer);
+        add_routes!(router, self.history => TrackingLogServer, ShardEventsServer);
+        add_routes!(router, SharedRates::new(self.shards.clone()) => ClientRatesServer);
         add_routes!(router, SendingLimits::new(self.shards.clone()) => SendingServer);
         add_routes!(router, Greylisting::new(self.shards.clone()) => GreylistServer);
     }

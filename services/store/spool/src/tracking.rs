@@ -1,8 +1,17 @@
-//! `TrackingLog` and `Tracking`: ingress and queue append events; operators search and follow them.
+//! The tracking history: ingress and queue append events; operators search and follow them.
+//!
+//! Each shard has a part. `shard` serves one part, `gather` asks all of them, and `merge` puts their
+//! events in the order that `cursor` defines.
 
+pub mod cursor;
+pub mod gather;
+mod merge;
 pub mod page;
 pub mod search;
+mod shard;
 pub mod terms;
+
+use std::sync::Arc;
 
 use postino_clock::now_ms;
 use postino_proto::store::v1::command::Kind;
@@ -15,6 +24,7 @@ use postino_store_cluster::config::{StoreConfig, TrackingConfig};
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
+use postino_store_state::levels::SPREAD_TRACKING;
 use postino_store_state::model::tracking::{self, BatchEntry, Class, SegmentRow};
 use postino_store_state::model::{Rows, decode};
 use postino_types::ShardId;
@@ -22,10 +32,43 @@ use prost::Message as _;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status};
 
-use super::SpoolService;
+/// The history of all shards, as one node serves it. Clones share their state.
+#[derive(Clone)]
+pub struct History {
+    config: Arc<StoreConfig>,
+    shards: Shards,
+    floors: Arc<shard::Floors>,
+    readers: Arc<merge::Readers>,
+}
 
-/// Bytes of one request.
-const REQUEST_LIMIT: usize = 768 << 10;
+impl History {
+    pub(crate) fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
+        Self {
+            config,
+            shards,
+            floors: Arc::default(),
+            readers: Arc::default(),
+        }
+    }
+
+    /// Whether mail shards may have events. The control group's level is raised first.
+    fn is_spread(&self) -> bool {
+        self.shards.level(ShardId::CONTROL) >= SPREAD_TRACKING
+    }
+
+    /// The shards that may have events now. This node must hold a replica of the control group.
+    pub fn parts(&self) -> Result<Vec<ShardId>, Status> {
+        if !self.is_spread() {
+            return Ok(vec![ShardId::CONTROL]);
+        }
+        let groups = self.shards.node()?.groups();
+        Ok(groups.iter().map(Group::shard).collect())
+    }
+}
+
+fn past_the_end() -> Status {
+    Status::out_of_range("the cursor is past the end of the history")
+}
 
 /// A command without events.
 fn limits(config: &TrackingConfig) -> AppendEventsCommand {
@@ -57,13 +100,13 @@ pub fn events_of(
     let key = tracking::batch(space, class, entry.first);
     let batch: Option<TrackingEvents> = rows.row(Family::Directory, key)?;
     let mut events = batch.unwrap_or_default().events;
-    for (cursor, event) in (entry.first..).zip(&mut events) {
-        event.cursor = cursor;
+    for (number, event) in (entry.first..).zip(&mut events) {
+        event.cursor = cursor::of(space.shard(), number);
     }
     Ok(events)
 }
 
-/// Expires old events while no new ones come. Runs on the leader of the control group.
+/// Expires old events while no new ones come. Runs on the leader of each shard.
 #[postino_boxed::boxed]
 pub async fn expire_history(shards: &Shards, config: &StoreConfig, group: &Group) {
     let command = limits(&config.tracking);
@@ -100,29 +143,13 @@ fn has_surplus(
 }
 
 #[tonic::async_trait]
-impl TrackingLog for SpoolService {
+impl TrackingLog for History {
     async fn append_events(
         &self,
         request: Request<AppendEventsRequest>,
     ) -> Result<Response<AppendEventsResponse>, Status> {
-        let request = request.into_inner();
-        if request.encoded_len() > REQUEST_LIMIT {
-            let why = format!("a request has at most {REQUEST_LIMIT} bytes");
-            return Err(Status::invalid_argument(why));
-        }
         let group = self.shards.led(ShardId::CONTROL)?;
-        let events = request.events.into_iter();
-        let (refusals, mail) = events.partition(|event| event.queue_id.is_empty());
-        let command = AppendEventsCommand {
-            writer: request.writer,
-            number: request.number,
-            mail: batch(mail),
-            refusals: batch(refusals),
-            ..limits(&self.config.tracking)
-        };
-        let kind = Kind::AppendEvents(command);
-        self.shards.propose(&group, kind, None).await?;
-        Ok(Response::new(AppendEventsResponse {}))
+        self.append(group, request.into_inner()).await
     }
 
     async fn read_events(
@@ -131,10 +158,16 @@ impl TrackingLog for SpoolService {
     ) -> Result<Response<EventPage>, Status> {
         let request = request.into_inner();
         let group = self.shards.replica(ShardId::CONTROL)?;
-        let page = self.shards.read(&group, move |snapshot, space| {
-            let page = page::read(snapshot, space, request).map_err(broken)?;
-            page.ok_or_else(|| Status::out_of_range("the cursor is past the end of the history"))
-        });
-        page.await.map(Response::new)
+        if !self.is_spread() {
+            let page = self.shards.read(&group, move |snapshot, space| {
+                page::read(snapshot, space, request).map_err(broken)
+            });
+            let page = page.await?;
+            // The read may have brought this replica up to date.
+            if !self.is_spread() {
+                return page.map(Response::new).ok_or_else(past_the_end);
+            }
+        }
+        self.merged_page(request).await.map(Response::new)
     }
 }

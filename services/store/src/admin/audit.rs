@@ -8,6 +8,7 @@
 
 mod act;
 mod arguments;
+mod bulk;
 mod caller;
 mod records;
 

@@ -50,6 +50,7 @@ use postino_proto::admin::v1::tracking_server::TrackingServer;
 use postino_proto::admin::v1::usage_server::UsageServer;
 use postino_proto::admin::v1::web_server::WebServer;
 use postino_proto::cluster::v1::placement_server::PlacementServer;
+use postino_proto::console::v1::shard_history_server::ShardHistoryServer;
 use postino_proto::store::v1::checksums_server::ChecksumsServer;
 use postino_proto::store::v1::domains_server::DomainsServer;
 use postino_proto::store::v1::report_intake_server::ReportIntakeServer;
@@ -111,6 +112,7 @@ impl AdminServices {
     pub(crate) fn new(parts: AdminParts) -> Self {
         let AdminParts { config, shards, .. } = parts;
         let audit = AuditLog::new(Arc::clone(&config), shards.clone());
+        let history = parts.spool.history();
         let queue = QueueAdmin {
             shards: shards.clone(),
             spool: parts.spool,
@@ -139,6 +141,8 @@ impl AdminServices {
                 shards: shards.clone(),
                 everywhere: parts.everywhere,
                 placement: parts.placement,
+                history,
+                flows: Arc::default(),
             },
             nodes: NodeAdmin {
                 placer: parts.placer,
@@ -171,6 +175,7 @@ impl AdminServices {
         add_routes!(router, self.mail => MailboxesServer, ImportsServer);
         add_routes!(router, self.directory => DomainsServer, UsageServer, WebServer);
         add_routes!(router, self.reports => ReportsServer);
+        add_routes!(router, self.tracking => ShardHistoryServer);
         add_routes!(router, reports::Intake::new(self.reports.clone()) => ReportIntakeServer);
         add_routes!(router, self.nodes.comparer => ChecksumsServer);
     }

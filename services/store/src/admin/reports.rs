@@ -3,6 +3,7 @@
 
 mod quota;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -50,7 +51,14 @@ fn truncate<T: prost::Message>(rows: &mut Vec<T>) {
 #[derive(Clone)]
 pub(super) struct Intake {
     context: ReportAdmin,
-    turn: Arc<Mutex<()>>,
+    turn: Arc<Mutex<Totals>>,
+}
+
+/// The cost of each day's reports, counted once in each term of the control group.
+#[derive(Default)]
+struct Totals {
+    term: u64,
+    days: HashMap<String, usize>,
 }
 
 impl Intake {
@@ -95,7 +103,8 @@ impl Intake {
         );
         let day = day_prefix(report.end_ms);
         let id = blake3::hash(identity.as_bytes()).to_hex();
-        let name = format!("{day}{domain}/{} ", &id[..32]);
+        let prefix = format!("{day}{domain}/");
+        let name = format!("{prefix}{} ", &id[..32]);
         report.domain = domain;
         truncate(&mut report.dmarc);
         truncate(&mut report.tls);
@@ -105,26 +114,49 @@ impl Intake {
             size: value.len(),
         };
 
-        let _turn = self.turn.lock().await;
-        let stored = self.of_day(day).await?;
+        let mut totals = self.turn.lock().await;
+        let stored = self.stored(prefix).await?;
         if stored.iter().any(|old| old.key.starts_with(&name)) {
             return Ok(ReportOutcome::Duplicate);
         }
-        let Some(evicted) = quota::evictions(&stored, &new) else {
+        let group = self.context.shards.led(ShardId::CONTROL)?;
+        let term = group.leadership().borrow().term;
+        if std::mem::replace(&mut totals.term, term) != term {
+            totals.days.clear();
+        }
+        // Taken out until the writes have succeeded, so that it is counted again after a failure.
+        let mut total = match totals.days.remove(&day) {
+            Some(total) => total,
+            None => self
+                .stored(day.clone())
+                .await?
+                .iter()
+                .map(Stored::cost)
+                .sum(),
+        };
+        let Some(evicted) = quota::evictions(&stored, &new, total) else {
+            totals.days.insert(day, total);
             return Ok(ReportOutcome::OverQuota);
         };
-        for key in evicted {
-            self.put(key.to_owned(), Bytes::new(), 0).await?;
-            tracing::info!(key, "a report was deleted to free its day's storage");
+        for old in evicted {
+            self.put(old.key.clone(), Bytes::new(), 0).await?;
+            total = total.saturating_sub(old.cost());
+            tracing::info!(
+                key = old.key,
+                "a report was deleted to free its day's storage"
+            );
         }
+        total += new.cost();
         self.put(new.key, value.into(), ttl_ms).await?;
+        totals.days.insert(day, total);
         Ok(ReportOutcome::Stored)
     }
 
-    async fn of_day(&self, day: String) -> Result<Vec<Stored>, Status> {
+    /// The reports whose keys start with `prefix`.
+    async fn stored(&self, prefix: String) -> Result<Vec<Stored>, Status> {
         let (mut stored, mut after) = (Vec::new(), String::new());
         loop {
-            let page = self.context.report_page(day.clone(), after).await?;
+            let page = self.context.report_page(prefix.clone(), after).await?;
             stored.extend(page.records.into_iter().map(|record| Stored {
                 key: record.key,
                 size: record.value.len(),
@@ -212,5 +244,62 @@ impl Reports for ReportAdmin {
         }
         let next = page.next;
         Ok(Response::new(ListReportsResponse { reports, next }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use postino_proto::store::v1::command::Kind;
+    use postino_proto::store::v1::{AddDomainCommand, ReportKind};
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_flood_for_one_domain_displaces_no_report_of_another() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = crate::Store::alone_with_a_shard(directory.path()).await;
+        let context = store.services().admin.reports.clone();
+        for domain in ["quiet.test", "flooded.test"] {
+            let domain = domain.to_owned();
+            let add = Kind::AddDomain(AddDomainCommand { domain });
+            context
+                .shards
+                .propose_anywhere(ShardId::CONTROL, add)
+                .await
+                .unwrap();
+        }
+        let (intake, end_ms) = (Intake::new(context), now_ms());
+        let add = async |domain: &str, id: usize, network: String| {
+            let report = Report {
+                kind: ReportKind::Dmarc.into(),
+                domain: domain.to_owned(),
+                report_id: id.to_string(),
+                end_ms,
+                network,
+                policy: "p".repeat(200_000),
+                ..Report::default()
+            };
+            intake.add(report).await.unwrap()
+        };
+        // One large reporter for the quiet domain, and many small ones for the other.
+        for id in 0..5 {
+            assert_eq!(
+                add("quiet.test", id, "large".into()).await,
+                ReportOutcome::Stored
+            );
+        }
+        for id in 0..24 {
+            let outcome = add("flooded.test", id, format!("network-{id}")).await;
+            assert_eq!(outcome == ReportOutcome::Stored, id < 20, "{id}");
+        }
+        assert_eq!(
+            add("quiet.test", 5, "large".into()).await,
+            ReportOutcome::Stored
+        );
+        let quiet = intake.stored(day_prefix(end_ms) + "quiet.test/");
+        assert_eq!(quiet.await.unwrap().len(), 6);
+        store.shutdown(Duration::from_millis(100)).await;
     }
 }

@@ -1,7 +1,8 @@
 //! `Tracking`: operators search and follow the tracking events.
 
 pub(super) mod browse;
-pub(super) mod flow;
+mod flow;
+mod parts;
 #[cfg(test)]
 mod tests;
 
@@ -14,10 +15,10 @@ use postino_proto::admin::v1::tracking_server::Tracking;
 use postino_proto::admin::v1::{SearchHistoryRequest, SearchHistoryResponse};
 use postino_proto::store::v1::{EventPage, ReadEventsRequest};
 use postino_store_cluster::control_or_forward;
-use postino_store_cluster::shards::{Shards, broken};
+use postino_store_cluster::shards::Shards;
 use postino_store_placement::Placement;
 use postino_store_request::pages::{self, Pages};
-use postino_store_spool::tracking::search;
+use postino_store_spool::tracking::History;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status};
 
@@ -33,6 +34,8 @@ pub(crate) struct TrackingAdmin {
     pub(super) shards: Shards,
     pub(super) everywhere: StoreClient,
     pub(super) placement: Arc<Placement>,
+    pub(super) history: History,
+    pub(super) flows: Arc<flow::Flows>,
 }
 
 impl TrackingAdmin {
@@ -54,11 +57,8 @@ impl Tracking for TrackingAdmin {
         &self,
         request: Request<SearchHistoryRequest>,
     ) -> Result<Response<SearchHistoryResponse>, Status> {
-        let (group, request) = control_or_forward!(self, request, tracking_at.search_history);
-        let found = self.shards.read(&group, move |snapshot, space| {
-            search::run(snapshot, space, &request).map_err(broken)
-        });
-        found.await.map(Response::new)
+        let (_, request) = control_or_forward!(self, request, tracking_at.search_history);
+        self.search(request).await.map(Response::new)
     }
 
     async fn follow_events(

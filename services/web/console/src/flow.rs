@@ -33,6 +33,9 @@ pub(crate) struct Flow {
     step: u64,
     /// The latest events are not counted yet; repeat the request.
     counting: bool,
+    /// Shards that did not answer. Their events are not counted.
+    #[serde(rename = "unavailableShards")]
+    unavailable_shards: Vec<u32>,
     totals: Counts,
     buckets: Vec<Bucket>,
 }
@@ -112,6 +115,7 @@ pub(crate) async fn get_flow(Admin(admin): Admin, Query(query): Query<FlowQuery>
     let mut flow = Flow {
         step: step / 1000,
         counting: found.counting,
+        unavailable_shards: found.unavailable_shards,
         totals: Counts::default(),
         buckets: (0..(until_ms - since_ms).div_ceil(step))
             .map(bucket)

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use axum::extract::State;
+use axum::http::StatusCode;
 use postino_client::ConsoleClient;
 use postino_proto::admin::v1 as admin;
 use postino_proto::console::v1::SearchMessagesRequest;
@@ -13,7 +14,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::Console;
 use crate::extract::{Admin, Named, Query};
-use crate::page::{Page, Reply, converted, number};
+use crate::page::{Reply, converted, number};
 
 #[derive(Default, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
@@ -192,11 +193,23 @@ fn timeline(found: admin::Timeline, jaeger_url: &str) -> Timeline {
     }
 }
 
+/// A page of a search. It may be short or empty although more follows.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Page_Timeline)]
+pub(crate) struct TimelinePage {
+    items: Vec<Timeline>,
+    /// `after` for the next page; null on the last one.
+    next: Option<String>,
+    /// Shards that did not answer. Their events are missing.
+    unavailable_shards: Vec<u32>,
+}
+
 async fn find(
     console: &Console,
     admin: &ConsoleClient,
     query: SearchQuery,
-) -> Result<(Vec<Timeline>, String), Problem> {
+) -> Result<TimelinePage, Problem> {
     let request = SearchMessagesRequest {
         search: Some(admin::SearchHistoryRequest {
             to: query.to,
@@ -214,19 +227,22 @@ async fn find(
     let page = admin.search_messages(request).await?;
     let timelines = page.timelines.into_iter();
     let timelines = timelines.map(|found| timeline(found, &console.jaeger_url));
-    Ok((timelines.collect(), page.next))
+    Ok(TimelinePage {
+        items: timelines.collect(),
+        next: Some(page.next).filter(|next| !next.is_empty()),
+        unavailable_shards: page.unavailable_shards,
+    })
 }
 
 /// Search messages and refusals, newest first.
 #[utoipa::path(get, path = "/api/admin/messages", params(SearchQuery),
-    responses((status = 200, description = "A page", body = Page<Timeline>)))]
+    responses((status = 200, description = "A page", body = TimelinePage)))]
 pub(crate) async fn search_messages(
     State(console): State<Console>,
     Admin(admin): Admin,
     Query(query): Query<SearchQuery>,
-) -> Reply<Page<Timeline>> {
-    let (timelines, next) = find(&console, &admin, query).await?;
-    Ok(Json(Page::of(timelines, next)))
+) -> Reply<TimelinePage> {
+    find(&console, &admin, query).await.map(Json)
 }
 
 /// Show the timeline of a message.
@@ -241,9 +257,13 @@ pub(crate) async fn get_message(
         queue_id,
         ..SearchQuery::default()
     };
-    let (mut timelines, _) = find(&console, &admin, query).await?;
+    let mut found = find(&console, &admin, query).await?;
+    if let Some(shard) = found.unavailable_shards.first() {
+        let detail = format!("Shard {shard} does not answer, so the timeline may be incomplete.");
+        return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail));
+    }
     let missing = || Problem::not_found("The tracking history has no such message.");
-    timelines.pop().map(Json).ok_or_else(missing)
+    found.items.pop().map(Json).ok_or_else(missing)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod blob;
 mod budget;
 mod call;
 mod concurrency;
+mod config;
 mod documents;
 mod email;
 mod failure;
@@ -30,5 +31,6 @@ mod submission;
 mod thread;
 mod vacation;
 
+pub use config::JmapConfig;
 pub use outside::Outside;
 pub use server::{Copies, Surroundings, router, router_with};

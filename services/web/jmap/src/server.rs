@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use crate::addresses::AddressBooks;
 use crate::concurrency::Concurrency;
 use crate::index::Indexes;
-use crate::{Outside, api, blob, email, push, session, start};
+use crate::{JmapConfig, Outside, api, blob, email, push, session, start};
 
 /// Takes the messages that users have put into Junk or taken out of it, as IMAP copies.
 pub type Copies = mpsc::Sender<(CopyMessagesRequest, CopyMessagesResponse)>;
@@ -73,18 +73,22 @@ impl Server {
 
 /// Serves `/.well-known/jmap` and `/jmap/…`, without push subscriptions and one-click unsubscribe.
 pub fn router(surroundings: Surroundings) -> Router {
-    router_with(surroundings, None)
+    router_with(surroundings, None, &JmapConfig::default())
 }
 
 /// The same, and with `outside` those too.
-pub fn router_with(surroundings: Surroundings, outside: Option<Outside>) -> Router {
+pub fn router_with(
+    surroundings: Surroundings,
+    outside: Option<Outside>,
+    config: &JmapConfig,
+) -> Router {
     let shared = Shared {
         outside,
         logins: surroundings.logins,
         ingress: surroundings.ingress,
         message_size: surroundings.message_size,
         copies: surroundings.copies,
-        indexes: Indexes::default(),
+        indexes: Indexes::new(usize::try_from(config.index_memory.get()).unwrap_or(usize::MAX)),
         address_books: AddressBooks::default(),
         views: Concurrency::new(email::view::CONCURRENT),
         requests: Concurrency::new(limits::CONCURRENT_REQUESTS),

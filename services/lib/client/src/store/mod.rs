@@ -18,6 +18,7 @@ mod logins;
 mod mailbox;
 mod outbox;
 mod push;
+mod rates;
 mod reads;
 mod records;
 pub(crate) mod reports;

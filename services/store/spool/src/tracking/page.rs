@@ -1,4 +1,4 @@
-//! A page of the history in order of cursors, merged from both classes.
+//! A page of one shard's events in order of cursors, merged from both classes.
 
 use bytes::Bytes;
 use postino_proto::store::v1::{EventPage, ReadEventsRequest};
@@ -7,12 +7,12 @@ use postino_store_state::model::tracking::{self, BatchEntry, Class, Extent, Segm
 use postino_store_state::model::{Flow, Rows, decode, last_u64};
 use prost::Message as _;
 
-use super::events_of;
+use super::{cursor, events_of};
 
 /// Events after which a page ends.
-const PAGE_EVENTS: usize = 500;
+pub(super) const PAGE_EVENTS: usize = 500;
 /// Bytes after which a page ends.
-const PAGE_BYTES: usize = 256 << 10;
+pub(super) const PAGE_BYTES: usize = 256 << 10;
 
 /// The page that `request` asks for; `None` if its cursor is past the end.
 pub fn read(
@@ -21,21 +21,23 @@ pub fn read(
     request: ReadEventsRequest,
 ) -> Result<Option<EventPage>, DbError> {
     let head = tracking::head(rows, space)?;
-    let after = request.after.unwrap_or(head.cursor);
-    if after > head.cursor {
+    let end = cursor::of(space.shard(), head.cursor);
+    let after = request.after.unwrap_or(end);
+    if after > end {
         return Ok(None);
     }
+    let number = cursor::last_number(space.shard(), after);
     let mut page = EventPage {
-        cursor: head.cursor,
-        gap: after > 0 && after < head.mail.expired.max(head.refusals.expired),
+        cursor: end,
+        gap: after > 0 && number < head.mail.expired.max(head.refusals.expired),
         ..EventPage::default()
     };
-    if after == head.cursor {
+    if after == end {
         return Ok(Some(page));
     }
     let mut batches = Vec::new();
     for class in Class::ALL {
-        let (part, start) = ((class, head.extent(class)), (after, request.since_ms));
+        let (part, start) = ((class, head.extent(class)), (number, request.since_ms));
         let entries = entries(rows, space, part, start)?;
         batches.extend(entries.into_iter().map(|entry| (class, entry)));
     }
@@ -52,7 +54,7 @@ pub fn read(
                 page.events.push(event);
             }
             if passed == PAGE_EVENTS || bytes >= PAGE_BYTES {
-                (page.cursor, page.more) = (cursor, cursor < head.cursor);
+                (page.cursor, page.more) = (cursor, cursor < end);
                 return Ok(Some(page));
             }
         }
@@ -60,7 +62,7 @@ pub fn read(
     Ok(Some(page))
 }
 
-/// The batches of a class that have its next page of events.
+/// The batches of a class that have its next page of events. `after` is a number of the shard.
 fn entries(
     rows: &impl Rows,
     space: Space,

@@ -4,14 +4,18 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
-use postino_proto::admin::v1::{SearchHistoryRequest, SearchHistoryResponse, Timeline};
-use postino_proto::store::v1::TrackingEvent;
+use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
+use postino_proto::store::v1::shard_events_server::ShardEvents;
+use postino_proto::store::v1::{ReadTimelinesRequest, ShardTimeline, TrackingEvent};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_state::model::tracking::{self, BatchEntry, Class, SegmentRow};
 use postino_store_state::model::{Flow, Range, Rows, decode};
+use postino_types::ShardId;
 use prost::Message as _;
+use tonic::{Request, Status};
 
-use super::{events_of, terms};
+use super::gather::{SEARCH_TIMEOUT, gather};
+use super::{History, events_of, terms};
 
 const DEFAULT_LIMIT: usize = 50;
 const LIMIT: usize = 1000;
@@ -20,45 +24,102 @@ pub const RESPONSE_BYTES: usize = 2 << 20;
 /// Bytes of the events of one message.
 const TIMELINE_BYTES: usize = 1 << 20;
 
-/// The timelines of the latest messages that match `search`.
-pub fn run(
+/// The timelines that a search asks for.
+pub fn limit(search: &SearchHistoryRequest) -> usize {
+    match search.limit as usize {
+        0 => DEFAULT_LIMIT,
+        limit => limit.min(LIMIT),
+    }
+}
+
+/// A shard's latest matching events, newest first: one more than the limit, if it has them.
+pub fn hits(
     rows: &impl Rows,
     space: Space,
     search: &SearchHistoryRequest,
-) -> Result<SearchHistoryResponse, DbError> {
-    let limit = match search.limit as usize {
-        0 => DEFAULT_LIMIT,
-        limit => limit.min(LIMIT),
-    };
-    let head = tracking::head(rows, space)?;
-    let segments = |class| tracking::segments(space, class, head.extent(class));
+) -> Result<Vec<TrackingEvent>, DbError> {
+    let (head, limit) = (tracking::head(rows, space)?, limit(search) + 1);
     let mut hits = Vec::new();
     for class in Class::ALL {
-        let range = segments(class).reverse();
-        hits.extend(latest(rows, space, (class, &range), search, limit + 1)?);
+        let range = tracking::segments(space, class, head.extent(class)).reverse();
+        hits.extend(latest(rows, space, (class, &range), search, limit)?);
     }
     hits.sort_by_key(|event| Reverse((event.at_ms, event.cursor)));
-    let found = hits.len();
     hits.truncate(limit);
-    let mut messages = messages(rows, space, &segments(Class::Mail), &hits)?;
+    Ok(hits)
+}
+
+/// Hits as a shard sends them. The timeline of a message is read afterwards, so its hit is cut down.
+pub fn shortened(hits: Vec<TrackingEvent>) -> Vec<TrackingEvent> {
+    fitting(hits.into_iter().map(|hit| match hit.queue_id.is_empty() {
+        true => hit,
+        false => TrackingEvent {
+            cursor: hit.cursor,
+            at_ms: hit.at_ms,
+            queue_id: hit.queue_id,
+            ..TrackingEvent::default()
+        },
+    }))
+}
+
+/// The items up to the first one that exceeds [`RESPONSE_BYTES`], which shows that the response is full.
+fn fitting<T: prost::Message>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut bytes = 0;
-    let timelines = hits.into_iter().map(|hit| {
-        messages.remove(&hit.queue_id).unwrap_or_else(|| Timeline {
-            events: vec![hit],
-            truncated: false,
-        })
+    let has_space = |item: &T| {
+        let before = bytes;
+        bytes += item.encoded_len();
+        before <= RESPONSE_BYTES
+    };
+    items.take_while(has_space).collect()
+}
+
+impl History {
+    /// The timelines of the first hits, as many as may fit in a response, from all available shards. A
+    /// timeline is empty if its events are gone. Adds the shards that do not answer to `unavailable`.
+    #[postino_boxed::boxed]
+    pub async fn timelines(
+        &self,
+        hits: &[TrackingEvent],
+        unavailable: &mut Vec<u32>,
+    ) -> Result<Vec<Timeline>, Status> {
+        let ids = hits.iter().map(|hit| hit.queue_id.clone());
+        let ids: Vec<String> = ids.filter(|id| !id.is_empty()).collect();
+        let mut shards = self.parts()?;
+        shards.retain(|shard| !ids.is_empty() && !unavailable.contains(&shard.get()));
+        let call = |shard: ShardId| {
+            let (shard, queue_ids) = (shard.get(), ids.clone());
+            self.read_timelines(Request::new(ReadTimelinesRequest { shard, queue_ids }))
+        };
+        let found = gather(shards, SEARCH_TIMEOUT, &call).await;
+        unavailable.extend(found.unavailable);
+        unavailable.sort_unstable();
+        let lists = found.answers.into_iter();
+        let mut lists: Vec<_> = lists.map(|(_, it)| it.timelines.into_iter()).collect();
+        let timelines = hits.iter().map_while(|hit| {
+            if hit.queue_id.is_empty() {
+                let (events, truncated) = (vec![hit.clone()], false);
+                return Some(Timeline { events, truncated });
+            }
+            let parts: Option<Vec<_>> = lists.iter_mut().map(Iterator::next).collect();
+            parts.map(joined)
+        });
+        Ok(timelines.collect())
+    }
+}
+
+/// The timeline of a message, from its events on each shard.
+fn joined(parts: Vec<ShardTimeline>) -> Timeline {
+    let is_cut = parts.iter().any(|part| part.truncated);
+    let mut events: Vec<_> = parts.into_iter().flat_map(|part| part.events).collect();
+    // The queue may record an attempt before ingress records the acceptance.
+    events.sort_by_key(|event| (!event.is_acceptance(), event.at_ms, event.cursor));
+    let mut bytes = 0;
+    events.retain(|event| {
+        bytes += event.encoded_len();
+        bytes <= TIMELINE_BYTES
     });
-    let fitting = timelines.take_while(|timeline| {
-        bytes += timeline.encoded_len();
-        bytes <= RESPONSE_BYTES
-    });
-    let mut timelines: Vec<Timeline> = fitting.collect();
-    timelines.sort_by_key(|timeline| timeline.events.first().map(|it| (it.at_ms, it.cursor)));
-    Ok(SearchHistoryResponse {
-        more: timelines.len() < found,
-        timelines,
-        unavailable_shards: Vec::new(),
-    })
+    let truncated = is_cut || bytes > TIMELINE_BYTES;
+    Timeline { events, truncated }
 }
 
 /// Calls `each` with the batches of a range of segments, each segment's latest batch first.
@@ -115,20 +176,17 @@ fn latest(
     Ok(hits)
 }
 
-/// The timelines of the messages among `hits`, by queue id.
-pub fn messages(
+/// A shard's events of the messages with these queue ids, for as many of them as fit in a response.
+pub(super) fn timelines(
     rows: &impl Rows,
     space: Space,
-    range: &Range,
-    hits: &[TrackingEvent],
-) -> Result<HashMap<String, Timeline>, DbError> {
-    let ids = hits.iter().map(|hit| &hit.queue_id);
-    let ids = ids.filter(|id| !id.is_empty());
-    let mut found: HashMap<String, (Timeline, usize)> =
-        ids.map(|id| (id.clone(), Default::default())).collect();
-    if found.is_empty() {
-        return Ok(HashMap::new());
-    }
+    ids: &[String],
+) -> Result<Vec<ShardTimeline>, DbError> {
+    let range = &tracking::segments(space, Class::Mail, tracking::head(rows, space)?.mail);
+    let mut found: HashMap<&str, (ShardTimeline, usize)> = ids
+        .iter()
+        .map(|id| (id.as_str(), Default::default()))
+        .collect();
     let wanted = found.keys().map(|id| terms::short(terms::of_queue_id(id)));
     let wanted: HashSet<[u8; 4]> = wanted.collect();
     // Every stored term is tested, so most must be ruled out without hashing.
@@ -141,7 +199,7 @@ pub fn messages(
             return Ok(Flow::Continue(()));
         }
         for event in events_of(rows, space, Class::Mail, entry)? {
-            if let Some((timeline, bytes)) = found.get_mut(&event.queue_id) {
+            if let Some((timeline, bytes)) = found.get_mut(event.queue_id.as_str()) {
                 *bytes += event.encoded_len();
                 match *bytes <= TIMELINE_BYTES {
                     true => timeline.events.push(event),
@@ -151,11 +209,6 @@ pub fn messages(
         }
         Ok(Flow::Continue(()))
     })?;
-    let sorted = found.into_iter().map(|(id, (mut timeline, _))| {
-        // The queue may record an attempt before ingress records the acceptance.
-        let order = |event: &TrackingEvent| (!event.is_acceptance(), event.at_ms, event.cursor);
-        timeline.events.sort_by_key(order);
-        (id, timeline)
-    });
-    Ok(sorted.collect())
+    let own = ids.iter().map(|id| found.remove(id.as_str()));
+    Ok(fitting(own.map(|it| it.unwrap_or_default().0)))
 }

@@ -1,7 +1,7 @@
 //! An act on its way through the log.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use postino_proto::admin::v1::audit_event::Event;
@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
 use super::arguments::{Arguments, argument};
+use super::bulk::Bursts;
 use super::caller::{Caller, is_handed_on};
 use crate::admin::console::Person;
 
@@ -48,6 +49,8 @@ struct Open {
     what: AuditAct,
     how: How,
     row: Row,
+    /// Whether its records count against the limit for bulk operations.
+    is_bulk: OnceLock<bool>,
 }
 
 /// Whether there is a row that waits for an act's outcome.
@@ -99,6 +102,7 @@ impl Act {
             what,
             how,
             row: Row::None,
+            is_bulk: OnceLock::new(),
         }))
     }
 
@@ -161,7 +165,7 @@ impl Open {
 
     async fn record_asked(&self) -> Result<bool, Status> {
         let event = Event::Asked(self.what.clone());
-        record(&self.context, self.id, event).await
+        self.record(event).await
     }
 
     async fn record_ended(&self, outcome: AuditOutcome) -> Result<bool, Status> {
@@ -169,7 +173,18 @@ impl Open {
         if self.row == Row::Perhaps && !self.record_asked().await? {
             return Ok(false);
         }
-        record(&self.context, self.id, Event::Ended(outcome)).await
+        self.record(Event::Ended(outcome)).await
+    }
+
+    async fn record(&self, event: Event) -> Result<bool, Status> {
+        let (bursts, records) = (&self.context.bursts, self.context.config.audit.records);
+        let is_bulk = || bursts.is_bulk(&self.what, records, Instant::now());
+        // A control group below the level refuses bulk records, and takes them as regular ones.
+        let bulk = *self.is_bulk.get_or_init(is_bulk);
+        if bulk && record(&self.context, self.id, event.clone(), bulk).await? {
+            return Ok(true);
+        }
+        record(&self.context, self.id, event, false).await
     }
 
     /// A line for whoever collects logs, where no operator of Postino can take it away.
@@ -220,7 +235,7 @@ impl Open {
 
 /// Adds a record to the control group's rows. False where there are none yet: the node belongs to no
 /// cluster, or not all nodes know such records.
-async fn record(context: &AuditLog, act: u64, event: Event) -> Result<bool, Status> {
+async fn record(context: &AuditLog, act: u64, event: Event, bulk: bool) -> Result<bool, Status> {
     let event = AuditEvent {
         act,
         event: Some(event),
@@ -230,7 +245,7 @@ async fn record(context: &AuditLog, act: u64, event: Event) -> Result<bool, Stat
         event: event.encode_to_vec().into(),
         keep_records: limits.records,
         keep_ms: limits.lifetime.as_millis(),
-        bulk: false,
+        bulk,
     };
     let control = ShardId::CONTROL;
     let recorded = context
@@ -259,6 +274,7 @@ pub(crate) struct AuditLog {
     config: Arc<StoreConfig>,
     pub(super) shards: Shards,
     noted: Arc<Noted>,
+    bursts: Arc<Bursts>,
 }
 
 impl AuditLog {
@@ -267,6 +283,7 @@ impl AuditLog {
             config,
             shards,
             noted: Arc::default(),
+            bursts: Arc::default(),
         }
     }
 

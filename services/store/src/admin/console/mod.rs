@@ -47,7 +47,6 @@ use tonic::{Request, Response, Status};
 
 use super::AdminServices;
 use super::audit::Caller;
-use super::tracking::flow::Flows;
 pub(super) use view::View;
 
 const DEFAULT_PAGE: usize = 50;
@@ -59,7 +58,6 @@ pub struct AdminConsole {
     context: AdminServices,
     /// Checks and hashes new passwords.
     passwords: OwnAccounts,
-    flows: Arc<Flows>,
     /// Held while an administrator loses access.
     demotions: Arc<Mutex<()>>,
 }
@@ -78,7 +76,6 @@ pub(super) struct Person {
 struct Session {
     context: AdminServices,
     passwords: OwnAccounts,
-    flows: Arc<Flows>,
     demotions: Arc<Mutex<()>>,
     group: Group,
     person: Person,
@@ -93,7 +90,6 @@ impl AdminConsole {
         Self {
             passwords: OwnAccounts::new(context.identity.clone(), authenticator, auth),
             context,
-            flows: Arc::default(),
             demotions: Arc::default(),
         }
     }
@@ -108,7 +104,6 @@ impl AdminConsole {
         Ok(Session {
             context: self.context.clone(),
             passwords: self.passwords.clone(),
-            flows: Arc::clone(&self.flows),
             demotions: Arc::clone(&self.demotions),
             group,
             person: Person {

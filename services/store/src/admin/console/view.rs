@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
+use postino_proto::console::v1::DomainView;
 use postino_proto::store::v1::{Letter, RecipientStatus, TrackingEvent, TrackingKind};
 use postino_types::Domain;
 
@@ -39,6 +40,20 @@ impl View {
     pub(in crate::admin) fn of(own: Vec<String>, hosted: HashSet<String>) -> Self {
         let own = own.into_iter().collect();
         Self(Some(Arc::new(Domains { own, hosted })))
+    }
+
+    /// The view for another node; `None` if it shows everything.
+    pub(in crate::admin) fn to_message(&self) -> Option<DomainView> {
+        self.0.as_ref().map(|domains| DomainView {
+            own: domains.own.iter().cloned().collect(),
+            hosted: domains.hosted.iter().cloned().collect(),
+        })
+    }
+
+    /// The inverse of [`Self::to_message`].
+    pub(in crate::admin) fn from_message(view: Option<DomainView>) -> Self {
+        let of = |view: DomainView| Self::of(view.own, view.hosted.into_iter().collect());
+        view.map(of).unwrap_or_default()
     }
 
     /// The domains; `None` if it shows everything.

@@ -3,20 +3,21 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use postino_proto::admin::v1::{SearchHistoryRequest, Timeline};
-use postino_proto::console::v1::TimelinePage;
+use postino_proto::admin::v1::Timeline;
+use postino_proto::console::v1::{FoundEvents, SearchMessagesRequest, TimelinePage};
 use postino_proto::store::v1::TrackingEvent;
 use postino_store_db::{DbError, Space};
-use postino_store_spool::tracking::search::{RESPONSE_BYTES, messages, visit};
-use postino_store_spool::tracking::{events_of, terms};
+use postino_store_spool::tracking::search::{self, RESPONSE_BYTES, visit};
+use postino_store_spool::tracking::{cursor, events_of, terms};
 use postino_store_state::model::tracking::{self, BatchEntry, Class};
 use postino_store_state::model::{Flow, Rows};
 use prost::Message as _;
+use tonic::Status;
 
 use crate::admin::console::View;
 
 /// Events that one page of a search for parts of addresses reads.
-const SCANNED: u64 = 100_000;
+pub(in crate::admin) const SCANNED: u64 = 100_000;
 
 /// The order of results: an event's time, then its queue id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,7 +36,7 @@ impl Position {
     fn of(event: &TrackingEvent) -> Self {
         let id = match event.queue_id.as_str() {
             // Tells refusals of one millisecond apart. The whole cursor would count all domains' events.
-            "" => format!("{:02x}", event.cursor % 256),
+            "" => format!("{:02x}", cursor::low_part(event.cursor)),
             id => id.to_owned(),
         };
         Self(event.at_ms, id)
@@ -43,12 +44,12 @@ impl Position {
 }
 
 /// One search.
-pub(in crate::admin) struct Browse {
+pub(super) struct Browse {
     view: View,
     terms: Vec<u64>,
     parts: Option<Parts>,
-    /// With `parts`, the events that one page reads.
-    pub(super) budget: u64,
+    /// With `parts`, the events that one page reads of a shard.
+    budget: u64,
     /// A batch has visible mail only if it has one of these. `None`: everything is visible.
     domain_terms: Option<Vec<u64>>,
     since_ms: u64,
@@ -97,44 +98,36 @@ struct Hits {
 }
 
 impl Browse {
-    pub(in crate::admin) fn new(
+    /// With `request.partial`, `from` and `to` are parts of addresses, and a shard reads `budget` events.
+    pub(super) fn new(
         view: View,
-        search: &SearchHistoryRequest,
-        before: Position,
-        limit: usize,
-    ) -> Self {
+        request: SearchMessagesRequest,
+        budget: u64,
+    ) -> Result<Self, Status> {
+        let before = Position::parse(&request.after);
+        let before = before.ok_or_else(|| Status::invalid_argument("the cursor is not valid"))?;
+        let mut search = request.search.unwrap_or_default();
+        let parts = request.partial.then(|| {
+            let [from, to] = [&mut search.from, &mut search.to].map(std::mem::take);
+            let [from, to] = [from, to].map(|part| part.trim().to_lowercase());
+            Parts { from, to }
+        });
         let of_domains =
             |own: &BTreeSet<String>| own.iter().flat_map(|it| terms::of_domain(it)).collect();
-        Self {
+        Ok(Self {
             domain_terms: view.domains().map(of_domains),
             view,
-            terms: terms::of_search(search),
-            parts: None,
-            budget: SCANNED,
+            terms: terms::of_search(&search),
+            parts,
+            budget,
             since_ms: search.since_ms,
             until_ms: match search.until_ms {
                 0 => u64::MAX,
                 until_ms => until_ms,
             },
             before,
-            limit,
-        }
-    }
-
-    /// A search whose `from` and `to` are parts of addresses.
-    pub(in crate::admin) fn partial(
-        view: View,
-        search: &SearchHistoryRequest,
-        before: Position,
-        limit: usize,
-    ) -> Self {
-        let mut indexed = search.clone();
-        let [from, to] = [&mut indexed.from, &mut indexed.to].map(std::mem::take);
-        let [from, to] = [from, to].map(|part| part.trim().to_lowercase());
-        Self {
-            parts: Some(Parts { from, to }),
-            ..Self::new(view, &indexed, before, limit)
-        }
+            limit: search::limit(&search),
+        })
     }
 
     /// The time before which this page reads nothing; 0 if it has no such limit.
@@ -156,11 +149,8 @@ impl Browse {
         Ok(horizon(batches, self.budget).min(self.before.0.saturating_sub(1)))
     }
 
-    pub(in crate::admin) fn run(
-        &self,
-        rows: &impl Rows,
-        space: Space,
-    ) -> Result<TimelinePage, DbError> {
+    /// The hits of one shard.
+    pub(super) fn find(&self, rows: &impl Rows, space: Space) -> Result<FoundEvents, DbError> {
         let head = tracking::head(rows, space)?;
         let segments = |class| tracking::segments(space, class, head.extent(class));
         let (mut hits, horizon_ms) = (Hits::default(), self.horizon(rows, space)?);
@@ -183,44 +173,59 @@ impl Browse {
                 Ok(Flow::Continue(()))
             })?;
         }
-        let mut has_more = hits.events.len() > self.limit;
-        let hits = hits.events.into_values().rev().take(self.limit);
-        let hits: Vec<TrackingEvent> = hits.collect();
-        let mut found = messages(rows, space, &segments(Class::Mail), &hits)?;
+        let events = search::shortened(hits.events.into_values().rev().collect());
+        Ok(FoundEvents { events, horizon_ms })
+    }
+
+    /// The hits of all shards, back to the time that every one of them has searched.
+    pub(super) fn combine(&self, parts: Vec<FoundEvents>) -> FoundEvents {
+        let horizon_ms = parts.iter().map(|part| part.horizon_ms).max().unwrap_or(0);
+        let mut hits = Hits::default();
+        for event in parts.into_iter().flat_map(|part| part.events) {
+            if event.at_ms >= horizon_ms {
+                hits.add(event, self.limit);
+            }
+        }
+        let events = hits.events.into_values().rev().collect();
+        FoundEvents { events, horizon_ms }
+    }
+
+    /// The hits that belong on the page.
+    pub(super) fn shown<'a>(&self, found: &'a FoundEvents) -> &'a [TrackingEvent] {
+        &found.events[..found.events.len().min(self.limit)]
+    }
+
+    /// The page, from the timelines of the first hits.
+    pub(super) fn page(&self, found: &FoundEvents, timelines: Vec<Timeline>) -> TimelinePage {
+        let mut has_more = found.events.len() > timelines.len();
         let (mut page, mut bytes) = (TimelinePage::default(), 0);
-        for hit in hits {
-            let Position(at_ms, id) = Position::of(&hit);
-            let mut timeline = self.timeline(found.remove(&hit.queue_id), hit);
+        for (hit, mut timeline) in found.events.iter().zip(timelines) {
+            // A refusal is its hit, which is within the view already.
+            if !hit.queue_id.is_empty() {
+                let events = timeline.events.into_iter();
+                timeline.events = events.filter_map(|it| self.view.event(it)).collect();
+            }
             bytes += timeline.encoded_len();
             if bytes > RESPONSE_BYTES && !page.next.is_empty() {
                 has_more = true;
                 break;
             }
+            let Position(at_ms, id) = Position::of(hit);
             page.next = format!("{at_ms}-{id}");
             let was_listed =
                 |it: &TrackingEvent| self.matches(it) && Position::of(it) >= self.before;
-            if !timeline.events.iter().any(was_listed) {
+            if !timeline.events.is_empty() && !timeline.events.iter().any(was_listed) {
                 timeline.events.iter_mut().for_each(|it| it.cursor = 0);
                 page.timelines.push(timeline);
             }
         }
         if !has_more {
-            page.next = match horizon_ms {
+            page.next = match found.horizon_ms {
                 0 => String::new(),
-                _ => format!("{horizon_ms}-"),
+                horizon_ms => format!("{horizon_ms}-"),
             };
         }
-        Ok(page)
-    }
-
-    fn timeline(&self, whole: Option<Timeline>, hit: TrackingEvent) -> Timeline {
-        let Timeline { events, truncated } = whole.unwrap_or_default();
-        let events = events.into_iter().filter_map(|it| self.view.event(it));
-        let mut events: Vec<TrackingEvent> = events.collect();
-        if events.is_empty() {
-            events.push(hit);
-        }
-        Timeline { events, truncated }
+        page
     }
 
     fn may_match(&self, entry: &BatchEntry, class: Class) -> bool {

@@ -1,28 +1,29 @@
 //! Mail flow: tracking events counted by five minutes. The counts are a cache in memory, which each
 //! request brings up to date, so an event is read once and a request does bounded work.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
 
 use postino_proto::FLOW_BUCKET_MS;
-use postino_proto::console::v1::{Flow, FlowBucket};
+use postino_proto::console::v1::{CountEventsRequest, Flow, FlowBucket};
 use postino_proto::store::v1::{ReadEventsRequest, TrackingEvent, TrackingKind};
 use postino_store_db::{DbError, Space};
 use postino_store_spool::tracking::page;
 use postino_store_state::model::Rows;
+use postino_types::ShardId;
 
 use crate::admin::console::View;
 
 /// How far back counts are kept.
 const KEPT_MS: u64 = 31 * 86_400_000;
-/// Pages of up to 500 events that one request counts.
-const PAGES: usize = 400;
-/// Views whose counts are kept, at most 700 KiB each.
+/// Pages of up to 500 events that one request counts, over all shards.
+pub(super) const PAGES: u32 = 400;
+/// Views whose counts are kept for each shard, at most 700 KiB each.
 const VIEWS: usize = 32;
 
-/// The counts of the views that were asked for last.
+/// For each shard, the counts of the views that were asked for last.
 #[derive(Default)]
-pub(in crate::admin) struct Flows(Mutex<VecDeque<Counts>>);
+pub(in crate::admin) struct Flows(Mutex<HashMap<ShardId, VecDeque<Counts>>>);
 
 #[derive(Clone, Default)]
 struct Counts {
@@ -35,35 +36,60 @@ struct Counts {
 }
 
 impl Flows {
-    /// The buckets that start within `period`, in Unix milliseconds.
-    pub(in crate::admin) fn read(
+    /// The buckets of one shard.
+    pub(super) fn read(
         &self,
-        (rows, space): (&impl Rows, Space),
-        view: &View,
-        period: std::ops::Range<u64>,
+        rows: &impl Rows,
+        space: Space,
+        request: CountEventsRequest,
         now_ms: u64,
     ) -> Result<Flow, DbError> {
+        let view = View::from_message(request.view);
         let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_ours = |counts: &Counts| counts.domains.as_ref() == view.domains();
-        let known = lock().iter().find(|counts| is_ours(counts)).cloned();
+        let is_ours = |counts: &&Counts| counts.domains.as_ref() == view.domains();
+        let known = lock()
+            .get(&space.shard())
+            .and_then(|all| all.iter().find(is_ours).cloned());
         let mut counts = known.unwrap_or_else(|| Counts {
             domains: view.domains().cloned(),
             ..Counts::default()
         });
-        let counting = counts.advance((rows, space), view, now_ms.saturating_sub(KEPT_MS))?;
+        let since_ms = now_ms.saturating_sub(KEPT_MS);
+        let counting = counts.advance((rows, space), &view, since_ms, request.pages)?;
+        let period = request.since_ms..request.until_ms;
         let buckets = counts.buckets.values();
         let buckets = buckets.filter(|bucket| period.contains(&bucket.at_ms));
-        let buckets = buckets.copied().collect();
-        let mut all = lock();
-        all.retain(|counts| !is_ours(counts));
+        let flow = Flow {
+            buckets: buckets.copied().collect(),
+            counting,
+            ..Flow::default()
+        };
+        let mut shards = lock();
+        let all = shards.entry(space.shard()).or_default();
+        all.retain(|counts| !is_ours(&counts));
         all.push_front(counts);
         all.truncate(VIEWS);
-        Ok(Flow {
-            buckets,
-            counting,
-            unavailable_shards: Vec::new(),
-        })
+        Ok(flow)
     }
+}
+
+/// The flow of several shards together.
+pub(super) fn sum(parts: impl Iterator<Item = Flow>) -> Flow {
+    let (mut flow, mut buckets) = (Flow::default(), BTreeMap::<u64, FlowBucket>::new());
+    for part in parts {
+        flow.counting |= part.counting;
+        for bucket in part.buckets {
+            let total = buckets.entry(bucket.at_ms).or_default();
+            total.at_ms = bucket.at_ms;
+            total.received += bucket.received;
+            total.delivered += bucket.delivered;
+            total.deferred += bucket.deferred;
+            total.bounced += bucket.bounced;
+            total.refused += bucket.refused;
+        }
+    }
+    flow.buckets = buckets.into_values().collect();
+    flow
 }
 
 impl Counts {
@@ -73,9 +99,10 @@ impl Counts {
         (rows, space): (&impl Rows, Space),
         view: &View,
         since_ms: u64,
+        pages: u32,
     ) -> Result<bool, DbError> {
         self.buckets = self.buckets.split_off(&since_ms);
-        for _ in 0..PAGES {
+        for _ in 0..pages {
             let after = Some(self.cursor);
             // No page: a concurrent request has counted a later snapshot.
             let Some(page) = page::read(rows, space, ReadEventsRequest { after, since_ms })? else {

@@ -12,9 +12,6 @@ use tokio::sync::Semaphore;
 use super::{Index, compute};
 use crate::failure::failed;
 
-/// The memory of all indexes, in bytes. An email takes about 150. The index in use stays in any case.
-const MEMORY: usize = 256 << 20;
-
 /// Accounts that are loaded at the same time.
 const LOADS: usize = 4;
 
@@ -25,15 +22,8 @@ type Slot = Arc<tokio::sync::Mutex<Option<Arc<Index>>>>;
 pub(crate) struct Indexes {
     accounts: Mutex<Accounts>,
     loads: Semaphore,
-}
-
-impl Default for Indexes {
-    fn default() -> Self {
-        Self {
-            accounts: Mutex::default(),
-            loads: Semaphore::new(LOADS),
-        }
-    }
+    /// The memory of all indexes, in bytes. The index in use stays in any case.
+    limit: usize,
 }
 
 #[derive(Default)]
@@ -51,6 +41,14 @@ struct Entry {
 }
 
 impl Indexes {
+    pub(crate) fn new(limit: usize) -> Self {
+        Self {
+            accounts: Mutex::default(),
+            loads: Semaphore::new(LOADS),
+            limit,
+        }
+    }
+
     /// The account's index, with every change that was acknowledged before this call.
     pub(crate) async fn get(
         &self,
@@ -71,11 +69,15 @@ impl Indexes {
         let mut index = old.unwrap_or_default();
         if since != Some(end.mod_seq) {
             let emails = pages.iter().map(|page| page.emails.len()).sum();
+            if end.whole {
+                let peak = index.octets() + Index::loading_octets(&pages);
+                self.accounts().weigh(account.account, peak, self.limit);
+            }
             index = compute(emails, move || Arc::new(index.after(&pages, end))).await?;
         }
         *cached = Some(Arc::clone(&index));
         self.accounts()
-            .weigh(account.account, index.octets(), MEMORY);
+            .weigh(account.account, index.octets(), self.limit);
         Ok(index)
     }
 

@@ -74,6 +74,15 @@ impl Email {
         self.locations().iter().any(|at| at.mailbox == mailbox)
     }
 
+    /// The memory that it refers to. A list of keywords counts for each email that shares it.
+    pub(super) fn heap_octets(&self) -> usize {
+        let locations = match &self.locations {
+            Locations::One(_) => 0,
+            Locations::Many(many) => 16 + size_of_val::<[Location]>(many) + super::ALLOCATION,
+        };
+        locations + self.keywords.octets()
+    }
+
     pub(super) fn member(&self) -> Member {
         (self.thread, self.received_ms, self.id)
     }

@@ -89,7 +89,13 @@ impl Keywords {
 
     /// An upper bound of the memory of its list.
     pub(super) fn octets(&self) -> usize {
-        self.others().iter().map(|name| name.len() + 48).sum()
+        let name = |name: &String| size_of::<String>() + name.len() + super::ALLOCATION;
+        // The counters of the `Arc`, the `Vec` with its least capacity, and two allocations.
+        let list = 16 + 4 * size_of::<String>() + 2 * super::ALLOCATION;
+        let others = self.others.iter();
+        others
+            .map(|it| list + it.iter().map(name).sum::<usize>())
+            .sum()
     }
 
     /// The `keywords` property.

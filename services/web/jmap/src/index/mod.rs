@@ -27,6 +27,9 @@ pub(crate) use mailbox::{Mailbox, Role};
 pub(crate) use snapshot::Index;
 pub(crate) use transition::Transition;
 
+/// What the allocator adds to a small allocation, on average.
+pub(crate) const ALLOCATION: usize = 16;
+
 /// Work on more items than this runs on a blocking thread.
 const INLINE: usize = 2000;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use postino_jmap::id;
-use postino_proto::store::v1::{CatalogEnd, CatalogPage, DestroyedMailbox};
+use postino_proto::store::v1::{CatalogEmail, CatalogEnd, CatalogPage, DestroyedMailbox};
 use serde_json::Value;
 
 use super::counts::{Counts, Tally};
@@ -31,7 +31,7 @@ pub(crate) struct Index {
     members: Sorted<Member>,
     lists: Sorted<Listed>,
     tally: Tally,
-    keyword_octets: usize,
+    heap_octets: usize,
     /// Destroyed objects at the time of loading.
     loaded_gone: usize,
     pub(crate) sort_keys: Arc<SortKeys>,
@@ -132,12 +132,23 @@ impl Index {
 
     /// An estimate of its memory.
     pub(super) fn octets(&self) -> usize {
-        self.emails.len() * (size_of::<Email>() + size_of::<Member>())
-            + self.lists.len() * size_of::<Listed>()
-            + self.count_gone() * size_of::<Gone>()
+        self.emails.octets()
+            + self.members.octets()
+            + self.lists.octets()
+            + self.gone.octets()
+            + self.destroyed_mailboxes.capacity() * size_of::<DestroyedMailbox>()
             + (self.mailboxes.len() + 1) * 1024
-            + self.keyword_octets
+            + self.heap_octets
             + self.sort_keys.octets()
+    }
+
+    /// The memory at the peak of a load: the pages, the emails before they are sorted, and the index.
+    pub(super) fn loading_octets(pages: &[CatalogPage]) -> usize {
+        let email = 2 * size_of::<Email>() + size_of::<Member>() + size_of::<Listed>();
+        let page = |page: &CatalogPage| {
+            page.emails.capacity() * size_of::<CatalogEmail>() + page.emails.len() * email
+        };
+        pages.iter().map(page).sum()
     }
 
     fn count_gone(&self) -> usize {
@@ -165,7 +176,8 @@ impl Index {
             ..Self::default()
         };
         index.take_mailboxes(pages);
-        let (mut emails, mut gone) = (Vec::<Email>::new(), Vec::new());
+        let rows = pages.iter().map(|page| page.emails.len()).sum();
+        let (mut emails, mut gone) = (Vec::<Email>::with_capacity(rows), Vec::new());
         let none = Keywords::default();
         for row in pages.iter().flat_map(|page| &page.emails) {
             match Email::new(row, emails.last().map_or(&none, |last| &last.keywords)) {
@@ -173,7 +185,7 @@ impl Index {
                 None => gone.push(Gone::new(row)),
             }
         }
-        index.keyword_octets = emails.iter().map(|email| email.keywords.octets()).sum();
+        index.heap_octets = emails.iter().map(Email::heap_octets).sum();
         index.members = Sorted::new(emails.iter().map(Email::member).collect());
         index.lists = Sorted::new(emails.iter().flat_map(Email::listings).collect());
         index.emails = Sorted::new(emails);
@@ -217,7 +229,7 @@ impl Index {
     }
 
     fn insert(&mut self, email: Email) {
-        self.keyword_octets += email.keywords.octets();
+        self.heap_octets += email.heap_octets();
         self.members.insert(email.member());
         email.listings().for_each(|is| self.lists.insert(is));
         self.emails.insert(email);
@@ -227,7 +239,7 @@ impl Index {
     fn remove(&mut self, id: u64) -> Option<u64> {
         self.gone.remove(id);
         let email = self.emails.remove(id)?;
-        self.keyword_octets -= email.keywords.octets();
+        self.heap_octets -= email.heap_octets();
         self.members.remove(email.member());
         for listed in email.listings() {
             self.lists.remove(listed.key());
@@ -246,5 +258,48 @@ impl Index {
             tally.add(thread.iter().filter_map(|member| self.email(member.2)));
         }
         self.tally = tally;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::store::v1::{CatalogLocation, EmailFlags};
+
+    use super::*;
+
+    const EMAILS: usize = 10_000;
+
+    fn page(ids: impl Iterator<Item = usize>, mailboxes: u64, keywords: &[&str]) -> CatalogPage {
+        let at = |mailbox| CatalogLocation { mailbox, uid: 1 };
+        let email = |id: usize| CatalogEmail {
+            email: id as u64,
+            thread: id as u64,
+            location: Some(at(1)),
+            more_locations: (2..=mailboxes).map(at).collect(),
+            flags: Some(EmailFlags {
+                system_flags: 0,
+                keywords: keywords.iter().map(|&name| name.to_owned()).collect(),
+            }),
+            ..CatalogEmail::default()
+        };
+        CatalogPage {
+            emails: ids.map(email).collect(),
+            ..CatalogPage::default()
+        }
+    }
+
+    /// These are the figures in the description of `jmap.index_memory`.
+    #[test]
+    fn the_estimate_follows_what_is_allocated() {
+        let plain = [page(0..EMAILS, 1, &[])];
+        let index = Index::load(&plain, 0);
+        assert!((152..=160).contains(&(index.octets() / EMAILS)));
+        assert!((370..=400).contains(&(Index::loading_octets(&plain) / EMAILS)));
+        // Changes keep blocks nearly full, and leave no memory uncounted.
+        let changed = index.update(&[page(EMAILS..2 * EMAILS, 1, &[])]);
+        assert!((152..=170).contains(&(changed.octets() / EMAILS / 2)));
+        let labelled = index.update(&[page(0..EMAILS, 2, &["work"])]);
+        assert!((400..=470).contains(&(labelled.octets() / EMAILS)));
+        assert_eq!(labelled.update(&plain).heap_octets, 0);
     }
 }

@@ -42,6 +42,15 @@ impl<T: Keyed> Sorted<T> {
         self.len
     }
 
+    /// The memory of the blocks, with their unused capacity.
+    pub(super) fn octets(&self) -> usize {
+        // The counters of the `Arc`, the `Vec`, and two allocations.
+        let head = 2 * size_of::<usize>() + size_of::<Vec<T>>() + 2 * super::ALLOCATION;
+        let blocks = self.blocks.iter();
+        let blocks = blocks.map(|block| head + block.capacity() * size_of::<T>());
+        self.blocks.capacity() * size_of::<usize>() + blocks.sum::<usize>()
+    }
+
     /// The first block that does not end below the key.
     fn block_of(&self, key: T::Key) -> usize {
         let is_below = |block: &Arc<Vec<T>>| block.last().is_some_and(|last| last.key() < key);
@@ -78,6 +87,10 @@ impl<T: Keyed> Sorted<T> {
         match block.binary_search_by_key(&item.key(), T::key) {
             Ok(at) => block[at] = item,
             Err(at) => {
+                // Doubling would leave up to half of each changed block unused.
+                if block.len() == block.capacity() {
+                    block.reserve_exact(BLOCK / 16);
+                }
                 block.insert(at, item);
                 self.len += 1;
             }

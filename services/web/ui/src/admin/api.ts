@@ -54,6 +54,7 @@ export function usePaged<T>(path: string[], query: Query = {}): Paged<T> {
       const page = await request<Page<T>>("GET", url(path, { ...query, limit: ROWS, after: all.next ?? undefined }));
       all.items.push(...page.items);
       all.next = page.next;
+      if (page.unavailableShards?.length) all.unavailableShards = page.unavailableShards;
       if (!page.next) break;
     }
     return all;

@@ -292,6 +292,8 @@ export interface components {
              */
             step: number;
             totals: components["schemas"]["Counts"];
+            /** @description Shards that did not answer. Their events are not counted. */
+            unavailableShards: number[];
         };
         Forwarding: {
             /** @description Those of `targets` that are hosted and reach no mailbox. */
@@ -582,28 +584,13 @@ export interface components {
             next?: string | null;
         };
         /** @description A part of a list. It may be short or empty although more follows. */
+        /** @description A page of a search. It may be short or empty although more follows. */
         Page_Timeline: {
-            items: {
-                events: components["schemas"]["Event"][];
-                messageId: string;
-                /** @description Empty for a refusal. */
-                queueId: string;
-                recipients: string[];
-                /** @description Empty for the null sender; null before MAIL. */
-                sender?: string | null;
-                /** Format: int64 */
-                size: number;
-                /** Format: int64 */
-                startedAt: number;
-                state: components["schemas"]["MessageState"];
-                traceId: string;
-                /** @description The trace in Jaeger. Null without `web.jaeger_url`, and for domain administrators. */
-                traceUrl?: string | null;
-                /** @description Some events are left out. */
-                truncated: boolean;
-            }[];
+            items: components["schemas"]["Timeline"][];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
+            /** @description Shards that did not answer. Their events are missing. */
+            unavailableShards: number[];
         };
         PasswordChange: {
             password: string;

@@ -4,7 +4,7 @@ import type { components } from "./schema";
 export type Schemas = components["schemas"];
 
 /** The document has one such schema for each type of item. */
-export type Page<T> = Omit<Schemas["Page_Account"], "items"> & { items: T[] };
+export type Page<T> = Omit<Schemas["Page_Account"], "items"> & { items: T[]; unavailableShards?: number[] };
 
 export type Account = Schemas["Account"];
 export type AccountDetails = Schemas["AccountDetails"];

@@ -17,7 +17,7 @@ use super::Hit;
 use super::filter::{Quantifier, threads_with};
 use super::stored::{self, Depth, Stored, unless_gone};
 use crate::call::Call;
-use crate::index::{Email, Index, Keyword};
+use crate::index::{ALLOCATION, Email, Index, Keyword};
 
 /// `emailQuerySortOptions`.
 pub(crate) const PROPERTIES: [&str; 9] = [
@@ -59,6 +59,11 @@ impl SortKeys {
     }
 }
 
+/// A hash table has a control byte for each slot, and keeps an eighth of its slots free.
+fn table_octets(table: &Table) -> usize {
+    table.capacity() * (size_of::<(u64, HeaderKeys)>() + 1) * 8 / 7
+}
+
 /// The name of a field's first address, or else the address.
 fn first_address(header: &[u8], field: &str) -> Box<str> {
     let value = first_field(header, field).map(|field| field.unfolded());
@@ -85,8 +90,9 @@ impl HeaderKeys {
         }
     }
 
+    /// The memory of its texts.
     fn octets(&self) -> usize {
-        2 * size_of::<Self>() + self.from.len() + self.to.len() + self.subject.len()
+        3 * ALLOCATION + self.from.len() + self.to.len() + self.subject.len()
     }
 }
 
@@ -107,8 +113,10 @@ pub(super) async fn load(
         for stored in stored::read(call, batch, Depth::Header).await? {
             if let Some(header) = unless_gone(stored.header(call).await)? {
                 let keys = HeaderKeys::new(&stored, &header);
-                index.sort_keys.octets.fetch_add(keys.octets(), Relaxed);
+                let (texts, before) = (keys.octets(), table_octets(&table));
                 table.insert(stored.id, keys);
+                let grown = texts + table_octets(&table) - before;
+                index.sort_keys.octets.fetch_add(grown, Relaxed);
             }
         }
     }

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { formatTime } from "../../shared/format";
 import { messages } from "../../shared/i18n";
 import { href } from "../../shared/router";
+import { Notice } from "../../shared/Status";
 import { type Query, usePaged, useRefresh } from "../api";
 import { Filters, filters, Period, period, since } from "../Filters";
 import { text } from "../messages";
@@ -19,6 +20,7 @@ const own = messages(
     partial: "No exact match. These addresses contain your text.",
     unfinished: "Nothing found in the latest messages. “Show more” searches older ones.",
     others: (count: number) => ` and ${count} more`,
+    unavailable: (shards: string) => `Some events are missing. Shards that do not answer: ${shards}.`,
   },
   {
     from: "Da (indirizzo o parte)",
@@ -28,6 +30,7 @@ const own = messages(
     partial: "Nessuna corrispondenza esatta. Questi indirizzi contengono il testo cercato.",
     unfinished: "Nessun risultato nei messaggi più recenti. “Mostra altri” cerca in quelli precedenti.",
     others: (count) => ` e altri ${count}`,
+    unavailable: (shards) => `Mancano alcuni eventi. Shard che non rispondono: ${shards}.`,
   },
 );
 
@@ -60,6 +63,11 @@ export function timelineColumns(): Column<Timeline>[] {
   ];
 }
 
+/** Says that a part of the history could not be read. */
+export function UnavailableShards({ shards }: { shards: number[] | undefined }): JSX.Element | null {
+  return shards?.length ? <Notice tone="warning">{own.unavailable(shards.join(", "))}</Notice> : null;
+}
+
 /** The search for parts of addresses. It has no index, so it does not refresh itself. */
 function PartialMatches({ query }: { query: Query }): JSX.Element {
   const list = usePaged<Timeline>(["messages"], { ...query, partial: "true" });
@@ -81,6 +89,7 @@ export function Messages(): JSX.Element {
       <Filters
         fields={{ from: own.from, to: own.to, messageId: "Message-ID", client: own.client, queueId: own.queueId }}
       />
+      <UnavailableShards shards={list.data?.unavailableShards} />
       {(from || to) && list.data?.items.length === 0 ? (
         <PartialMatches query={query} />
       ) : (

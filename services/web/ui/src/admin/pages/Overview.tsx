@@ -12,7 +12,7 @@ import { Page } from "../Page";
 import { State } from "../State";
 import { Table } from "../Table";
 import type { Cluster, Flow, Queue, Page as Rows, Timeline } from "../types";
-import { timelineColumns } from "./Messages";
+import { timelineColumns, UnavailableShards } from "./Messages";
 
 const own = messages(
   {
@@ -70,6 +70,7 @@ export function Overview(): JSX.Element {
     <Page title={text.overview} actions={<Period choices={DAYS} />} source={flow}>
       <Figures figures={figures} />
       {flow.data?.counting && <Notice>{own.counting}</Notice>}
+      <UnavailableShards shards={flow.data?.unavailableShards} />
       <Await value={flow}>
         {({ buckets }) => (
           <Chart

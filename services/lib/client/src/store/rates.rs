@@ -1,0 +1,15 @@
+//! Rate limits that ingress processes share.
+
+use postino_proto::store::v1::client_rates_client::ClientRatesClient;
+use postino_proto::store::v1::{ExchangeRatesRequest, ExchangeRatesResponse};
+use postino_types::ShardId;
+
+use super::{Place, StoreClient, timed, unary};
+use crate::CallError;
+use crate::retry::Repeat;
+
+unary! { ClientRatesClient, brief:
+    /// Reports what clients have used of their rate limits, and learns the totals of all processes.
+    exchange_rates(ExchangeRatesRequest) -> ExchangeRatesResponse, Unsubmitted,
+        Place::Shard(|r| Ok(ShardId::new(r.shard)));
+}
