@@ -66,7 +66,8 @@ impl TrackingAdmin {
         budget: u64,
     ) -> Result<TimelinePage, Status> {
         let shards = self.history.parts()?;
-        let budget = budget / shards.len().max(1) as u64;
+        // A shard's share must be several batches, or the pages hardly advance.
+        let budget = budget / shards.len().clamp(1, 20) as u64;
         let call = |shard: ShardId| {
             self.browse_events(Request::new(BrowseEventsRequest {
                 shard: shard.get(),

@@ -283,7 +283,7 @@ async fn a_search_for_parts_reads_a_limited_period_per_page_and_misses_nothing()
             (after, pages) = (page.next, pages + 1);
         }
         assert_eq!(found.join(" "), expected, "{search:?}");
-        assert!((4..12).contains(&pages), "{pages} pages of {search:?}");
+        assert!((3..12).contains(&pages), "{pages} pages of {search:?}");
     }
     store.shutdown(Duration::from_millis(100)).await;
 }
