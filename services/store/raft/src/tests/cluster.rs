@@ -5,8 +5,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{join, join_all};
-use openraft::Instant as _;
-use openraft::async_runtime::watch::WatchReceiver;
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::raft_client::RaftClient;
 use postino_store_db::identity::ClusterId;
@@ -120,14 +118,12 @@ async fn three_nodes_lose_their_leader_and_take_it_back() {
     }
 }
 
-/// How long ago each shard that a node leads sent the last heartbeat that another node has answered.
+/// When each shard that a node leads sent the last beat that another node has confirmed.
 fn heartbeats(leading: &Node, following: &Node) -> Vec<Duration> {
     let following = following.me().id.get();
     let last = |group: Group| {
-        let metrics = group.raft().metrics();
-        let now = metrics.borrow_watched();
-        let sent = *now.heartbeat.as_ref()?.get(&following)?;
-        sent.map(|sent| sent.elapsed())
+        let term = group.leadership().borrow().term;
+        Some(group.lease().promise_of(following, term)?.sent)
     };
     leading.raft.groups().into_iter().filter_map(last).collect()
 }

@@ -213,6 +213,9 @@ async fn apply_reads_no_bodies_and_replication_reads_them_by_bytes() {
     let (_guard, mut log, _state) = build();
     log.blocking_append((1..=4).map(letter)).await.unwrap();
     let mut reader = log.get_log_reader().await;
+    let cached = reader.limited_get_log_entries(1, 5).await.unwrap();
+    assert_eq!(cached, [letter(1), letter(2)]);
+    log.tail().clear();
     let lean: Vec<_> = reader.entries_stream(1..3).await.collect().await;
     let lean: Vec<_> = lean.into_iter().map(Result::unwrap).collect();
     assert_eq!(
@@ -225,6 +228,7 @@ async fn apply_reads_no_bodies_and_replication_reads_them_by_bytes() {
     // One that exceeds the limit goes alone.
     let large = entry(5, Body::Inline(Bytes::from(vec![b'y'; 4000])));
     log.blocking_append([large.clone()]).await.unwrap();
+    log.tail().clear();
     let whole = reader.limited_get_log_entries(5, 6).await.unwrap();
     assert_eq!(whole, [large]);
 }
@@ -233,6 +237,7 @@ async fn apply_reads_no_bodies_and_replication_reads_them_by_bytes() {
 async fn a_body_that_the_state_let_go_is_told_from_one_that_is_lost() {
     let (guard, mut log, _state) = build();
     log.blocking_append([letter(1)]).await.unwrap();
+    log.tail().clear();
     let space = guard.db.space(SHARD).unwrap();
     let mut batch = guard.db.batch();
     batch.delete(Family::Bodies, rows::body_key(space, 1, 0));
