@@ -109,6 +109,12 @@ async fn roll(cluster: &Cluster, letters: &Letters, level: u64) -> Result<()> {
         letters.grow(20).await?;
         cluster.start_without(name, variable).await?;
         equal(cluster, name).await?;
+        // A new store records a run of admin actions, while an old one may lead shard 0.
+        for number in 0..3 {
+            let add = ["domain", "add", &format!("{number}.{name}.test")];
+            cluster.command_at(name, &add).await?.success()?;
+        }
+        equal(cluster, name).await?;
     }
     Ok(())
 }
@@ -118,6 +124,8 @@ async fn stores_are_rolled_to_a_higher_level_under_load_and_replicas_stay_equal(
     let (variable, value) = older();
     let cluster = Cluster::builder()
         .set("store.shards", SHARDS)
+        // With this limit, the second action of a run counts as bulk.
+        .set("store.audit.records", 1000)
         .environment(variable, &value)
         .start()
         .await?;

@@ -12,6 +12,7 @@ use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
 use postino_store_identity::administrators::Scope;
+use postino_store_state::levels::BULK_AUDIT;
 use postino_types::ShardId;
 use prost::Message as _;
 use tokio::runtime::Handle;
@@ -181,7 +182,10 @@ impl Open {
         let is_bulk = || bursts.is_bulk(&self.what, records, Instant::now());
         // A control group below the level refuses bulk records, and takes them as regular ones.
         let bulk = *self.is_bulk.get_or_init(is_bulk);
-        if bulk && record(&self.context, self.id, event.clone(), bulk).await? {
+        if bulk
+            && all_know_bulk(&self.context.shards)
+            && record(&self.context, self.id, event.clone(), bulk).await?
+        {
             return Ok(true);
         }
         record(&self.context, self.id, event, false).await
@@ -231,6 +235,15 @@ impl Open {
             }
         });
     }
+}
+
+/// Whether every node knows bulk records. An older leader would commit one without seeing the flag, and
+/// only the newer replicas would refuse it. Any shard's level shows this, as levels rise only once all
+/// nodes support them, and this node may have no replica of the control group.
+fn all_know_bulk(shards: &Shards) -> bool {
+    let groups = shards.node().map(|node| node.groups()).unwrap_or_default();
+    let mut levels = groups.iter().map(|group| shards.level(group.shard()));
+    levels.any(|level| level >= BULK_AUDIT)
 }
 
 /// Adds a record to the control group's rows. False where there are none yet: the node belongs to no
