@@ -224,7 +224,9 @@ async fn a_timeline_has_each_attempt_and_the_next_retry() -> Result<()> {
 
 #[tokio::test]
 async fn a_flood_of_refusals_does_not_push_out_accepted_mail() -> Result<()> {
+    // The limits are per shard.
     let postino = Postino::builder()
+        .set("store.shards", 1)
         .set("store.tracking.size", "64 KiB")
         .set("store.tracking.refusals_size", "64 KiB");
     let postino = postino.start().await?;
