@@ -156,7 +156,7 @@ async fn a_shard_that_is_down_is_skipped_by_writers_and_named_to_readers() -> Re
     let search = async || {
         let command = ["trace", "--from", "during.test", "--json"];
         let output = cluster.command_at(&control, &command).await.ok()?;
-        let found: Vec<Value> = serde_json::from_str(&output.stdout).ok()?;
+        let found: Vec<Value> = serde_json::from_slice(&output.stdout).ok()?;
         (!found.is_empty()).then_some(output.stderr)
     };
     let warning = until("events on the other shards", seconds(60), search).await?;
