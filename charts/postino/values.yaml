@@ -140,7 +140,7 @@ outboundCa:
   key: ca.crt
 
 cluster:
-  # Mail shards. Fixed for the life of the cluster.
+  # The mail shards of a new cluster. Keep this value; `postino cluster shards` adds more.
   shards: 64
   # Whether a Job creates the cluster at the first install, and adds new store pods when store.replicas grows. It never
   # removes a node.
@@ -235,7 +235,7 @@ podDefaults:
   extraVolumeMounts: []
 
 store:
-  # 1, 3, 5 or 7: an even number tolerates no more failures. To reduce it, see "Scale" in README.md.
+  # 1, or any number from 3. To reduce it, see "Scale" in README.md.
   replicas: 3
   # `helm upgrade` fails while a store pod is not ready, unless this is the number of the new revision. The error gives it.
   repairRevision: 0

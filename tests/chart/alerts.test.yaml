@@ -120,6 +120,23 @@ tests:
         alertname: PostinoStoreGroupHalted
         exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail, pod: mail-postino-store-1}}]
 
+  - name: an added shard has no leader and no queue process
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_groups{namespace="post",pod="mail-postino-store-0"}', values: 81x20}
+      - {series: 'postino_store_mail_shards{namespace="post",pod="mail-postino-store-0"}', values: 80x20}
+      - {series: 'postino_store_groups_leading{namespace="post",pod="mail-postino-store-0"}', values: 81x9 80x10}
+      - {series: 'postino_queue_shards{namespace="post",pod="mail-postino-queue-a"}', values: 80x9 79x10}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: PostinoStoreShardsWithoutLeader}
+      - {eval_time: 9m, alertname: PostinoQueueUnworked}
+      - eval_time: 16m
+        alertname: PostinoStoreShardsWithoutLeader
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+      - eval_time: 16m
+        alertname: PostinoQueueUnworked
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+
   - name: a majority is lost
     interval: 1m
     input_series:

@@ -20,7 +20,7 @@
 - {values: {grpc: {tls: {trustDomain: Mail}}}, says: "at '/grpc/tls/trustDomain'"}
 - {values: {grpc: {tls: {certManager: {duration: 90d}}}}, says: "at '/grpc/tls/certManager/duration'"}
 - {values: {store: {replicas: 2}}, says: "at '/store/replicas'"}
-- {values: {store: {replicas: 4}}, says: "at '/store/replicas'"}
+- {values: {store: {replicas: 0}}, says: "at '/store/replicas'"}
 - {values: {store: {autoscaling: {enabled: true}}}, says: additional properties 'autoscaling' not allowed}
 - {values: {store: {persistence: {size: 20}}}, says: "at '/store/persistence/size'"}
 - {values: {store: {persistence: {accessModes: [ReadWriteMany]}}}, says: "at '/store/persistence/accessModes/0'"}

@@ -133,7 +133,7 @@ RULES = {
     "grpc.tls.trustDomain": {"type": "string", "pattern": r"^[a-z0-9._-]+$"},
     "grpc.tls.existingSecrets": {"type": "string", "pattern": r"^$|^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"},
     "cluster.restore": {"type": "string", "pattern": r"^$|^[A-Za-z0-9][A-Za-z0-9._-]*$"},
-    "store.replicas": one_of(1, 3, 5, 7),
+    "store.replicas": {"type": "integer", "minimum": 1, "not": {"const": 2}},
     "store.repairRevision": {"type": "integer", "minimum": 0},
     "store.quorumWaitSeconds": {"type": "integer", "minimum": 0},
     "store.antiAffinity": one_of("Required", "Preferred"),

@@ -63,6 +63,11 @@ impl<'a> Rounds<'a> {
         }
     }
 
+    /// The cluster has this many mail shards now.
+    pub fn grow(&mut self, shards: u32) {
+        self.shards = shards;
+    }
+
     /// The next comparison, and the store that made it. One that cannot be asked is no news.
     pub async fn compare(&mut self) -> (String, Comparison) {
         loop {

@@ -31,19 +31,25 @@ pub async fn until_status(
     looked.with_context(|| format!("last seen: {last:#}"))
 }
 
-/// Whether every shard is on so many nodes, with nothing under way, and the leads are even.
+/// Whether every shard is on so many nodes, with nothing under way, and the leads are even. Where
+/// the others are on three of five or more nodes, shard 0 is on five.
 pub fn is_settled(status: &Value, shards: usize, replicas: usize) -> bool {
     let all = list(status, "shards");
+    let active = list(status, "nodes").iter();
+    let active: Vec<_> = active.filter(|node| node["state"] == "active").collect();
     let settled = |shard: &Value| {
+        let has_five = shard["shard"] == 0 && replicas == 3 && active.len() >= 5;
+        let replicas = if has_five { 5 } else { replicas };
         let members = list(shard, "replicas");
         let fine = |replica: &Value| {
             replica["voter"] == true && replica["lag"].as_u64().is_some_and(|lag| lag < 100)
         };
         shard["leader"] != 0 && members.len() == replicas && members.iter().all(fine)
     };
-    let active = list(status, "nodes").iter();
-    let active = active.filter(|node| node["state"] == "active");
-    let leads: Vec<u64> = active.filter_map(|node| node["leads"].as_u64()).collect();
+    let leads: Vec<u64> = active
+        .iter()
+        .filter_map(|node| node["leads"].as_u64())
+        .collect();
     let even = match (leads.iter().min(), leads.iter().max()) {
         (Some(least), Some(most)) => most - least <= 1,
         _ => false,

@@ -16,6 +16,8 @@ groups:
         # Every shard is led by one node, and so is the control group.
         expr: |
           sum by (namespace) (postino_store_groups_leading{ {{- $pods -}} }) < {{ int .Values.cluster.shards | add 1 }}
+            or sum by (namespace) (postino_store_groups_leading{ {{- $pods -}} })
+              <= max by (namespace) (postino_store_mail_shards{ {{- $pods -}} })
             or absent(postino_store_groups{ {{- $pods -}} })
         for: 1m
         labels: {severity: critical, release: {{ $release }}}
@@ -126,6 +128,8 @@ groups:
       - alert: PostinoQueueUnworked
         expr: |
           sum by (namespace) (postino_queue_shards{ {{- $pods -}} }) < {{ int .Values.cluster.shards }}
+            or sum by (namespace) (postino_queue_shards{ {{- $pods -}} })
+              < max by (namespace) (postino_store_mail_shards{ {{- $pods -}} })
             or absent(postino_queue_shards{ {{- $pods -}} })
         for: 5m
         labels: {severity: critical, release: {{ $release }}}
@@ -140,6 +144,9 @@ groups:
           max by (namespace) (postino_queue_overdue_seconds{ {{- $pods -}} }) > 900
             or max by (namespace) (postino_store_queue_overdue_seconds{ {{- $pods -}} }) > 900
               unless sum by (namespace) (postino_queue_shards{ {{- $pods -}} }) >= {{ int .Values.cluster.shards }}
+            or max by (namespace) (postino_store_queue_overdue_seconds{ {{- $pods -}} }) > 900
+              and sum by (namespace) (postino_queue_shards{ {{- $pods -}} })
+                < max by (namespace) (postino_store_mail_shards{ {{- $pods -}} })
             or max by (namespace) (postino_store_queue_overdue_seconds{ {{- $pods -}} }) > 900
               and max by (namespace) (postino_store_queue_held_shards{ {{- $pods -}} }) > 0
         for: 5m

@@ -128,7 +128,7 @@ says whether the cluster has been made: before, no store can be ready.
 {{- end -}}
 {{- $shards := index $noted "postino/shards" | default 0 | int -}}
 {{- if and $shards (ne (int $values.cluster.shards) $shards) -}}
-{{- fail (printf "\n\ncluster.shards: %d -> %d is refused: the number of shards is fixed when the cluster is created. Keep\n  --set cluster.shards=%d" $shards (int $values.cluster.shards) $shards) -}}
+{{- fail (printf "\n\ncluster.shards: %d -> %d is refused: it applies only to a new cluster. Add shards with postino cluster shards --count N, and keep\n  --set cluster.shards=%d" $shards (int $values.cluster.shards) $shards) -}}
 {{- end -}}
 {{- $mode := include "postino.grpcMode" $values -}}
 {{- $modeBefore := index $noted "postino/grpc" | default $mode -}}

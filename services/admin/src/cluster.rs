@@ -32,7 +32,7 @@ pub enum ClusterAction {
         /// The gRPC endpoints of the other nodes, http://HOST:PORT. Every node must be able to
         /// reach them.
         nodes: Vec<String>,
-        /// The number of mail shards, fixed for the life of the cluster [default: the node's
+        /// The number of mail shards; "cluster shards" adds more later [default: the node's
         /// setting].
         #[arg(long, default_value_t = 0, hide_default_value = true)]
         shards: u32,

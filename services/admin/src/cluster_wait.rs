@@ -74,6 +74,18 @@ pub(super) async fn until_copied(
     .await
 }
 
+/// Waits until `look` counts no steps. It also describes them.
+pub(super) async fn until_none(
+    look: impl AsyncFn() -> Result<(u32, String), AdminError>,
+) -> Result<(), AdminError> {
+    let left = |(steps, said)| Left {
+        steps: u64::from(steps),
+        said,
+        ..Left::default()
+    };
+    finish(async || look().await.map(left)).await
+}
+
 /// Waits until replicas and leads are even.
 pub(super) async fn until_even(nodes: &NodesClient<Channel>) -> Result<(), AdminError> {
     finish(async || of_balance(nodes).await).await

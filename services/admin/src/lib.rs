@@ -12,6 +12,7 @@ pub mod audit;
 pub mod backup;
 pub mod certificates;
 pub mod cluster;
+pub mod cluster_shards;
 mod cluster_status;
 mod cluster_verify;
 mod cluster_wait;

@@ -15,7 +15,7 @@ use postino_admin::archive::{ExportArgs, ImportArgs};
 use postino_admin::audit::AuditAction;
 use postino_admin::backup::{BackupAction, RestoreArgs};
 use postino_admin::certificates::CertificatesArgs;
-use postino_admin::cluster::ClusterAction;
+use postino_admin::cluster_shards::ClusterCommand;
 use postino_admin::domain::DomainCommand;
 use postino_admin::events::EventsArgs;
 use postino_admin::migrate::MigrateAction;
@@ -172,7 +172,7 @@ pub(crate) enum Command {
     /// Manage the store nodes.
     Cluster {
         #[command(subcommand)]
-        action: ClusterAction,
+        action: ClusterCommand,
         #[command(flatten)]
         target: Target,
     },

@@ -24,7 +24,7 @@ use postino_ingress::{IngressConfig, RelayConfig};
 use postino_net::NetConfig;
 use postino_queue::QueueConfig;
 use postino_routing::RoutingConfig;
-use postino_store::{QuotaConfig, ReadsConfig, StoreConfig};
+use postino_store::{BalancerConfig, QuotaConfig, ReadsConfig, StoreConfig};
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
 use postino_web::acme::AcmeConfig;
@@ -53,6 +53,7 @@ pub(crate) struct Config {
     pub(crate) store: StoreConfig,
     pub(crate) store_reads: ReadsConfig,
     pub(crate) quota: QuotaConfig,
+    pub(crate) balancer: BalancerConfig,
     pub(crate) store_client: StoreClientConfig,
     pub(crate) directory: DirectoryConfig,
     pub(crate) routing: RoutingConfig,
@@ -149,6 +150,7 @@ impl Config {
         self.name()?;
         self.store.check()?;
         self.quota.check()?;
+        self.balancer.check()?;
         self.store_client.check()?;
         self.routing.check()?;
         self.routing_client.check()?;

@@ -133,9 +133,10 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             (target.json, admin::upgrade::run(action, target).await)
         }
         Command::Audit { action, target } => (target.json, admin::audit::run(action, target).await),
-        Command::Cluster { action, target } => {
-            (target.json, admin::cluster::run(action, target).await)
-        }
+        Command::Cluster { action, target } => (
+            target.json,
+            admin::cluster_shards::run(action, target).await,
+        ),
     };
     done.map_err(|error| {
         if !matches!(error, admin::AdminError::Shown) {

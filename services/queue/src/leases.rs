@@ -1,5 +1,6 @@
 //! Taking shards: for each one, the lease is asked for, kept, and given back.
 
+use std::collections::HashSet;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -42,7 +43,7 @@ pub(crate) struct Leases {
 impl Leases {
     /// Runs until `draining` is cancelled and every lease is given back.
     pub(crate) async fn run(self, draining: CancellationToken) {
-        let shards = loop {
+        let mut shards = loop {
             match self.store.mail_shards().await {
                 Ok(shards) => break shards,
                 Err(error) => tracing::debug!(%error, "the shards are not known yet"),
@@ -60,9 +61,18 @@ impl Leases {
         }
         let this = Arc::new(self);
         let mut shards_at_work = JoinSet::new();
-        for shard in shards {
-            let keeper = Arc::clone(&this).keep(shard, draining.clone());
-            shards_at_work.spawn(postino_telemetry::in_current_role(keeper));
+        let mut kept = HashSet::new();
+        while !draining.is_cancelled() {
+            for shard in shards.drain(..).filter(|shard| kept.insert(*shard)) {
+                let keeper = Arc::clone(&this).keep(shard, draining.clone());
+                shards_at_work.spawn(postino_telemetry::in_current_role(keeper));
+            }
+            // Shards can be added at any time.
+            let again = draining.run_until_cancelled(async {
+                sleep(this.interval).await;
+                this.store.mail_shards().await.unwrap_or_default()
+            });
+            shards = again.await.unwrap_or_default();
         }
         while shards_at_work.join_next().await.is_some() {}
     }

@@ -66,6 +66,7 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
         tokio::join!(
             complete(context),
             postino_store_directory::index_aliases(&context.shards, group),
+            end_holds(context, group),
             expire_history(&context.shards, &context.config, group),
             context.accounts.conduct_moves(),
             scrub::run(&context.scrubber, context.config.scrub_interval),

@@ -26,6 +26,7 @@ mod upkeep;
 
 pub use admin::console::AdminConsole;
 pub use exported::{OwnAccounts, Rehasher, SameCluster};
+pub use postino_store_cluster::BalancerConfig;
 pub use postino_store_cluster::config::{
     DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, StoreConfig, TrackingConfig,
 };

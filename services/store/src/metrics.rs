@@ -44,6 +44,10 @@ pub(crate) fn write(services: &Services, to: &mut Exposition) {
     log(&node, to);
     let groups: Vec<GroupStatus> = node.groups().iter().map(|group| group.status()).collect();
     replicas(&groups, to);
+    if let Ok(shards) = context.shards.mail_shards() {
+        to.gauge("postino_store_mail_shards", "Mail shards that are in use")
+            .put(&[], shards);
+    }
     cluster(context, to);
     scrubs(context, to);
     queue(context, to);

@@ -111,14 +111,16 @@ impl Turns {
 /// dropped then.
 pub(crate) async fn run(context: &Scrubber, interval: postino_config::Duration) {
     let interval = interval.as_millis();
-    let shards = match context.comparer.shards.node() {
-        Ok(node) if interval > 0 => u64::from(node.identity().shard_count) + 1,
-        _ => return,
+    let count = || Some(u64::from(context.comparer.shards.mail_shards().ok()?) + 1);
+    let Some(shards) = count().filter(|_| interval > 0) else {
+        return;
     };
     let mut turns = Turns::new(interval, shards);
-    let pause = LOOK.min(Duration::from_millis(turns.length));
     loop {
-        sleep(pause).await;
+        sleep(LOOK.min(Duration::from_millis(turns.length))).await;
+        if let Some(shards) = count().filter(|shards| *shards != turns.shards) {
+            turns = Turns::new(interval, shards);
+        }
         let Some(shard) = turns.due(now_ms()) else {
             continue;
         };

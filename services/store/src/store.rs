@@ -231,6 +231,11 @@ impl Store {
         self.shards().configure_reads(config);
     }
 
+    /// Replaces the balancer's default settings.
+    pub fn balance_with(&self, config: cluster::BalancerConfig) {
+        self.services.jobs.placement.configure(config);
+    }
+
     /// Starts to warn users who are near their quota, on the shards that this node leads.
     pub fn warn_of_quotas(&self, config: QuotaConfig) {
         let interval = self.services.jobs.config.census_interval.get();
@@ -320,7 +325,9 @@ impl Store {
         let Some(node) = self.cluster.node() else {
             return Readiness::NoCluster;
         };
-        let groups = node.groups();
+        let mut groups = node.groups();
+        // Shards that are being added hold nothing yet.
+        groups.truncate(self.cluster.mail_shards().unwrap_or(0) as usize + 1);
         let shards = |lacks: &dyn Fn(&Group) -> bool| -> Vec<u32> {
             let lacking = groups.iter().filter(|group| lacks(group));
             lacking.map(|group| group.shard().get()).collect()
@@ -484,7 +491,7 @@ async fn look_after(
     );
 }
 
-/// Does the same for groups that take the place of others.
+/// Does the same for groups that are added, or take the place of others.
 async fn look_after_renewed(
     context: &lead::Jobs,
     mut renewed: broadcast::Receiver<Group>,

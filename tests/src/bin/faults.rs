@@ -144,12 +144,13 @@ async fn inside(cli: &Cli, seed: u64, name: &str) -> Result<ExitCode> {
     let letters = &report.letters;
     println!(
         "{} faults ({} times a store ended for lack of room), {} moves of accounts, {} moves and \
-         repairs of replicas, {} snapshots installed, recovered in {:.1?}; letters: {} accepted, {} \
-         deferred, {} of unknown outcome, longest gap {:.1?}",
+         repairs of replicas, {} shards added, {} snapshots installed, recovered in {:.1?}; letters: \
+         {} accepted, {} deferred, {} of unknown outcome, longest gap {:.1?}",
         report.faults.values().sum::<usize>(),
         report.without_room,
         report.moves,
         report.replicas,
+        report.shards,
         report.snapshots,
         report.recovery,
         letters.accepted,

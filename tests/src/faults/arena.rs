@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicU32, AtomicUsize};
 
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
@@ -40,6 +40,8 @@ pub struct Arena {
     pub(super) clocks: Clocks,
     pub(super) network: Network,
     pub(super) stores: usize,
+    /// The mail shards that are known to be in use.
+    pub(super) shards: AtomicU32,
     /// How often a store ended for lack of room.
     pub(super) without_room: AtomicUsize,
 }
@@ -85,6 +87,7 @@ impl Arena {
             clocks,
             network,
             stores: plan.stores,
+            shards: AtomicU32::new(super::grow::FIRST_SHARDS),
             without_room: AtomicUsize::new(0),
         };
         // One replica alone would bear no fault.
@@ -100,6 +103,7 @@ impl Arena {
     /// Waits until everything is as it was before the first fault.
     pub async fn recover(&self) -> Result<()> {
         self.all_run()?;
+        self.finish_growing().await?;
         let empty = async || {
             let list = self.cluster.command(&["queue", "list", "--json"]).await;
             if list.ok()?.success().ok()?.trim() == "[]" {

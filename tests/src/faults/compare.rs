@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout_at};
 
 use super::arena::Arena;
-use super::wander::SHARDS;
 use crate::replicas::{Replica, Rounds};
 
 /// Quiet time between two comparisons, at least.
@@ -17,11 +16,12 @@ impl Arena {
     /// Has one shard after the other compared all the while. Returns what each comparison showed.
     pub(super) async fn compare(&self, stop: Instant) -> Vec<Vec<Replica>> {
         let pause = stop.saturating_duration_since(Instant::now()) / MOST;
-        let mut rounds = Rounds::new(&self.cluster, self.stores, SHARDS);
+        let mut rounds = Rounds::new(&self.cluster, self.stores, self.shards());
         let mut seen = Vec::new();
         let comparing = async {
             loop {
                 sleep(pause.max(PAUSE)).await;
+                rounds.grow(self.shards());
                 let (_, comparison) = rounds.compare().await;
                 seen.push(comparison.replicas);
             }

@@ -23,6 +23,7 @@ mod compare;
 pub mod disk;
 pub mod flags;
 pub mod follower;
+mod grow;
 pub mod history;
 pub mod inject;
 #[cfg(test)]
@@ -96,6 +97,8 @@ pub struct Report {
     pub moves: usize,
     /// Commands to move replicas, to copy them again, or to even them out.
     pub replicas: usize,
+    /// Shards that were added meanwhile.
+    pub shards: u32,
     /// Snapshots that stores took in.
     pub snapshots: usize,
     /// How often a store ended because its disk was full, and was started again.
@@ -117,6 +120,7 @@ impl Report {
         ensure!(missing.is_none(), "a kind of fault never came: {missing:?}");
         ensure!(self.moves > 0 || is_short, "no account was moved");
         ensure!(self.replicas > 0 || is_short, "no replica was moved");
+        ensure!(self.shards > 0 || is_short, "no shard was added");
         ensure!(self.proof.removed > 0 || is_short, "no message was removed");
         ensure!(
             self.proof.compared.0 > 0 || is_short,
@@ -168,11 +172,12 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
 
     let steps = schedule::plan(plan.seed, plan.length, plan.stores, &plan.kinds);
     let suffering = arena.suffer(plan.seed, &steps, stop);
-    let (suffered, moves, replicas, comparisons) = tokio::join!(
+    let (suffered, moves, replicas, comparisons, ()) = tokio::join!(
         suffering,
         arena.wander(plan.seed, &people, stop),
         arena.roam(plan.seed, stop),
-        arena.compare(stop)
+        arena.compare(stop),
+        arena.grow(plan.seed, stop)
     );
     let over = Instant::now();
     // Whatever went wrong, what was seen up to then is kept.
@@ -206,6 +211,7 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
         faults: schedule::count(&plan.kinds, &steps[..faults]),
         moves,
         replicas,
+        shards: arena.shards() - grow::FIRST_SHARDS,
         snapshots: arena.snapshots(),
         without_room: arena.without_room.load(Ordering::Relaxed),
         letters: letters?,
@@ -261,6 +267,7 @@ mod tests {
             faults: BTreeMap::from([(Kind::Kill, 2), (Kind::Clock, 1)]),
             moves: 1,
             replicas: 1,
+            shards: 1,
             snapshots: 0,
             without_room: 0,
             letters: smtp::Outcome {
@@ -287,13 +294,14 @@ mod tests {
     #[test]
     fn a_run_in_which_something_never_happened_is_none() {
         type Change = fn(&mut Report);
-        let without: [(Change, &str); 5] = [
+        let without: [(Change, &str); 6] = [
             (
                 |run| run.faults = BTreeMap::from([(Kind::Clock, 0)]),
                 "Clock",
             ),
             (|run| run.moves = 0, "no account"),
             (|run| run.replicas = 0, "no replica"),
+            (|run| run.shards = 0, "no shard"),
             (|run| run.proof.removed = 0, "no message"),
             (|run| run.proof.compared = (0, 0), "compared"),
         ];

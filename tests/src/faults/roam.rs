@@ -7,7 +7,6 @@ use fastrand::Rng;
 use tokio::time::{sleep, timeout_at};
 
 use super::arena::Arena;
-use super::wander::SHARDS;
 use crate::status::{is_settled, list, until_status};
 
 /// Replicas of each shard, if there are so many stores; otherwise one.
@@ -49,7 +48,7 @@ impl Arena {
     /// Waits until each shard has its replicas, and none moves.
     pub(super) async fn come_to_rest(&self) -> Result<()> {
         let replicas = if self.stores < REPLICAS { 1 } else { REPLICAS };
-        let shards = SHARDS as usize + 1;
+        let shards = self.shards() as usize + 1;
         let at_rest = |status: &serde_json::Value| is_settled(status, shards, replicas);
         let rested = until_status(&self.cluster, "store-1", "no replica moves", at_rest);
         rested.await.map(drop)

@@ -12,8 +12,6 @@ use super::people::People;
 use super::scripts::FILTERED;
 use crate::wait::until;
 
-/// Mail shards of the cluster.
-pub(super) const SHARDS: u32 = 16;
 /// Accounts that are on their way at once, at most: what is left of them at the end takes time.
 const AT_ONCE: usize = 2;
 /// Quiet time between two moves, milliseconds.
@@ -31,7 +29,7 @@ impl Arena {
                 0 => FILTERED,
                 _ => people.any(&mut random),
             };
-            let shard = random.u32(1..=SHARDS).to_string();
+            let shard = random.u32(1..=self.shards()).to_string();
             let store = format!("store-{}", random.usize(1..=self.stores));
             let moving = self.on_their_way(&store).await;
             if moving.is_none_or(|count| count >= AT_ONCE) {

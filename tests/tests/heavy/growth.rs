@@ -79,7 +79,7 @@ async fn a_cluster_grows_from_one_to_five_and_shrinks_again() -> Result<()> {
     let spread = |status: &Value| {
         let nodes = list(status, "nodes");
         let replicas = nodes.iter().filter_map(|node| node["replicas"].as_u64());
-        // 21 replicas on five nodes.
+        // 23 replicas on five nodes.
         is_settled(status, 7, 3) && nodes.len() == 5 && replicas.clone().all(|count| count >= 4)
     };
     let status = until_status(&cluster, "store-5", "replicas on five nodes", spread).await?;

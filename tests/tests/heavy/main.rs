@@ -12,5 +12,6 @@ mod moves;
 mod recovery;
 mod sendmail;
 mod servers;
+mod shards;
 mod spread;
 mod upgrade;

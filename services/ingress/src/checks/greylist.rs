@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use postino_client::{CallError, StoreClient};
 use postino_proto::store::v1::RecordAttemptRequest;
-use postino_types::{EnhancedStatus, Reply, ShardId};
+use postino_types::{EnhancedStatus, Reply};
 use tracing::Instrument;
 
 use super::{Mail, Verdict};
@@ -45,7 +45,7 @@ impl Greylist {
         let sender = sender.map(|sender| sender.folded()).unwrap_or_default();
         let client = hash(&[&network, domain.as_bytes()]);
         let request = RecordAttemptRequest {
-            shard: ShardId::of_hash(client, self.store.mail_shards().await?).get(),
+            shard: self.store.shard_of_hash(client).await?.get(),
             client,
             triplet: hash(&[
                 &network,

@@ -10,6 +10,8 @@ use postino_types::ShardId;
 pub(crate) struct View {
     /// Mail shards; 0 until the first answer.
     mail_shards: u32,
+    /// The mail shards with which the cluster began.
+    first_mail_shards: u32,
     leaders: HashMap<ShardId, Leader>,
     endpoints: BTreeSet<String>,
 }
@@ -31,6 +33,10 @@ impl View {
 
     pub(crate) fn mail_shards(&self) -> u32 {
         self.mail_shards
+    }
+
+    pub(crate) fn shard_of_hash(&self, hash: u64) -> ShardId {
+        ShardId::of_hash_since(hash, self.first_mail_shards, self.mail_shards)
     }
 
     pub(crate) fn leader(&self, shard: ShardId) -> Option<&str> {
@@ -59,7 +65,12 @@ impl View {
     /// Takes an answer in. Of two leaders the one of the later term is right; in the same term
     /// there is only one (Raft's election safety), so an answer fills what is not known.
     pub(crate) fn merge(&mut self, topology: Topology) {
-        self.mail_shards = topology.mail_shards;
+        // A node may not know of added shards yet.
+        self.mail_shards = self.mail_shards.max(topology.mail_shards);
+        self.first_mail_shards = match topology.first_mail_shards {
+            0 => topology.mail_shards,
+            first => first,
+        };
         self.endpoints
             .extend(topology.endpoints.into_iter().filter(|e| !e.is_empty()));
         for answer in topology.leaders {
@@ -134,6 +145,7 @@ mod tests {
     fn answer(shard: u32, term: u64, endpoint: &str) -> Topology {
         Topology {
             mail_shards: 3,
+            first_mail_shards: 0,
             leaders: vec![ShardLeader {
                 shard,
                 term,

@@ -366,7 +366,7 @@ impl Authenticator {
             return Ok(None);
         };
         let Some(user) = self.backend.user(address).await? else {
-            let shard = claim.shard(self.backend.mail_shards().await?);
+            let shard = claim.shard(&*self.backend).await?;
             let nobody = AccountId::new(claim.nobody());
             return self.backend.credential(nobody, shard).await.map(|_| None);
         };

@@ -52,6 +52,11 @@ pub trait Backend: Send + Sync {
     /// The number of shards over which accounts and failure counts are spread.
     fn mail_shards(&self) -> Lookup<'_, u32>;
 
+    /// The shard that counts the failures for a hash.
+    fn shard_of_hash(&self, hash: u64) -> Lookup<'_, ShardId> {
+        Box::pin(async move { Ok(ShardId::of_hash(hash, self.mail_shards().await?)) })
+    }
+
     /// Counts a login attempt, and returns whether it is throttled.
     fn judge(&self, attempt: JudgeRequest) -> Lookup<'_, JudgeResponse>;
 

@@ -33,8 +33,8 @@ impl Claim {
     }
 
     /// Looks after what belongs to no account.
-    pub(super) fn shard(self, mail_shards: u32) -> ShardId {
-        ShardId::of_hash(self.account, mail_shards)
+    pub(super) async fn shard(self, backend: &dyn Backend) -> Result<ShardId, AuthError> {
+        backend.shard_of_hash(self.account).await
     }
 }
 
@@ -114,9 +114,8 @@ impl Throttle {
             return Ok(());
         }
         let judged = async {
-            let shards = self.backend.mail_shards().await?;
             let request = JudgeRequest {
-                shard: claim.shard(shards).get(),
+                shard: claim.shard(&*self.backend).await?.get(),
                 account: claim.account,
                 network: claim.network,
                 password: password.into(),

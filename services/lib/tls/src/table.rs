@@ -38,6 +38,7 @@ const TABLE: &[Row] = &[
         &[STORE],
     ),
     ("postino.store.v1.Marks", &["Find"], &[STORE]),
+    ("postino.cluster.v1.Balancer", &["MeasureShard"], &[STORE]),
     (
         "postino.cluster.v1.Cluster",
         &["Status", "Adopt", "Enlist"],
@@ -561,6 +562,11 @@ const TABLE: &[Row] = &[
         "postino.admin.v1.Formation",
         &["GetStatus", "Init", "AddMember"],
         &[ADMIN],
+    ),
+    (
+        "postino.admin.v1.Growth",
+        &["AddShards", "GetShards"],
+        &[ADMIN, STORE],
     ),
     (
         "postino.admin.v1.Nodes",

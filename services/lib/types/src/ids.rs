@@ -123,6 +123,30 @@ impl ShardId {
             shards => Self(1 + (hash % shards as u64) as u32),
         }
     }
+
+    /// As [`Self::of_hash`], in a cluster that has grown from `first` to `mail_shards` shards. The
+    /// hash is consistent: each added shard takes an equal share from all others, and nothing else moves.
+    pub fn of_hash_since(hash: u64, first: u32, mail_shards: u32) -> Self {
+        let mut shard = Self::of_hash(hash, first.min(mail_shards));
+        // Jump consistent hashing (Lamping and Veach, 2014), from `first` shards on.
+        let (mut count, mut state) = (u64::from(first.max(1)), hash);
+        loop {
+            state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+            // The next shard that takes the hash is above n with the probability `count` / n.
+            count = (count << 31) / ((mix(state) >> 33) + 1) + 1;
+            match u32::try_from(count) {
+                Ok(next) if next <= mail_shards => shard = Self(next),
+                _ => return shard,
+            }
+        }
+    }
+}
+
+/// The output function of SplitMix64.
+const fn mix(value: u64) -> u64 {
+    let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    value ^ (value >> 31)
 }
 
 plain_id!(
@@ -183,5 +207,22 @@ mod tests {
         let shards = [0, 1, 2, u64::MAX].map(|hash| ShardId::of_hash(hash, 3).get());
         assert_eq!(shards, [1, 2, 3, 1]);
         assert_eq!(ShardId::of_hash(7, 0), ShardId::new(1));
+    }
+
+    #[test]
+    fn an_added_shard_takes_its_share_and_nothing_else_moves() {
+        let mut shares = [0; 24];
+        for hash in 0..24_000 {
+            let mut shard = ShardId::of_hash(hash, 6);
+            assert_eq!(ShardId::of_hash_since(hash, 6, 6), shard);
+            for count in 7..=24 {
+                let next = ShardId::of_hash_since(hash, 6, count);
+                assert!(next == shard || next.get() == count);
+                shard = next;
+            }
+            shares[shard.get() as usize - 1] += 1;
+        }
+        let is_even = shares.iter().all(|share| (880..1120).contains(share));
+        assert!(is_even, "{shares:?}");
     }
 }

@@ -32,6 +32,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     let directory = process.data.path().join("store");
     let store = Store::start(config, &directory, endpoint, channels).await?;
     store.configure_reads(&process.config.store_reads);
+    store.balance_with(process.config.balancer.clone());
     store.warn_of_quotas(process.config.quota.clone());
     store.cluster().guard(demo::gate(process.authenticator()?));
     *grpc = Grpc::from(store.routes(&process.config.auth, max_message));

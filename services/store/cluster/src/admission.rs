@@ -10,6 +10,7 @@ use postino_proto::cluster::v1::cluster_client::ClusterClient;
 use postino_proto::{Fault, FaultKind};
 use postino_store_db::identity::Identity;
 use postino_store_raft::{Group, NodeAddress, RaftNode};
+use postino_store_state::model::layout;
 use postino_telemetry::Role;
 use postino_types::{NodeId, ShardId};
 use tokio::time::{Instant, sleep};
@@ -17,6 +18,7 @@ use tonic::{Request, Status};
 
 use super::Cluster;
 use super::service::{membership_status, node_out};
+use crate::shards::broken;
 
 /// Groups that a node is added to at once.
 const AT_ONCE: usize = 4;
@@ -75,7 +77,7 @@ impl Cluster {
         if let Some(identity) = status.identity {
             let id = member_id(node, &identity)?;
             let refused = self.inner.parts.node_ids.refusal(id);
-            if let Some(why) = refused.map_err(crate::shards::broken)? {
+            if let Some(why) = refused.map_err(broken)? {
                 return Err(Status::failed_precondition(why));
             }
             return Ok(NodeAddress { id, endpoint });
@@ -96,7 +98,11 @@ impl Cluster {
             ..*node.identity()
         };
         let peers = control.status().voters;
+        // After the allocation: shards that are added later wait for this node's report.
+        let space = self.db().space(ShardId::CONTROL).map_err(broken)?;
+        let shards = layout::find(self.db(), space, layout::SHARDS).map_err(broken)?;
         let adopt = proto::AdoptRequest {
+            shards: shards.map(|(count, _)| count),
             identity: Some(identity.into()),
             peers: peers.into_iter().map(node_out).collect(),
         };

@@ -18,8 +18,8 @@ const SILENT_LEAST: std::time::Duration = std::time::Duration::from_secs(3);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct StoreConfig {
-    /// The number of mail shards in a cluster that this node creates, fixed for the life of the
-    /// cluster. 16 suits one machine, 64 a large cluster.
+    /// The number of mail shards in a cluster that this node creates. 16 suits one machine, 64
+    /// a large cluster. `postino cluster shards` adds more later.
     pub shards: u32,
     /// Other nodes, `http://HOST:PORT`. A node that is in no cluster asks them to add it, until one
     /// does. A damaged database is set aside at the next start if the other nodes have a healthy
@@ -302,20 +302,21 @@ impl StoreConfig {
 #[serde(default, deny_unknown_fields)]
 pub struct PlacementConfig {
     /// The replication factor, limited by the number of nodes. An even result is reduced by one,
-    /// because it tolerates no more failures.
+    /// because it tolerates no more failures. With 3, shard 0 gets five replicas on five or more nodes.
     pub replicas: u32,
     /// Whether missing replicas are added, and replicas and leadership are balanced, automatically.
     /// `postino cluster rebalance` does so on request.
     pub automatic: bool,
     /// How often nodes report their state and placement is evaluated.
     pub interval: Duration,
-    /// Maximum concurrent replica moves in the cluster. Each copies a replica over the network.
+    /// Maximum replicas that placement copies to or from one node at once. The cluster runs this many
+    /// moves for every three nodes.
     pub moves_at_once: u32,
     /// Maximum concurrent leadership transfers.
     pub leads_at_once: u32,
     /// A move is aborted after this time without progress.
     pub move_patience: Duration,
-    /// Maximum concurrent account moves between shards in the cluster.
+    /// Maximum concurrent account moves between shards, for every three nodes.
     pub accounts_at_once: u32,
     /// Bytes per second that this node sends for accounts that move while in use; 0: no limit,
     /// otherwise at least 64 KiB. Newly arrived mail and the mailbox and message rows follow

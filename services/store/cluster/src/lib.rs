@@ -15,7 +15,9 @@
 mod admission;
 mod ask;
 pub mod backup;
+mod balancer;
 pub mod config;
+mod count;
 pub mod damage;
 pub mod disk;
 mod form;
@@ -32,11 +34,12 @@ use std::sync::{Arc, OnceLock};
 use futures::future::BoxFuture;
 use postino_client::Channels;
 use postino_proto::Fault;
-use postino_types::{NodeId, Opaque};
+use postino_types::{NodeId, Opaque, ShardId};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tonic::Status;
 
 pub use ask::status_of;
+pub use balancer::BalancerConfig;
 pub use form::form;
 pub use newcomer::Newcomer;
 pub(crate) use peers::Peers;
@@ -134,6 +137,7 @@ struct Inner {
     raft_service: RaftService,
     peers: Peers,
     newcomer: Newcomer,
+    count: count::KnownCount,
     node: watch::Sender<Option<RaftNode>>,
     /// One change of identity, and one admission, at a time.
     changing: Arc<Mutex<()>>,
@@ -147,12 +151,14 @@ impl Cluster {
         let identity = Identity::load(&parts.db, &parts.directory)?;
         let peers = Peers::load(parts.db.clone());
         let newcomer = Newcomer::load(parts.db.clone()).map_err(IdentityError::from)?;
+        let count = count::KnownCount::load(parts.db.clone()).map_err(IdentityError::from)?;
         let cluster = Self {
             inner: Opaque::new(Inner {
                 parts,
                 raft_service: RaftService::new(),
                 peers,
                 newcomer,
+                count,
                 node: watch::Sender::new(None),
                 changing: Arc::default(),
                 gate: OnceLock::new(),
@@ -193,6 +199,7 @@ impl Cluster {
         &self,
         identity: Identity,
         peers: Vec<NodeAddress>,
+        shards: Option<postino_proto::cluster::v1::ShardCount>,
     ) -> Result<(), ClusterError> {
         // Whoever asks holds up others meanwhile: it asks again rather than wait.
         let changing = Arc::clone(&self.inner.changing).try_lock_owned();
@@ -203,6 +210,9 @@ impl Cluster {
             return Ok(());
         }
         self.check_not_restoring()?;
+        if known.is_none() {
+            self.note_count(&shards.unwrap_or_default()).await?;
+        }
         self.take_on(identity, changing).await
     }
 
@@ -253,6 +263,7 @@ impl Cluster {
             Arc::clone(&parts.machine),
         )
         .await?;
+        node.grow(ShardId::new(self.inner.count.created())).await?;
         self.inner.raft_service.attach(node.clone());
         // Only the node that made the cluster has this id. If it was interrupted
         // before all groups had their first member, it goes on here.

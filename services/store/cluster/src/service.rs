@@ -53,7 +53,7 @@ impl ClusterApi for Cluster {
         let identity = Identity::try_from(identity)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let peers = request.peers.into_iter().map(node_in).collect();
-        Cluster::adopt(self, identity, peers).await?;
+        Cluster::adopt(self, identity, peers, request.shards).await?;
         Ok(Response::new(proto::AdoptResponse {}))
     }
 
@@ -107,7 +107,8 @@ impl Formation for Cluster {
 /// The shards that send nothing to other servers since they were restored, as far as this node has
 /// their rows.
 async fn held_shards(node: &RaftNode) -> Result<HashSet<u32>, Status> {
-    let (db, shards) = (node.db().clone(), node.identity().mail_shards());
+    let db = node.db().clone();
+    let shards = node.groups().into_iter().skip(1).map(|group| group.shard());
     let look = move || {
         let mut held = HashSet::new();
         for shard in shards {
@@ -152,7 +153,10 @@ impl Cluster {
             group.remote_held = here && held.contains(&group.shard);
         }
         answer.groups = groups;
-        answer.identity = Some((*node.identity()).into());
+        answer.identity = Some(proto::Identity {
+            shard_count: self.mail_shards()?,
+            ..(*node.identity()).into()
+        });
         Ok(answer)
     }
 

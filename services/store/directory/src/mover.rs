@@ -208,7 +208,7 @@ pub(crate) async fn conduct(context: &Accounts) {
     let mover = &context.mover;
     mover.lock().clear();
     mover.interrupts().clear();
-    let at_once = usize::try_from(context.config.placement.accounts_at_once).unwrap_or(usize::MAX);
+    let limit = usize::try_from(context.config.placement.accounts_at_once).unwrap_or(usize::MAX);
     let mut at_work = JoinSet::new();
     let mut tasks = HashMap::new();
     // Moves that failed, and when: others have their turn first.
@@ -222,6 +222,8 @@ pub(crate) async fn conduct(context: &Accounts) {
             .lock()
             .retain(|id, _| moves.iter().any(|(moving, _)| moving == id));
         failed.retain(|_, since| since.elapsed() < LOOK);
+        let nodes = context.shards.cluster().peers().all().len();
+        let at_once = limit.saturating_mul((nodes / 3).max(1));
         for (id, _) in moves {
             if at_work.len() < at_once && !mover.is_at_work(id) && !failed.contains_key(&id) {
                 let (context, interrupted) = (context.clone(), mover.interruptible(id));

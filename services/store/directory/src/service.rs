@@ -52,7 +52,8 @@ impl Directory for DirectoryService {
         let nodes = if peers.is_empty() { voters } else { peers };
         Ok(Response::new(Topology {
             cluster_id: node.identity().cluster.to_string(),
-            mail_shards: node.identity().shard_count,
+            mail_shards: self.shards.mail_shards()?,
+            first_mail_shards: node.identity().shard_count,
             leaders: node.groups().iter().map(leader).collect(),
             endpoints: nodes.into_iter().map(|node| node.endpoint).collect(),
         }))

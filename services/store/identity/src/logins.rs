@@ -12,7 +12,6 @@ use postino_proto::store::v1::{
     JudgeNetworkRequest, JudgeNetworkResponse, JudgeRequest, JudgeResponse, PasswordState,
 };
 use postino_store_cluster::shards::Shards;
-use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
 use super::throttle::{self, Password, wider};
@@ -36,9 +35,8 @@ impl Throttle {
     /// How a network stands; as if nothing had ever come from there, if nobody knows.
     async fn ask_network(&self, network: u64, wrong: bool) -> JudgeNetworkResponse {
         let asked = async {
-            let shards = self.shards.node()?.identity().shard_count;
             // Who counts a wider network counts all that are part of it.
-            let shard = ShardId::of_hash(wider(network), shards);
+            let shard = self.shards.shard_of_hash(wider(network))?;
             let request = JudgeNetworkRequest {
                 shard: shard.get(),
                 network,

@@ -12,14 +12,15 @@ use postino_types::NodeId;
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
-use super::Context;
 use super::driver::Drivers;
 use super::facts::Facts;
 use super::health::Health;
 use super::levels::{Raise, Raises};
+use super::outages::Outages;
 use super::picture::{Lead, Move, Picture};
-use super::plan::{Limits, Plan, plan};
+use super::plan::{Limits, Plan, moves_in_cluster, plan};
 use super::reports::Heard;
+use super::{Context, balancer, growth};
 
 /// How long a lead may take to go to another node.
 pub(super) const GIVE_LEAD: Duration = Duration::from_secs(4);
@@ -29,6 +30,10 @@ const SOON: Duration = Duration::from_millis(100);
 /// Works for as long as this node leads the control group; the future is dropped then.
 #[postino_boxed::boxed]
 pub async fn conduct(context: &Context, control: &Group) {
+    tokio::join!(place(context, control), balancer::run(context, control));
+}
+
+async fn place(context: &Context, control: &Group) {
     // The rows of earlier terms must be there: a move that has ended must not be driven again.
     while control.read_barrier().await.is_err() {
         tokio::time::sleep(SOON).await;
@@ -42,6 +47,7 @@ pub async fn conduct(context: &Context, control: &Group) {
         acted: now,
         raises: Raises::default(),
         drivers: Drivers::default(),
+        outages: Outages::default(),
     };
     loop {
         let pause = match conductor.round().await {
@@ -65,6 +71,7 @@ struct Judging<'a>(&'a Context);
 impl Drop for Judging<'_> {
     fn drop(&mut self) {
         self.0.placement.judge(None);
+        self.0.placement.set_lost([].into());
         self.0.placement.remember(Facts::default());
     }
 }
@@ -78,17 +85,20 @@ struct Conductor<'a> {
     acted: Instant,
     raises: Raises,
     drivers: Drivers,
+    outages: Outages,
 }
 
 impl Conductor<'_> {
     /// Returns how much was done.
     async fn round(&mut self) -> Result<usize, Status> {
-        let facts = Facts::look(self.context).await?;
+        let mut facts = Facts::look(self.context).await?;
         let heard = self.context.heard();
+        self.find_lost(&mut facts, &heard);
         self.context.placement.remember(facts.clone());
         self.drivers.keep_up(self.context, self.control, &facts);
         self.drivers.settle(self.context, &facts, &heard);
         let mut news = facts.news(&heard);
+        news.extend(growth::completion(&facts, &heard));
         // Before everybody has had the time to report, those that live look like dead ones.
         if self.began.elapsed() > self.context.silence() {
             news.extend(facts.superseded(&heard));
@@ -109,8 +119,9 @@ impl Conductor<'_> {
             return Ok(done);
         }
         let next = self.context.next_steps(&facts, &heard, facts.moves.len());
+        let limit = moves_in_cluster(&self.context.config.placement, facts.active());
         for planned in &next.moves {
-            match self.begin(planned).await {
+            match self.begin(planned, limit).await {
                 Ok(()) => done += 1,
                 Err(status) => tracing::debug!(%status, ?planned, "not begun"),
             }
@@ -124,6 +135,24 @@ impl Conductor<'_> {
             self.context.placement.rebalanced();
         }
         Ok(done)
+    }
+
+    fn find_lost(&mut self, facts: &mut Facts, heard: &Heard) {
+        let limit = match self.context.config.placement.automatic {
+            true => self.context.placement.balancer().rebuild_after.get(),
+            false => Duration::ZERO,
+        };
+        // Right after an election, nodes that have not reported yet look like dead ones.
+        let is_known = self.began.elapsed() > self.context.silence();
+        let active = facts.nodes.keys().copied();
+        let active = active.filter(|node| is_known && facts.state(*node) == NodeState::Active);
+        let down = active.filter(|node| !heard.is_alive(*node));
+        let lost = self.outages.lost(down, limit, Instant::now());
+        for node in lost.difference(&facts.lost) {
+            tracing::warn!(%node, "a node stays down: its replicas are rebuilt where nodes are free");
+        }
+        self.context.placement.set_lost(lost.clone());
+        facts.lost = lost;
     }
 
     fn judge(&self, facts: &Facts, heard: &Heard) {
@@ -175,14 +204,14 @@ impl Conductor<'_> {
             && (self.began.elapsed() > patience || expected.all(|node| heard.is_alive(*node)))
     }
 
-    async fn begin(&self, planned: &Move) -> Result<(), Status> {
+    async fn begin(&self, planned: &Move, limit: u32) -> Result<(), Status> {
         let number = |node: Option<NodeId>| node.map_or(0, NodeId::get);
         let command = BeginMoveCommand {
             shard: planned.shard.get(),
             from: number(planned.from),
             to: number(planned.to),
             cause: planned.cause.into(),
-            limit: self.context.config.placement.moves_at_once,
+            limit,
         };
         let kind = Kind::BeginMove(command);
         self.context
@@ -248,13 +277,8 @@ impl Context {
     /// What the planner would do next while so many moves are under way, of what it may do. Shards that
     /// rest have their turn once nothing else is to be moved.
     pub(super) fn next_steps(&self, facts: &Facts, heard: &Heard, under_way: usize) -> Plan {
-        let count = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
-        let settings = &self.config.placement;
-        let limits = Limits {
-            replicas: count(settings.replicas),
-            moves: count(settings.moves_at_once).saturating_sub(under_way),
-            leads: count(settings.leads_at_once),
-        };
+        let picture = facts.picture(heard);
+        let limits = Limits::of(&self.config.placement, &picture, under_way);
         let steps = |picture: &Picture| {
             let planned = plan(picture, &limits);
             match self.is_automatic() {
@@ -262,7 +286,6 @@ impl Context {
                 false => asked_for(planned, picture),
             }
         };
-        let picture = facts.picture(heard);
         let resting = self.placement.resting(Instant::now());
         let mut others = picture.clone();
         others.let_rest(&resting);

@@ -3,14 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use postino_proto::cluster::v1::Group;
+use postino_proto::cluster::v1::{Group, ShardCount, ShardWeights};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{NodeState, RecordNodeCommand, RecordReplicasCommand};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
 use postino_store_raft::CAUGHT_UP;
-use postino_store_state::model::Rows;
 use postino_store_state::model::directory::{self, MoveRow, NodeRow, ReplicasRow};
+use postino_store_state::model::{Rows, layout};
 use postino_types::{NodeId, ShardId};
 use tonic::Status;
 
@@ -28,6 +28,12 @@ pub(super) struct Facts {
     pub(super) nodes: BTreeMap<NodeId, NodeRow>,
     pub(super) replicas: BTreeMap<ShardId, ReplicasRow>,
     pub(super) moves: BTreeMap<ShardId, MoveRow>,
+    /// The shard count and its version, once shards were added.
+    pub(super) count: Option<(ShardCount, u64)>,
+    /// The weights and their version.
+    pub(super) weights: (ShardWeights, u64),
+    /// Nodes that have been down for longer than `balancer.rebuild_after`. Not recorded.
+    pub(super) lost: BTreeSet<NodeId>,
 }
 
 impl Facts {
@@ -36,7 +42,12 @@ impl Facts {
         let look = |snapshot: &postino_store_db::Snapshot<'_>, space| {
             Self::read(snapshot, space).map_err(broken)
         };
-        context.shards.look(ShardId::CONTROL, look).await
+        let mut facts = context.shards.look(ShardId::CONTROL, look).await?;
+        if !context.placement.balancer().enabled {
+            facts.weights.0.shards.clear();
+        }
+        facts.lost = context.placement.lost();
+        Ok(facts)
     }
 
     fn read(rows: &impl Rows, space: Space) -> Result<Self, DbError> {
@@ -47,12 +58,21 @@ impl Facts {
             nodes: nodes.map(|(id, row)| (NodeId::new(id), row)).collect(),
             replicas: replicas.map(|(id, row)| (ShardId::new(id), row)).collect(),
             moves: moves.map(|(id, row)| (ShardId::new(id), row)).collect(),
+            count: layout::find(rows, space, layout::SHARDS)?,
+            weights: layout::find(rows, space, layout::WEIGHTS)?.unwrap_or_default(),
+            lost: BTreeSet::new(),
         })
     }
 
     pub(super) fn state(&self, node: NodeId) -> NodeState {
         let row = self.nodes.get(&node);
         row.map_or(NodeState::Unspecified, NodeRow::standing)
+    }
+
+    /// How many nodes are active, whether they are up or not.
+    pub(super) fn active(&self) -> usize {
+        let states = self.nodes.values().map(NodeRow::standing);
+        states.filter(|state| *state == NodeState::Active).count()
     }
 
     /// What the reports say and the rows do not.
@@ -89,7 +109,10 @@ impl Facts {
         for shard in heard.shards() {
             let members = heard.leader(shard).and_then(|(_, group)| members(group));
             let recorded = self.recorded_index(shard);
-            let members = members.filter(|members| members.membership_index > recorded);
+            // An added shard begins with all of its members, at index 0.
+            let is_new = !self.replicas.contains_key(&shard);
+            let members = members
+                .filter(|it| it.membership_index > recorded || is_new && it.voters.len() > 1);
             news.extend(members.map(Kind::RecordReplicas));
         }
         news
@@ -186,7 +209,7 @@ impl Facts {
             let own = heard.of(node, *shard);
             let member = self.replicas.get(shard);
             let moving = self.moves.get(shard);
-            own.is_some_and(|own| own.last_index > 0)
+            own.is_some_and(|own| own.last_index > 0 || own.voters.len() > 1)
                 && member.is_some_and(|row| !row.has(node.get()))
                 && moving.is_none_or(|row| !row.concerns(node.get()))
         };
@@ -206,6 +229,7 @@ impl Facts {
                 NodeState::Draining if row.replaced_by != 0 => Standing::Replaced,
                 NodeState::Draining => Standing::Draining,
                 NodeState::Removed => return None,
+                _ if self.lost.contains(id) && !heard.is_alive(*id) => Standing::Lost,
                 NodeState::Active | NodeState::Unspecified => Standing::Active,
             };
             let stopping = heard.nodes.get(id).is_some_and(|report| report.stopping);
@@ -218,7 +242,10 @@ impl Facts {
             Some((*id, node))
         });
         let shards = heard.shards().into_iter();
+        let weights = self.weights.0.shards.iter();
+        let weights = weights.map(|it| (ShardId::new(it.shard), it.weight as usize));
         Picture {
+            weights: weights.collect(),
             nodes: nodes.collect(),
             shards: shards.map(|id| (id, self.shard(id, heard))).collect(),
         }
@@ -533,7 +560,9 @@ mod tests {
         facts.replicas = shards.map(|shard| (shard, members.clone())).collect();
         let limits = Limits {
             replicas: 3,
+            extra_control: 0,
             moves: 3,
+            per_node: usize::MAX,
             leads: 0,
         };
         let (reports, now) = (Reports::default(), Instant::now());

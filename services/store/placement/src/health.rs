@@ -1,5 +1,7 @@
 //! How the cluster is, in numbers, as the leader of the control group sees it.
 
+use postino_types::ShardId;
+
 use super::picture::Picture;
 use super::replicas::target;
 
@@ -22,12 +24,14 @@ impl Health {
     /// Of this picture, where shards should have up to `replicas` replicas. They should not have fewer
     /// because a node goes, until it is removed.
     pub(super) fn of(picture: &Picture, replicas: usize, moves: usize) -> Self {
-        let wanted = target(replicas, picture.members());
-        let shards = picture.shards.values();
-        let (led, leaderless): (Vec<_>, Vec<_>) = shards.partition(|shard| shard.leader.is_some());
+        let (extra, members) = (picture.extra_control(replicas), picture.members());
+        let wanted =
+            |id: &ShardId| target(replicas + usize::from(id.is_control()) * extra, members);
+        let shards = picture.shards.iter();
+        let (led, leaderless): (Vec<_>, Vec<_>) = shards.partition(|(_, it)| it.leader.is_some());
         let lacking = led
             .into_iter()
-            .filter(|shard| picture.fit_voters(shard) < wanted);
+            .filter(|(id, shard)| picture.fit_voters(shard) < wanted(id));
         Self {
             nodes: picture.nodes.len(),
             nodes_silent: picture.nodes.values().filter(|node| !node.alive).count(),
@@ -40,7 +44,7 @@ impl Health {
 
 #[cfg(test)]
 mod tests {
-    use postino_types::{NodeId, ShardId};
+    use postino_types::NodeId;
 
     use super::super::picture::{Node, Replica, Shard, Standing};
     use super::*;
@@ -73,6 +77,7 @@ mod tests {
         let nodes = [(1, true), (2, true), (3, true), (4, false)];
         let whole = shard([(1, true), (2, true), (3, true)]);
         let mut picture = Picture {
+            weights: [].into(),
             nodes: nodes
                 .map(|(id, alive)| (NodeId::new(id), node(alive)))
                 .into(),

@@ -106,7 +106,9 @@ impl<'a> Leads<'a> {
     /// The shortest way to make it more even, from the node that leads most.
     fn path(&self) -> Option<Vec<Lead>> {
         let mut starts: Vec<NodeId> = self.counts.keys().copied().collect();
-        starts.sort_by_key(|node| std::cmp::Reverse(self.rank(*node)));
+        starts.sort_by_cached_key(|node| std::cmp::Reverse(self.rank(*node)));
+        let least = *starts.last()?;
+        starts.retain(|start| self.load(*start) > self.load(least));
         starts.into_iter().find_map(|start| self.path_from(start))
     }
 

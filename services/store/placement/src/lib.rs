@@ -7,17 +7,21 @@
 //! next few steps (`plan`, of `leads` and `replicas`: pure functions), and has them done
 //! (`conductor`): leads are given away at once, moves are recorded, so that the next leader goes on
 //! with them, and driven to their end (`driver`). The feature levels of shards are raised on the
-//! way, once every node supports more (`levels`).
+//! way, once every node supports more (`levels`). Shards are added by `growth`. The `balancer` moves
+//! accounts and weighs shards, and `outages` finds the nodes whose replicas are to be rebuilt.
 //!
 //! What a shard's members are is decided in its own log alone. A move is one exchange of members
 //! (`raft/exchange`): learner, caught up, one joint change.
 
+mod balancer;
 mod conductor;
 mod driver;
 mod facts;
+mod growth;
 mod health;
 mod leads;
 mod levels;
+mod outages;
 mod overview;
 mod picture;
 mod plan;
@@ -29,9 +33,9 @@ mod service;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use postino_types::ShardId;
+use postino_types::{NodeId, ShardId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -41,6 +45,7 @@ pub use health::Health;
 pub use reporter::run as report;
 use reports::Reports;
 
+use postino_store_cluster::BalancerConfig;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
 
@@ -89,9 +94,37 @@ pub struct Placement {
     votes: Mutex<Option<BTreeSet<ShardId>>>,
     /// Shards whose last move got nowhere, and until when the others have their turn.
     resting: Mutex<BTreeMap<ShardId, Instant>>,
+    balancer: OnceLock<BalancerConfig>,
+    /// The activity of accounts on the shards that this node leads.
+    meters: balancer::Meters,
+    /// Nodes whose replicas are to be rebuilt, while this node leads the control group.
+    lost: Mutex<BTreeSet<NodeId>>,
+    /// Held while this node starts added shards.
+    growing: tokio::sync::Mutex<()>,
+    /// The balancer has its settings.
+    configured: Notify,
 }
 
 impl Placement {
+    /// Replaces the balancer's default settings. A second call is ignored.
+    pub fn configure(&self, config: BalancerConfig) {
+        let _ = self.balancer.set(config);
+        self.configured.notify_one();
+    }
+
+    fn balancer(&self) -> BalancerConfig {
+        self.balancer.get().cloned().unwrap_or_default()
+    }
+
+    fn lost(&self) -> BTreeSet<NodeId> {
+        let lost = self.lost.lock();
+        lost.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set_lost(&self, nodes: BTreeSet<NodeId>) {
+        *self.lost.lock().unwrap_or_else(PoisonError::into_inner) = nodes;
+    }
+
     /// From now on this node gives its leads away, and wants no more.
     pub fn stop(&self) {
         self.stopping.store(true, Ordering::Relaxed);

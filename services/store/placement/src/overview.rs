@@ -65,7 +65,10 @@ pub(super) fn overview(told_by: &Identity, facts: &Facts, heard: &Heard) -> Over
         nodes,
         moves: moves.collect(),
         shards,
-        shard_count: told_by.shard_count,
+        shard_count: facts
+            .count
+            .as_ref()
+            .map_or(told_by.shard_count, |(count, _)| count.ready),
     }
 }
 

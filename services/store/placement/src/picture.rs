@@ -10,6 +10,8 @@ use postino_types::{NodeId, ShardId};
 pub(crate) struct Picture {
     pub nodes: BTreeMap<NodeId, Node>,
     pub shards: BTreeMap<ShardId, Shard>,
+    /// The shards whose replicas count more than once.
+    pub weights: BTreeMap<ShardId, usize>,
 }
 
 /// A node that is not removed.
@@ -34,6 +36,8 @@ pub(crate) enum Standing {
     Draining,
     /// Its replicas move away, since another node came in its place. None is given up for that.
     Replaced,
+    /// It has been down for too long. Its replicas are rebuilt where there is a node for them.
+    Lost,
 }
 
 /// A shard, as its leader told.
@@ -105,13 +109,45 @@ impl Picture {
     /// Whether the replicas of a node move away.
     pub(crate) fn is_draining(&self, node: NodeId) -> bool {
         let node = self.nodes.get(&node);
-        node.is_some_and(|node| matches!(node.standing, Standing::Draining | Standing::Replaced))
+        node.is_some_and(|node| {
+            matches!(
+                node.standing,
+                Standing::Draining | Standing::Replaced | Standing::Lost
+            )
+        })
     }
 
     /// Whether they do so for another node that came in its place.
     pub(crate) fn is_replaced(&self, node: NodeId) -> bool {
         let node = self.nodes.get(&node);
         node.is_some_and(|node| node.standing == Standing::Replaced)
+    }
+
+    pub(crate) fn is_lost(&self, node: NodeId) -> bool {
+        let node = self.nodes.get(&node);
+        node.is_some_and(|node| node.standing == Standing::Lost)
+    }
+
+    /// How many ordinary replicas one replica of a shard counts as.
+    pub(crate) fn weight(&self, shard: ShardId) -> usize {
+        self.weights.get(&shard).copied().unwrap_or(1)
+    }
+
+    /// How many more replicas than `replicas` shard 0 gets: two on top of three, if there are five nodes.
+    /// Not if three of the five would share a zone although three replicas can be in three zones.
+    pub(crate) fn extra_control(&self, replicas: usize) -> usize {
+        let mut zones: BTreeMap<&str, usize> = BTreeMap::new();
+        for node in self.nodes.values() {
+            if matches!(node.standing, Standing::Active | Standing::Lost) {
+                *zones.entry(&node.zone).or_default() += 1;
+            }
+        }
+        let per_zone = if zones.len() < 3 { 5 } else { 2 };
+        let places: usize = zones.values().map(|nodes| per_zone.min(*nodes)).sum();
+        match (replicas, places) {
+            (3, 5..) => 2,
+            _ => 0,
+        }
     }
 
     pub(crate) fn zone(&self, node: NodeId) -> &str {

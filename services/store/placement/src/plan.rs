@@ -1,5 +1,8 @@
 //! What to do next about where replicas and leads are: a pure function of what is there.
 
+use postino_store_cluster::config::PlacementConfig;
+use postino_types::ShardId;
+
 use super::leads;
 use super::picture::{Lead, Move, Picture};
 use super::replicas;
@@ -9,10 +12,40 @@ use super::replicas;
 pub(crate) struct Limits {
     /// Replicas that a shard should have.
     pub replicas: usize,
+    /// Replicas that shard 0 should have on top.
+    pub extra_control: usize,
     /// Moves that may be begun now.
     pub moves: usize,
+    /// Replicas that one node may be sending or receiving, including those under way.
+    pub per_node: usize,
     /// Leads that may be given away now.
     pub leads: usize,
+}
+
+impl Limits {
+    /// The limits that the settings give while `under_way` moves are in progress.
+    pub(crate) fn of(settings: &PlacementConfig, picture: &Picture, under_way: usize) -> Self {
+        let count = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
+        let replicas = count(settings.replicas);
+        Self {
+            replicas,
+            extra_control: picture.extra_control(replicas),
+            moves: count(moves_in_cluster(settings, picture.active())).saturating_sub(under_way),
+            per_node: count(settings.moves_at_once),
+            leads: count(settings.leads_at_once),
+        }
+    }
+
+    /// Replicas that this shard should have.
+    pub(crate) fn wanted(&self, shard: ShardId) -> usize {
+        self.replicas + usize::from(shard.is_control()) * self.extra_control
+    }
+}
+
+/// The limit of concurrent moves in the whole cluster, which grows with it.
+pub(crate) fn moves_in_cluster(settings: &PlacementConfig, nodes: usize) -> u32 {
+    let thirds = u32::try_from(nodes / 3).unwrap_or(u32::MAX);
+    settings.moves_at_once.saturating_mul(thirds.max(1))
 }
 
 /// The next steps.
@@ -32,7 +65,7 @@ impl Plan {
 /// Plans the next few steps. Doing them and planning again comes to an end, where nothing is left
 /// to do.
 pub(crate) fn plan(picture: &Picture, limits: &Limits) -> Plan {
-    let moves = replicas::moves(picture, limits.replicas, limits.moves);
+    let moves = replicas::moves(picture, limits);
     let mut rest = picture.clone();
     for planned in &moves {
         if let Some(shard) = rest.shards.get_mut(&planned.shard) {
@@ -45,5 +78,7 @@ pub(crate) fn plan(picture: &Picture, limits: &Limits) -> Plan {
     }
 }
 
+#[cfg(test)]
+mod simulation;
 #[cfg(test)]
 mod tests;

@@ -6,21 +6,55 @@ use std::collections::{BTreeMap, BTreeSet};
 use postino_proto::store::v1::MoveCause;
 use postino_types::{NodeId, ShardId};
 
-use super::picture::{Move, Picture, Shard};
+use super::picture::{Move, Picture, Replica, Shard};
+use super::plan::Limits;
 
-/// The next moves, `limit` at most, one for a shard at most. What is needed comes before what is
-/// only better.
-pub(crate) fn moves(picture: &Picture, wanted: usize, limit: usize) -> Vec<Move> {
-    let mut sketch = Sketch::of(picture, wanted);
+/// The next moves within the limits, one for a shard at most. What is needed comes before what is
+/// only better, also while it waits for a node that is busy.
+pub(crate) fn moves(picture: &Picture, limits: &Limits) -> Vec<Move> {
+    let mut sketch = Sketch::of(picture, *limits);
     let mut moves = Vec::new();
-    while moves.len() < limit {
-        let Some(next) = sketch.needed().or_else(|| sketch.better()) else {
-            break;
+    while moves.len() < limits.moves {
+        let next = match sketch.needed() {
+            None if !sketch.needs_a_busy_node() => sketch.better(),
+            next => next,
         };
+        let Some(next) = next else { break };
         sketch.note(next);
         moves.push(next);
     }
     moves
+}
+
+/// The first voters of each of `count` new shards: across zones, on the nodes that hold least.
+pub(crate) fn first_voters(picture: &Picture, limits: &Limits, count: u32) -> Vec<Vec<NodeId>> {
+    // A new shard waits for every node anyway, and nothing is copied.
+    let mut picture = picture.clone();
+    let takers = picture.nodes.keys().filter(|node| picture.takes(**node));
+    let voters = target(limits.replicas, picture.active());
+    let is_short = takers.count() < voters;
+    for node in picture.nodes.values_mut() {
+        node.alive = true;
+        node.full &= !is_short;
+    }
+    let mut sketch = Sketch::of(&picture, *limits);
+    sketch.copies.clear();
+    let voter = Replica {
+        voter: true,
+        caught_up: true,
+    };
+    let place = |_| {
+        let mut shard = Shard::default();
+        while let Some(node) = sketch
+            .home(&shard, None)
+            .filter(|_| shard.replicas.len() < voters)
+        {
+            shard.replicas.insert(node, voter);
+            *sketch.counts.entry(node).or_default() += 1;
+        }
+        shard.voters().collect()
+    };
+    (0..count).map(place).collect()
 }
 
 /// How many replicas a shard should have: as many as are wanted and there are nodes for, and no
@@ -36,21 +70,31 @@ pub(super) fn target(wanted: usize, active: usize) -> usize {
 /// The picture, with the moves taken that are planned so far.
 struct Sketch<'a> {
     picture: &'a Picture,
-    wanted: usize,
-    target: usize,
-    /// Replicas on each node once all moves are over that are under way or planned.
+    limits: Limits,
+    active: usize,
+    /// The weight of the replicas on each node once all moves are over that are under way or planned.
     counts: BTreeMap<NodeId, usize>,
+    /// Replicas that each node is sending or receiving.
+    copies: BTreeMap<NodeId, usize>,
     /// Shards that may not be touched any more.
     busy: BTreeSet<ShardId>,
 }
 
 impl<'a> Sketch<'a> {
-    fn of(picture: &'a Picture, wanted: usize) -> Self {
+    fn of(picture: &'a Picture, limits: Limits) -> Self {
         let mut counts: BTreeMap<NodeId, usize> =
             picture.nodes.keys().map(|node| (*node, 0)).collect();
-        for shard in picture.shards.values() {
+        let mut copies: BTreeMap<NodeId, usize> = BTreeMap::new();
+        for (id, shard) in &picture.shards {
             for node in shard.homes() {
-                *counts.entry(node).or_default() += 1;
+                *counts.entry(node).or_default() += picture.weight(*id);
+                if let Some(leader) = shard.leader
+                    && shard.next_homes.is_some()
+                    && shard.voters().all(|voter| voter != node)
+                {
+                    *copies.entry(node).or_default() += 1;
+                    *copies.entry(leader).or_default() += 1;
+                }
             }
         }
         let unknown = picture
@@ -59,22 +103,49 @@ impl<'a> Sketch<'a> {
             .filter(|(_, shard)| shard.changing || shard.leader.is_none());
         Self {
             picture,
-            wanted,
-            target: target(wanted, picture.active()),
+            limits,
+            active: picture.active(),
             counts,
+            copies,
             busy: unknown.map(|(id, _)| *id).collect(),
         }
     }
 
     fn note(&mut self, planned: Move) {
         self.busy.insert(planned.shard);
+        let weight = self.picture.weight(planned.shard);
         if let Some(from) = planned.from {
             let count = self.counts.entry(from).or_default();
-            *count = count.saturating_sub(1);
+            *count = count.saturating_sub(weight);
         }
         if let Some(to) = planned.to {
-            *self.counts.entry(to).or_default() += 1;
+            *self.counts.entry(to).or_default() += weight;
+            let shard = self.picture.shards.get(&planned.shard);
+            for node in shard.and_then(|shard| shard.leader).into_iter().chain([to]) {
+                *self.copies.entry(node).or_default() += 1;
+            }
         }
+    }
+
+    fn target(&self, shard: ShardId) -> usize {
+        target(self.limits.wanted(shard), self.active)
+    }
+
+    /// Whether a node sends and receives as many replicas as it may.
+    fn is_busy(&self, node: NodeId) -> bool {
+        let copies = self.copies.get(&node);
+        copies.is_some_and(|copies| *copies >= self.limits.per_node)
+    }
+
+    fn may_begin(&self, planned: &Move) -> bool {
+        planned.to.is_none_or(|to| !self.is_busy(to))
+    }
+
+    fn needs_a_busy_node(&mut self) -> bool {
+        let copies = std::mem::take(&mut self.copies);
+        let is_needed = !copies.is_empty() && self.needed().is_some();
+        self.copies = copies;
+        is_needed
     }
 
     fn count(&self, node: NodeId) -> usize {
@@ -84,11 +155,12 @@ impl<'a> Sketch<'a> {
     fn free(&self) -> impl Iterator<Item = (ShardId, &'a Shard)> {
         let free = self.picture.shards.iter();
         free.filter(|(id, _)| !self.busy.contains(id))
+            .filter(|(_, shard)| shard.leader.is_some_and(|node| !self.is_busy(node)))
             .map(|(id, shard)| (*id, shard))
     }
 
-    /// Zones that a shard is in, without one of its replicas.
-    fn zones_without(&self, shard: &Shard, left_out: Option<NodeId>) -> BTreeSet<&'a str> {
+    /// The zone of each replica of a shard, without one of them.
+    fn zones_without(&self, shard: &Shard, left_out: Option<NodeId>) -> Vec<&'a str> {
         let kept = shard.replicas.keys().filter(|node| {
             // A replica that is about to go is in no zone any more.
             Some(**node) != left_out && !self.picture.is_draining(**node)
@@ -97,15 +169,15 @@ impl<'a> Sketch<'a> {
     }
 
     /// The best node for one more replica of a shard, or for the one in place of `leaving`: in a
-    /// zone that has none, then with the fewest replicas.
+    /// zone that has the fewest, then one that is not busy, then the one with the fewest replicas.
     fn home(&self, shard: &Shard, leaving: Option<NodeId>) -> Option<NodeId> {
         let zones = self.zones_without(shard, leaving);
         let nodes = self.picture.nodes.keys().copied();
         nodes
             .filter(|node| self.picture.takes(*node) && !shard.replicas.contains_key(node))
             .min_by_key(|node| {
-                let shared = zones.contains(self.picture.zone(*node));
-                (shared, self.count(*node), *node)
+                let shared = sharing(&zones, self.picture.zone(*node));
+                (shared, self.is_busy(*node), self.count(*node), *node)
             })
     }
 
@@ -131,7 +203,8 @@ impl<'a> Sketch<'a> {
         self.free().find_map(|(id, shard)| {
             let nodes = shard.replicas.keys().copied();
             let mut draining = nodes.filter(|node| self.picture.is_draining(*node));
-            draining.find_map(|from| self.farewell(id, shard, from))
+            let farewell = |from| self.farewell(id, shard, from);
+            draining.find_map(|from| farewell(from).filter(|it| self.may_begin(it)))
         })
     }
 
@@ -144,25 +217,30 @@ impl<'a> Sketch<'a> {
             .get(&from)
             .is_some_and(|replica| !replica.voter);
         // A node that is only away, and back soon, is worth the wait.
-        let is_spare = shard.voters().count() > self.target && !self.picture.is_replaced(from);
+        let is_lost = self.picture.is_lost(from);
+        let is_away = is_lost || self.picture.is_replaced(from);
+        let is_spare = shard.voters().count() > self.target(id) && !is_away;
         let enough = to.is_some() || is_spare;
         (learner || (enough && self.bears_the_loss(shard, from, to))).then_some(Move {
             shard: id,
             from: Some(from),
             to: to.filter(|_| !learner),
-            cause: MoveCause::Drain,
+            cause: match is_lost {
+                true => MoveCause::Replication,
+                false => MoveCause::Drain,
+            },
         })
     }
 
     fn missing(&self) -> Option<Move> {
         self.free().find_map(|(id, shard)| {
-            if shard.voters().count() >= self.target {
+            if shard.voters().count() >= self.target(id) {
                 return None;
             }
             Some(Move {
                 shard: id,
                 from: None,
-                to: Some(self.one_more(shard)?),
+                to: Some(self.one_more(shard).filter(|to| !self.is_busy(*to))?),
                 cause: MoveCause::Replication,
             })
         })
@@ -190,7 +268,7 @@ impl<'a> Sketch<'a> {
         self.free().find_map(|(id, shard)| {
             let voters = shard.voters().count();
             let useless = shard.learners().next();
-            if voters <= self.wanted && (useless.is_none() || voters < self.target) {
+            if voters <= self.limits.wanted(id) && (useless.is_none() || voters < self.target(id)) {
                 return None;
             }
             let from = useless.or_else(|| self.excess(shard))?;
@@ -209,53 +287,49 @@ impl<'a> Sketch<'a> {
             .filter(|node| self.bears_the_loss(shard, *node, None))
             .max_by_key(|node| {
                 let others = self.zones_without(shard, Some(*node));
-                let shared = others.contains(self.picture.zone(*node));
+                let shared = sharing(&others, self.picture.zone(*node));
                 let leads = shard.leader == Some(*node);
                 (shared, self.count(*node), !leads, *node)
             })
     }
 
-    /// A move that spreads a shard over one zone more; or else one that brings two nodes nearer to
-    /// each other and costs no zone.
+    /// A move that spreads a shard more evenly over zones; or else one that brings two nodes nearer to
+    /// each other and costs no zone. Of those, the one that takes from the fullest node and gives to the
+    /// emptiest. A replica that does not lead is cheaper to move.
     fn better(&self) -> Option<Move> {
-        self.by_choice(|sketch, shard, from, to| sketch.zones_gained(shard, from, to) > 0)
-            .or_else(|| {
-                self.by_choice(|sketch, shard, from, to| {
-                    sketch.zones_gained(shard, from, to) == 0
-                        && sketch.count(from) >= sketch.count(to) + 2
-                })
-            })
-    }
-
-    fn zones_gained(&self, shard: &Shard, from: NodeId, to: NodeId) -> isize {
-        let before = self.zones_without(shard, None).len();
-        let mut after = self.zones_without(shard, Some(from));
-        after.insert(self.picture.zone(to));
-        isize::try_from(after.len()).unwrap_or(0) - isize::try_from(before).unwrap_or(0)
-    }
-
-    /// The move that takes from the fullest node and gives to the emptiest, of those that `good`
-    /// allows. A replica that does not lead is cheaper to move.
-    fn by_choice(&self, good: impl Fn(&Self, &Shard, NodeId, NodeId) -> bool) -> Option<Move> {
+        let nodes = self.picture.nodes.keys().copied();
+        let takers = nodes.filter(|to| self.picture.takes(*to) && !self.is_busy(*to));
+        let mut zones: BTreeMap<&str, Vec<(usize, NodeId)>> = BTreeMap::new();
+        for to in takers {
+            let zone = zones.entry(self.picture.zone(to)).or_default();
+            zone.push((self.count(to), to));
+        }
+        zones.values_mut().for_each(|nodes| nodes.sort_unstable());
         let mut best = None;
         for (id, shard) in self.free() {
             let voters = shard.voters().count();
             // Not while one of them is away, which may come back; and not while nodes are to join,
             // as they are when there are too few for all replicas.
-            let complete = voters >= target(self.wanted, usize::MAX);
+            let complete = voters >= target(self.limits.wanted(id), usize::MAX);
             if !complete || self.picture.fit_voters(shard) < voters {
                 continue;
             }
             for from in shard.voters() {
-                let nodes = self.picture.nodes.keys().copied();
-                for to in nodes.filter(|to| self.picture.takes(*to)) {
-                    if shard.replicas.contains_key(&to) || !good(self, shard, from, to) {
+                let others = self.zones_without(shard, Some(from));
+                let (shared, held) = (sharing(&others, self.picture.zone(from)), self.count(from));
+                for (zone, nodes) in &zones {
+                    let emptiest = nodes
+                        .iter()
+                        .find(|(_, to)| !shard.replicas.contains_key(to));
+                    let Some(&(count, to)) = emptiest else {
                         continue;
-                    }
-                    let leads = shard.leader == Some(from);
-                    let relief = (self.count(from) + 1).saturating_sub(self.count(to));
-                    let rank = (relief, !leads);
-                    if best.is_none_or(|(most, _)| rank > most) {
+                    };
+                    let spreads = sharing(&others, zone) < shared;
+                    let evens =
+                        sharing(&others, zone) == shared && held > count + self.picture.weight(id);
+                    let relief = (held + 1).saturating_sub(count);
+                    let rank = (spreads, relief, shard.leader != Some(from));
+                    if (spreads || evens) && best.is_none_or(|(most, _)| rank > most) {
                         let planned = Move {
                             shard: id,
                             from: Some(from),
@@ -269,4 +343,9 @@ impl<'a> Sketch<'a> {
         }
         best.map(|(_, planned)| planned)
     }
+}
+
+/// How many of `zones` are `zone`.
+fn sharing(zones: &[&str], zone: &str) -> usize {
+    zones.iter().filter(|other| **other == zone).count()
 }

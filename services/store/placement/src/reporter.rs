@@ -56,6 +56,10 @@ async fn tell(context: &Context, node: &RaftNode) -> Result<(), Status> {
             group.hear(leader.term, node_in(leading));
         }
     }
+    if let Some(count) = answer.shards {
+        // Beside the reports, which others wait for.
+        tokio::spawn(super::growth::follow(context.clone(), count));
+    }
     if !answer.rise_pending {
         context.placement.rise();
     }

@@ -105,7 +105,10 @@ impl Heard {
     /// What a node said of a shard.
     pub(super) fn of(&self, node: NodeId, shard: ShardId) -> Option<&Group> {
         let groups = &self.nodes.get(&node)?.groups;
-        groups.iter().find(|group| group.shard == shard.get())
+        let is_it = |group: &&Group| group.shard == shard.get();
+        // Nodes list their groups in order.
+        let in_place = groups.get(shard.get() as usize).filter(is_it);
+        in_place.or_else(|| groups.iter().find(is_it))
     }
 
     /// The leader of a shard and what it said of it: of the nodes that live and say that they

@@ -24,6 +24,7 @@ use super::driver::WORK;
 use super::facts::{Facts, members, record};
 use super::levels::is_rise_pending;
 use super::overview::overview;
+use super::plan::moves_in_cluster;
 use super::renewal;
 
 /// How long it may take until a change of members that is done shows as committed.
@@ -66,6 +67,7 @@ pub(super) fn hear(context: &Context, report: ReportRequest) -> Result<ReportRes
         clock_ms: heard.clock_ms(now).unwrap_or(0),
         duties,
         rise_pending,
+        shards: facts.count.as_ref().map(|(count, _)| count.clone()),
     })
 }
 
@@ -98,7 +100,7 @@ impl Context {
     }
 
     /// The rows as they are after everything that was acknowledged.
-    async fn facts_now(&self, control: &Group) -> Result<Facts, Status> {
+    pub(super) async fn facts_now(&self, control: &Group) -> Result<Facts, Status> {
         control.read_barrier().await.map_err(Fault::from)?;
         Facts::look(self).await
     }
@@ -200,7 +202,7 @@ impl Placement for Context {
         // The rows lag behind what the shards decided; nothing may be known of none.
         let picture = facts.picture(&self.heard());
         let node = NodeId::new(request.node);
-        for shard in self.shards.node()?.identity().shards() {
+        for shard in (0..=self.count(&facts)?.ready).map(ShardId::new) {
             let seen = picture.shards.get(&shard);
             let Some(seen) = seen.filter(|seen| seen.leader.is_some()) else {
                 return Err(Status::failed_precondition(format!(
@@ -241,7 +243,7 @@ impl Placement for Context {
             from,
             to,
             cause: MoveCause::Command.into(),
-            limit: self.config.placement.moves_at_once,
+            limit: moves_in_cluster(&self.config.placement, facts.active()),
         });
         let committed = self.shards.propose(&group, kind, None).await?;
         self.placement.plan_now.notify_one();

@@ -34,6 +34,7 @@ mod election;
 mod error;
 mod exchange;
 mod group;
+mod growth;
 mod halt;
 mod lease;
 mod log;

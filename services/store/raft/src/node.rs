@@ -46,12 +46,13 @@ pub struct RaftNode {
 pub(super) struct Inner {
     identity: Identity,
     endpoint: String,
-    groups: Vec<RwLock<Group>>,
+    /// By shard number.
+    pub(super) groups: RwLock<Vec<Group>>,
     pub(super) starter: Starter,
     /// Held while a replica is let go.
     pub(super) releasing: tokio::sync::Mutex<()>,
     /// Groups that have taken the place of others.
-    renewed: broadcast::Sender<Group>,
+    pub(super) renewed: broadcast::Sender<Group>,
     network: Arc<Network>,
     db: Db,
     receiving: Arc<Semaphore>,
@@ -124,13 +125,13 @@ impl RaftNode {
         };
         let mut groups = Vec::with_capacity(identity.shard_count as usize + 1);
         for shard in identity.shards() {
-            groups.push(RwLock::new(starter.start(shard).await?));
+            groups.push(starter.start(shard).await?);
         }
         let node = Self {
             inner: Opaque::new(Inner {
                 identity,
                 endpoint,
-                groups,
+                groups: RwLock::new(groups),
                 starter,
                 releasing: tokio::sync::Mutex::default(),
                 renewed: broadcast::Sender::new(RENEWED),
@@ -150,7 +151,8 @@ impl RaftNode {
     /// For the first node of a new cluster, and harmless to repeat there.
     #[postino_boxed::boxed]
     pub async fn initialize(&self) -> Result<(), RaftError> {
-        for group in self.groups() {
+        // Added shards have their own first members.
+        for group in self.identity().shards().filter_map(|it| self.group(it)) {
             let failed = |reason: String| RaftError::Group {
                 shard: group.shard(),
                 reason,
@@ -186,25 +188,32 @@ impl RaftNode {
     /// The group of a shard; `None` if the cluster has no such shard.
     pub fn group(&self, shard: ShardId) -> Option<Group> {
         let place = usize::try_from(shard.get()).ok()?;
-        self.inner.groups.get(place).map(current)
+        let groups = self.inner.groups.read();
+        let groups = groups.unwrap_or_else(PoisonError::into_inner);
+        groups.get(place).cloned()
     }
 
     /// Every group, the control group first, then the mail shards in order.
     pub fn groups(&self) -> Vec<Group> {
-        self.inner.groups.iter().map(current).collect()
+        let groups = self.inner.groups.read();
+        groups.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Puts a group in the place of the one of its shard that has ended.
     pub(super) fn replace(&self, group: Group) {
         let place = usize::try_from(group.shard().get()).unwrap_or(usize::MAX);
-        if let Some(old) = self.inner.groups.get(place) {
-            *old.write().unwrap_or_else(PoisonError::into_inner) = group.clone();
+        let groups = self.inner.groups.write();
+        if let Some(old) = groups
+            .unwrap_or_else(PoisonError::into_inner)
+            .get_mut(place)
+        {
+            *old = group.clone();
         }
         // Without a listener there is nobody to tell.
         let _ = self.inner.renewed.send(group);
     }
 
-    /// Groups that take the place of others from now on.
+    /// Groups that are added, or take the place of others, from now on.
     pub fn renewed(&self) -> broadcast::Receiver<Group> {
         self.inner.renewed.subscribe()
     }
@@ -280,10 +289,6 @@ impl RaftNode {
         // Its end waits for a last sync.
         let _ = tokio::task::spawn_blocking(move || drop(sync)).await;
     }
-}
-
-fn current(group: &RwLock<Group>) -> Group {
-    group.read().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 impl Starter {

@@ -27,7 +27,8 @@ pub(crate) struct QueueAdmin {
 pub(super) fn mail_groups(context: &QueueAdmin) -> Result<Vec<Group>, Status> {
     let node = context.shards.node()?;
     let groups = node.groups().into_iter();
-    let mail = groups.filter(|group| !group.shard().is_control());
+    let ready = 1..=context.shards.mail_shards()?;
+    let mail = groups.filter(|group| ready.contains(&group.shard().get()));
     Ok(mail.collect())
 }
 

@@ -23,6 +23,7 @@ use postino_proto::admin::v1::bulk_server::Bulk;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::formation_server::Formation;
 use postino_proto::admin::v1::forwards_server::Forwards;
+use postino_proto::admin::v1::growth_server::Growth;
 use postino_proto::admin::v1::nodes_server::Nodes;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
 use postino_proto::admin::v1::sieve_server::Sieve;
@@ -359,6 +360,18 @@ audited! {
         polls {}
         others {
             get_status(StatusRequest) -> StatusResponse;
+        }
+    }
+}
+
+audited! {
+    Growth by placer {
+        acts {
+            add_shards(AddShardsRequest) -> ShardProgress;
+        }
+        polls {}
+        others {
+            get_shards(GetShardsRequest) -> ShardProgress;
         }
     }
 }

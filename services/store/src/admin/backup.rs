@@ -7,6 +7,7 @@ use futures::{StreamExt, stream};
 use postino_clock::now_ms;
 use postino_proto::Fault;
 use postino_proto::admin::v1::backup_server::Backup;
+use postino_proto::admin::v1::growth_server::Growth as _;
 use postino_proto::admin::v1::read_step::Step as ReadingStep;
 use postino_proto::admin::v1::restore_step::Step as RestoringStep;
 use postino_proto::admin::v1::shard_part::Part;
@@ -18,11 +19,12 @@ use postino_proto::store::v1::{EndHoldCommand, HoldCommand, RecordBackupCommand}
 use postino_store_cluster::RestoreError;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, internal};
+use postino_store_placement as placement;
 use postino_store_raft::{self as raft, Cut, Pacer};
 use postino_store_request::pages::{self, End, Pages, Sender};
 use postino_types::ShardId;
 use tokio::sync::mpsc;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 /// Shards that are asked at once.
 const AT_ONCE: usize = 64;
@@ -36,15 +38,21 @@ const SILENCE: Duration = Duration::from_secs(120);
 pub(super) struct Backups {
     config: Arc<StoreConfig>,
     shards: Shards,
+    placer: placement::Context,
     pacer: Arc<Pacer>,
 }
 
 impl Backups {
-    pub(super) fn new(config: Arc<StoreConfig>, shards: Shards) -> Self {
+    pub(super) fn new(
+        config: Arc<StoreConfig>,
+        shards: Shards,
+        placer: placement::Context,
+    ) -> Self {
         Self {
             pacer: Arc::new(Pacer::new(config.backup.rate.get())),
             config,
             shards,
+            placer,
         }
     }
 }
@@ -63,7 +71,11 @@ impl Backup for Backups {
                 for_ms,
             })
         };
-        self.on_mail_shards(hold).await?;
+        // First, so that the number of shards stands still.
+        self.shards
+            .propose_anywhere(ShardId::CONTROL, hold())
+            .await?;
+        self.on_mail_shards(self.mail_shards().await?, hold).await?;
         Ok(Response::new(HoldResponse {}))
     }
 
@@ -74,7 +86,11 @@ impl Backup for Backups {
         let cut = request.into_inner().cut;
         let end = || Kind::EndHold(EndHoldCommand { cut: cut.clone() });
         // Also on the others if one says that the cut is no good.
-        self.on_mail_shards(end).await?;
+        let count = self.mail_shards().await;
+        let known = count.clone().or_else(|_| self.shards.mail_shards())?;
+        let mail = self.on_mail_shards(known, end).await;
+        let control = self.shards.propose_anywhere(ShardId::CONTROL, end()).await;
+        count.and(mail).and(control)?;
         Ok(Response::new(EndHoldResponse {}))
     }
 
@@ -112,9 +128,13 @@ impl Backup for Backups {
             return Err(Status::failed_precondition(ahead));
         }
         let identity = *self.shards.node()?.identity();
+        let shard_count = match shard.is_control() {
+            true => self.mail_shards().await?,
+            false => self.shards.mail_shards()?,
+        };
         let head = ShardHead {
             cluster_id: identity.cluster.to_bytes(),
-            shard_count: identity.shard_count,
+            shard_count,
             shard: shard.get(),
             term: cut.term,
             index: cut.index,
@@ -177,9 +197,22 @@ impl Backup for Backups {
 }
 
 impl Backups {
-    /// Has a command done by every mail shard.
-    async fn on_mail_shards(&self, command: impl Fn() -> Kind) -> Result<(), Status> {
-        let shards = self.shards.node()?.identity().mail_shards();
+    /// The mail shards in use, as of every acknowledged change.
+    async fn mail_shards(&self) -> Result<u32, Status> {
+        // The leader of shard 0 may be of a release that cannot add shards.
+        match self
+            .placer
+            .get_shards(Request::new(GetShardsRequest {}))
+            .await
+        {
+            Err(status) if status.code() == Code::Unimplemented => self.shards.mail_shards(),
+            progress => Ok(progress?.into_inner().ready),
+        }
+    }
+
+    /// Has a command done by each of `count` mail shards.
+    async fn on_mail_shards(&self, count: u32, command: impl Fn() -> Kind) -> Result<(), Status> {
+        let shards = (1..=count).map(ShardId::new);
         let done: Vec<Result<_, Status>> = stream::iter(shards)
             .map(|shard| self.shards.propose_anywhere(shard, command()))
             .buffer_unordered(AT_ONCE)
@@ -210,7 +243,7 @@ impl Backups {
                     (Part::Rows(rows), bytes)
                 }
                 SnapshotPart::End(end) => (Part::End(end), 0),
-                SnapshotPart::Head(_) => continue,
+                SnapshotPart::Head(_) | SnapshotPart::Resume(_) => continue,
             };
             self.pacer.pass(bytes).await;
             pages.send(part(read)).await?;

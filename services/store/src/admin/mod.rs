@@ -40,6 +40,7 @@ use postino_proto::admin::v1::bulk_server::BulkServer;
 use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
 use postino_proto::admin::v1::forwards_server::ForwardsServer;
+use postino_proto::admin::v1::growth_server::GrowthServer;
 use postino_proto::admin::v1::imports_server::ImportsServer;
 use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
@@ -49,6 +50,7 @@ use postino_proto::admin::v1::sieve_server::SieveServer;
 use postino_proto::admin::v1::tracking_server::TrackingServer;
 use postino_proto::admin::v1::usage_server::UsageServer;
 use postino_proto::admin::v1::web_server::WebServer;
+use postino_proto::cluster::v1::balancer_server::BalancerServer;
 use postino_proto::cluster::v1::placement_server::PlacementServer;
 use postino_proto::console::v1::shard_history_server::ShardHistoryServer;
 use postino_proto::store::v1::checksums_server::ChecksumsServer;
@@ -145,10 +147,10 @@ impl AdminServices {
                 flows: Arc::default(),
             },
             nodes: NodeAdmin {
-                placer: parts.placer,
+                placer: parts.placer.clone(),
                 comparer: parts.comparer,
             },
-            backups: Backups::new(config, shards.clone()),
+            backups: Backups::new(config, shards.clone(), parts.placer),
             identity: parts.identity,
             filter: parts.filter,
             shards,
@@ -172,6 +174,8 @@ impl AdminServices {
         add_routes!(router, audited => AcmeServer, BulkServer);
         add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
         add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
+        add_routes!(router, audited => GrowthServer);
+        add_routes!(router, self.nodes.placer => BalancerServer);
         add_routes!(router, self.mail => MailboxesServer, ImportsServer);
         add_routes!(router, self.directory => DomainsServer, UsageServer, WebServer);
         add_routes!(router, self.reports => ReportsServer);

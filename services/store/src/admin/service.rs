@@ -153,7 +153,7 @@ impl Admin for DirectoryAdmin {
             local_part: folded.local_part,
             address: folded.address,
             credential: Some(asked.clone()),
-            mail_shards: self.shards.node()?.identity().shard_count,
+            mail_shards: self.shards.mail_shards()?,
             quota_octets: self.config.quota_size.get(),
             quota_messages: self.config.quota_messages,
         };
@@ -339,7 +339,7 @@ impl Admin for DirectoryAdmin {
             domain: folded.domain,
             local_part: folded.local_part,
             to: request.shard,
-            mail_shards: self.shards.node()?.identity().shard_count,
+            mail_shards: self.shards.mail_shards()?,
         };
         match self
             .control(&group, Kind::BeginAccountMove(command))

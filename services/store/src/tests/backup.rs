@@ -703,3 +703,21 @@ async fn an_interrupted_restore_is_repeated_and_nothing_else() {
         assert_eq!(unchanged(new.rows(shard)), unchanged(old.rows(shard)));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_shard_is_added_during_a_hold() {
+    let node = Node::leading(60_000).await;
+    let channel = Channel::from_shared(node.endpoint.clone()).unwrap();
+    let channel = channel.connect().await.unwrap();
+    let mut backup = backup_client::BackupClient::new(channel.clone());
+    let mut growth = growth_client::GrowthClient::new(channel);
+    let (cut, add) = ("cut".to_owned(), AddShardsRequest { count: SHARDS + 1 });
+    let hold = HoldRequest { cut: cut.clone() };
+    backup.hold(hold).await.unwrap();
+    let refused = growth.add_shards(add).await.unwrap_err();
+    assert_eq!(refused.code(), Code::Unavailable);
+    assert!(refused.message().contains("backup"), "{refused}");
+    backup.end_hold(EndHoldRequest { cut }).await.unwrap();
+    let added = growth.add_shards(add).await.unwrap().into_inner();
+    assert_eq!((added.created, added.ready), (SHARDS + 1, SHARDS));
+}

@@ -87,6 +87,9 @@ const TRACKING: u32 = 8;
 pub const SPREAD_TRACKING: u32 = 9;
 /// The level at which the audit records of bulk operations have their own limit.
 pub const BULK_AUDIT: u32 = 9;
+/// The level at which shards can be added, and the balancer runs.
+pub const GROWTH: u32 = 9;
+
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
 /// The level at which a delivery can name another mailbox than INBOX, and add header fields.
@@ -237,6 +240,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::EndSchedule(_) => SCHEDULES,
         Kind::WriteDocuments(_) | Kind::WriteBlob(_) => DOCUMENTS,
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
+        Kind::PutRecord(put) if crate::model::layout::is_shard_count(put) => GROWTH,
         Kind::PutRecord(_) => RECORDS,
         Kind::SetDisabled(_) => DISABLED_ACCOUNTS,
         Kind::AppendAll(_) => ATOMIC_APPENDS,

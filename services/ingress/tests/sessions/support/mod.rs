@@ -105,6 +105,7 @@ impl Node {
         };
         Topology {
             mail_shards: 4,
+            first_mail_shards: 0,
             leaders: (0..=4).map(leader).collect(),
             endpoints: vec![endpoint.clone()],
             ..Topology::default()

@@ -118,6 +118,10 @@ impl Backend for StoreBackend {
         Box::pin(async move { Ok(self.store().mail_shards().await?) })
     }
 
+    fn shard_of_hash(&self, hash: u64) -> Lookup<'_, ShardId> {
+        Box::pin(async move { Ok(self.store().shard_of_hash(hash).await?) })
+    }
+
     fn judge(&self, attempt: JudgeRequest) -> Lookup<'_, JudgeResponse> {
         Box::pin(async move { Ok(self.store().judge(attempt).await?) })
     }

@@ -138,6 +138,12 @@ impl StoreClient {
         self.known_view().await.map(|view| view.mail_shards())
     }
 
+    /// The mail shard that keeps counts for a hash in memory. Adding shards changes it for some hashes,
+    /// so it must not locate stored data.
+    pub async fn shard_of_hash(&self, hash: u64) -> Result<ShardId, CallError> {
+        self.known_view().await.map(|view| view.shard_of_hash(hash))
+    }
+
     /// An id for a new letter, on the preferred shard if that has a leader, or on another that has
     /// one.
     pub async fn mint_queue_id(&self, preferred: Option<ShardId>) -> Result<QueueId, CallError> {

@@ -38,6 +38,7 @@ fn refuse(fault: Fault) -> Act {
 pub(crate) fn led_by(endpoint: &str, term: u64) -> Topology {
     Topology {
         mail_shards: 2,
+        first_mail_shards: 0,
         leaders: vec![ShardLeader {
             shard: 1,
             term,

@@ -230,16 +230,19 @@ impl Running<'_> {
     /// account goes during the hold.
     async fn open_all(&self) -> Result<Vec<Cut>, Status> {
         let mut cuts = vec![self.open(0).await?];
-        let mail = (1..=self.identity.shard_count).map(|shard| self.open(shard));
+        // No shards are added during the hold.
+        let shard_count = cuts[0].head.shard_count;
+        let mail = (1..=shard_count).map(|shard| self.open(shard));
         let mail: Vec<Cut> = stream::iter(mail)
             .buffered(OPENED_AT_ONCE)
             .try_collect()
             .await?;
         cuts.extend(mail);
-        let of_this = |cut: &Cut| {
-            cut.head.cluster_id == self.identity.cluster.to_bytes()
-                && cut.head.shard_count == self.identity.shard_count
-        };
+        for cut in &mut cuts {
+            // A node may not know yet that the last added shards are in use.
+            cut.head.shard_count = shard_count;
+        }
+        let of_this = |cut: &Cut| cut.head.cluster_id == self.identity.cluster.to_bytes();
         match cuts.iter().all(of_this) {
             true => Ok(cuts),
             false => Err(Status::aborted("a node belongs to another cluster")),

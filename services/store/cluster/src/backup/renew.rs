@@ -2,7 +2,7 @@
 //!
 //! | rows                         | in the new cluster                                             |
 //! |------------------------------|----------------------------------------------------------------|
-//! | nodes, replicas, moves       | left out: the new cluster has its own                          |
+//! | nodes, replicas, moves, shard count | left out: the new cluster has its own                          |
 //! | leases                       | nobody holds them; the epochs go on                            |
 //! | uploads and their chunks     | left out, bodies included: whoever sent them is gone           |
 //! | marks of appends             | left out: they name UIDVALIDITYs of before                     |
@@ -23,7 +23,7 @@ use postino_store_state::levels;
 use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::spool::{self, BodyPart, LeaseRow, ShardRow};
-use postino_store_state::model::{decode, directory, documents, encode, last_u64};
+use postino_store_state::model::{decode, directory, documents, encode, last_u64, layout};
 use postino_types::ShardId;
 
 use super::references::place;
@@ -76,6 +76,7 @@ impl Renewal {
             )
             | (Family::Dedupe, Some(&spool::APPENDED | &spool::APPENDED_AT))
             | (Family::Spool, Some(&spool::UPLOAD)) => Ok(None),
+            (Family::Directory, _) if layout::is_shard_count_row(key) => Ok(None),
             (Family::Spool, Some(&spool::CHUNK)) => {
                 let part: BodyPart = decode(value)?;
                 self.dropped.insert((part.index, part.number));

@@ -110,7 +110,9 @@ impl FileRows {
 /// Whether a file is of the shard and of the backup that the manifest says.
 fn is_head_of(head: &ShardHead, manifest: &Manifest, file: &ShardFile) -> bool {
     head.shard == file.shard
-        && head.shard_count == manifest.shard_count
+        // A file that was taken over from an earlier backup may be from before shards were added.
+        && (head.shard_count == manifest.shard_count
+            || head.shard_count < manifest.shard_count && !manifest.shards.contains(file))
         && (head.term, head.index) == (file.term, file.index)
         && head.bodies_after == file.bodies_after
         && ClusterId::from_bytes(&head.cluster_id)

@@ -31,7 +31,8 @@ pub struct Identity {
     pub cluster: ClusterId,
     /// The node in it.
     pub node: NodeId,
-    /// The cluster's mail shards, numbered from 1; the control group comes on top.
+    /// The mail shards with which the cluster began, numbered from 1; the control group comes on top.
+    /// The control group records those that were added since.
     pub shard_count: u32,
 }
 

@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use postino_proto::store::v1::MoveCause;
-use postino_types::{NodeId, ShardId};
+use postino_types::NodeId;
 use proptest::prelude::*;
 
 use super::super::picture::{Node, Replica, Shard, Standing};
@@ -9,7 +9,9 @@ use super::*;
 
 const LIMITS: Limits = Limits {
     replicas: 3,
+    extra_control: 0,
     moves: 2,
+    per_node: usize::MAX,
     leads: 4,
 };
 
@@ -48,6 +50,7 @@ fn shard(on: &[u64]) -> Shard {
 fn picture(zones: &[&str], shards: &[&[u64]]) -> Picture {
     Picture {
         nodes: nodes(zones),
+        weights: BTreeMap::new(),
         shards: (0..)
             .map(ShardId::new)
             .zip(shards.iter().map(|on| shard(on)))
@@ -215,6 +218,72 @@ fn moves_that_got_nowhere_let_others_have_their_turn() {
 }
 
 #[test]
+fn a_lost_node_is_rebuilt_elsewhere_but_never_dropped() {
+    let mut four = picture(&["", "", "", ""], &[&[1, 2, 3]]);
+    down(&mut four, 3);
+    assert_eq!(moves(&four), []);
+    stand(&mut four, 3, Standing::Lost);
+    assert_eq!(moves(&four), [(0, 3, 4)]);
+    four.nodes.remove(&NodeId::new(4));
+    assert_eq!(moves(&four), []);
+}
+
+#[test]
+fn shard_0_has_five_replicas_where_that_is_safer() {
+    let voters = |picture: &mut Picture| {
+        let settings = PlacementConfig::default();
+        for _ in 0..50 {
+            let next = plan(picture, &Limits::of(&settings, picture, 0));
+            carry_out(picture, &next);
+        }
+        let shards = picture.shards.values();
+        Vec::from_iter(shards.map(|shard| shard.replicas.len()))
+    };
+    let on = |zones: &[&str]| picture(zones, &[&[1, 2, 3], &[1, 2, 3]]);
+    assert_eq!(voters(&mut on(&[""; 4])), [3, 3]);
+    // Zone a would have the majority.
+    assert_eq!(voters(&mut on(&["a", "a", "a", "b", "c"])), [3, 3]);
+    let mut zoned = on(&["a", "a", "a", "b", "b", "c"]);
+    assert_eq!(voters(&mut zoned), [5, 3]);
+    let control = zoned.shards[&ShardId::CONTROL].voters();
+    assert_eq!(control.filter(|it| zoned.zone(*it) == "a").count(), 2);
+    let mut five = on(&[""; 5]);
+    assert_eq!(voters(&mut five), [5, 3]);
+    stand(&mut five, 5, Standing::Draining);
+    assert_eq!(voters(&mut five), [3, 3]);
+}
+
+#[test]
+fn a_heavy_shard_leaves_less_room_on_its_nodes() {
+    let all: &[u64] = &[1, 2, 3];
+    let mut six = picture(&[""; 6], &[all; 8]);
+    six.weights.insert(ShardId::new(1), 5);
+    settle(&mut six);
+    let heavy = &six.shards[&ShardId::new(1)];
+    let replicas = loads(&six, |shard, node| shard.replicas.contains_key(&node));
+    for (node, count) in six.nodes.keys().zip(replicas) {
+        assert_eq!(
+            count,
+            if heavy.replicas.contains_key(node) {
+                2
+            } else {
+                6
+            }
+        );
+    }
+}
+
+#[test]
+fn new_shards_start_across_zones_on_the_emptiest_nodes() {
+    let zoned = picture(&["a", "b", "c", "c"], &[&[1, 2, 3], &[1, 2, 3]]);
+    let voters = replicas::first_voters(&zoned, &LIMITS, 3);
+    let expected = [[1, 2, 4], [1, 2, 4], [1, 2, 3]];
+    assert_eq!(voters, expected.map(|nodes| nodes.map(NodeId::new)));
+    let two = picture(&["", ""], &[&[1]]);
+    assert_eq!(replicas::first_voters(&two, &LIMITS, 1), [[NodeId::new(2)]]);
+}
+
+#[test]
 fn leads_even_out() {
     let all: &[u64] = &[1, 2, 3];
     let three = picture(&["", "", ""], &[all; 5]);
@@ -271,7 +340,7 @@ fn a_replica_that_is_behind_does_not_lead() {
 
 /// A replica comes: in the place of another, or as one more, which votes if that makes the voters
 /// an odd number, together with another learner or alone.
-fn arrive(shard: &mut Shard, node: NodeId, replaces: bool) {
+pub(super) fn arrive(shard: &mut Shard, node: NodeId, replaces: bool) {
     let learner = shard.learners().find(|learner| *learner != node);
     let votes = replaces || shard.voters().count().is_multiple_of(2) || learner.is_some();
     let replica = Replica {

@@ -71,6 +71,7 @@ pub(crate) struct Network {
     /// Messages sent to all peers.
     sent: Arc<AtomicU64>,
     lost: Notify,
+    arrivals: snapshot::Arrivals,
     closed: CancellationToken,
 }
 
@@ -90,6 +91,7 @@ impl Network {
             sending: Semaphore::new(settings.snapshots_at_once),
             pacer: Pacer::new(settings.snapshot_rate),
             shipments: Arc::default(),
+            arrivals: snapshot::Arrivals::default(),
             settings,
             addresses,
             links: Mutex::default(),

@@ -163,7 +163,7 @@ impl<'a, 'b> Rows<'a, 'b> {
                     self.ended = true;
                 }
                 Some(Part::End(_)) => return Err(SnapshotError::Damaged),
-                Some(Part::Head(_)) => return Err(SnapshotError::Misplaced),
+                Some(Part::Head(_) | Part::Resume(_)) => return Err(SnapshotError::Misplaced),
                 None => return Err(SnapshotError::BrokeOff),
             }
         }

@@ -8,6 +8,7 @@ mod load;
 mod probing;
 mod releasing;
 mod repairing;
+mod resuming;
 mod sandbox;
 mod snapshots;
 mod storage;

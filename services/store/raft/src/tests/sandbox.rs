@@ -60,6 +60,11 @@ impl Volume {
 
     /// Starts a process on this volume, on a port of its own.
     pub(super) async fn start(&self) -> Node {
+        self.start_behind(None).await
+    }
+
+    /// The same; the others are told to reach it at `proxy`.
+    pub(super) async fn start_behind(&self, proxy: Option<SocketAddr>) -> Node {
         let db = Db::open(self.directory.path(), &DbSettings::default()).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -70,7 +75,7 @@ impl Volume {
         let server = tokio::spawn(async move { server.await.unwrap() });
         let machine = Arc::new(Toy::new(db.clone()));
         let paused = Arc::clone(&machine.paused);
-        let endpoint = format!("http://{address}");
+        let endpoint = format!("http://{}", proxy.unwrap_or(address));
         let settings = self.settings.clone();
         let channels = Channels::new(GrpcConfig::default());
         let raft = RaftNode::start(

@@ -83,6 +83,7 @@ arguments! {
     MoveReplicaRequest { shard, from, to };
     RepairReplicaRequest { shard, node };
     RebalanceRequest {};
+    AddShardsRequest { count };
     InitRequest { shard_count };
     AddMemberRequest { endpoint };
 }

@@ -11,6 +11,9 @@ use crate::model::{Rows, fixed, records};
 const SWEPT: usize = 16;
 
 pub(super) fn put(commit: &mut Commit<'_>, command: PutRecordRequest) -> Outcome {
+    if crate::model::layout::is_shard_count(&command) {
+        super::hold::check(commit)?;
+    }
     let (space, now_ms) = (commit.space(), commit.now_ms());
     for name in records::expired(&commit.rows, space, now_ms, SWEPT)? {
         remove(commit, &name)?;

@@ -37,6 +37,7 @@ pub mod email;
 pub mod grants;
 pub mod keywords;
 mod kinds;
+pub mod layout;
 pub mod mailbox;
 pub mod message;
 pub mod metadata;

@@ -6,8 +6,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures::TryStreamExt as _;
 use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use futures::{StreamExt as _, TryStreamExt as _};
 use postino_cache::Cache;
 use postino_client::CallError;
 use postino_jmap::id;
@@ -39,12 +40,6 @@ struct Follower {
 /// Never returns.
 pub(crate) async fn follow(pusher: &Arc<Pusher>) {
     pusher.until_in_use().await;
-    let shards = loop {
-        match pusher.store.mail_shards().await {
-            Ok(shards) => break shards,
-            Err(_) => sleep(RETRY).await,
-        }
-    };
     let follower = Arc::new(Follower {
         pusher: Arc::clone(pusher),
         busy: Mutex::default(),
@@ -52,7 +47,24 @@ pub(crate) async fn follow(pusher: &Arc<Pusher>) {
             .time_to_live(REMEMBERED.1)
             .build(),
     });
-    join_all((1..=shards).map(|shard| follower.keep_following(shard))).await;
+    let (mut following, mut followed) = (FuturesUnordered::new(), 0);
+    loop {
+        // Shards can be added at any time.
+        let more = async {
+            loop {
+                match pusher.store.mail_shards().await {
+                    Ok(shards) if shards > followed => break shards,
+                    _ => sleep(RETRY).await,
+                }
+            }
+        };
+        let shards = tokio::select! {
+            shards = more => shards,
+            Some(()) = following.next() => continue,
+        };
+        following.extend((followed + 1..=shards).map(|shard| follower.keep_following(shard)));
+        followed = shards;
+    }
 }
 
 impl Follower {

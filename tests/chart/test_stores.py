@@ -1,0 +1,19 @@
+"""The chart takes one store, or any number from three."""
+import tomllib
+import unittest
+
+import chart
+
+
+class Stores(unittest.TestCase):
+    def test_every_store_is_joined_and_one_at_a_time_is_evicted(self) -> None:
+        for count in (1, 4, 12, 50):
+            with self.subTest(count):
+                found = chart.rendered({"store": {"replicas": count}})
+                self.assertEqual(chart.named(found, "StatefulSet", "-store")["spec"]["replicas"], count)
+                budget = chart.named(found, "PodDisruptionBudget", "-store")
+                self.assertEqual(budget["spec"]["maxUnavailable"], 1)
+                maps = [one["data"] for one in found if one["kind"] == "ConfigMap"]
+                settings = [tomllib.loads(text) for data in maps for name, text in data.items() if name.endswith(".toml")]
+                joined = {len(set(one["store"]["join"])) for one in settings if "join" in one.get("store", {})}
+                self.assertEqual(joined, {count})
