@@ -4693,6 +4693,8 @@ spec:
           # Every shard is led by one node, and so is the control group.
           expr: |
             sum by (namespace) (postino_store_groups_leading{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) < 65
+              or sum by (namespace) (postino_store_groups_leading{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
+                <= max by (namespace) (postino_store_mail_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
               or absent(postino_store_groups{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
           for: 1m
           labels: {severity: critical, release: "mail"}
@@ -4799,6 +4801,8 @@ spec:
         - alert: PostinoQueueUnworked
           expr: |
             sum by (namespace) (postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) < 64
+              or sum by (namespace) (postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
+                < max by (namespace) (postino_store_mail_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
               or absent(postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
           for: 5m
           labels: {severity: critical, release: "mail"}
@@ -4813,6 +4817,9 @@ spec:
             max by (namespace) (postino_queue_overdue_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 900
               or max by (namespace) (postino_store_queue_overdue_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 900
                 unless sum by (namespace) (postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) >= 64
+              or max by (namespace) (postino_store_queue_overdue_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 900
+                and sum by (namespace) (postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
+                  < max by (namespace) (postino_store_mail_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
               or max by (namespace) (postino_store_queue_overdue_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 900
                 and max by (namespace) (postino_store_queue_held_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
           for: 5m

@@ -1,7 +1,7 @@
 //! Which accounts move, and how much each shard weighs: pure functions of the measurements.
 //!
-//! An account moves only between two shards that differ by more than the tolerance, takes at most half
-//! of that difference, and must lower the sum of the squared sizes and loads. So no sequence of moves
+//! An account moves only between two shards that differ by more than the tolerance, takes at most two
+//! thirds of that difference, and must lower the sum of the squared sizes and loads. So no sequence of moves
 //! returns to where it began.
 
 use std::cmp::Reverse;
@@ -123,7 +123,7 @@ impl Sketch {
         fuller.find_map(|&(value, from)| {
             let accounts = self.shards[from].usage.accounts.iter().enumerate();
             // A tiny account would use up a move for nothing.
-            let fitting = (gap / 10_000).max(1)..=(value - least) / 2;
+            let fitting = (gap / 10_000).max(1)..=(value - least) / 3 * 2;
             let fitting = accounts.filter(|(_, it)| fitting.contains(&measure.of_account(it)));
             let gains = fitting.map(|(place, account)| (self.gain(from, to, account), place));
             let (gain, account) = gains.max_by(|one, other| one.0.total_cmp(&other.0))?;
