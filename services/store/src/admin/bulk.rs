@@ -30,7 +30,7 @@ impl DirectoryAdmin {
             local_part: folded.local_part,
             address: folded.address,
             credential: Some(credential(account.credential)?),
-            mail_shards: self.shards.node()?.identity().shard_count,
+            mail_shards: self.shards.mail_shards()?,
             quota_octets: account.quota_octets.unwrap_or(self.config.quota_size.get()),
             quota_messages: account.quota_messages.unwrap_or(self.config.quota_messages),
         })
