@@ -353,6 +353,11 @@ impl Group {
         }
     }
 
+    /// Sends the followers at once what they need to apply `index`, because a read on one waits for it.
+    pub fn hasten_followers(&self, index: u64) {
+        self.inner.spares.await_index(index);
+    }
+
     /// An applied index, if reads on this node need no barrier: it leads, is the only member, and has
     /// applied an entry of its term. Writes are acknowledged after apply, so its rows hold them all,
     /// although the index may be older.

@@ -56,7 +56,9 @@ impl Shards for ShardService {
         request: Request<ReadIndexRequest>,
     ) -> Result<Response<ReadIndexResponse>, Status> {
         let shard = ShardId::new(request.into_inner().shard);
-        let index = self.shards.leader_barrier(&self.shards.led(shard)?).await?;
+        let group = self.shards.led(shard)?;
+        let index = self.shards.leader_barrier(&group).await?;
+        group.hasten_followers(index);
         Ok(Response::new(ReadIndexResponse { index }))
     }
 }

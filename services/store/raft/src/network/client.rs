@@ -237,7 +237,7 @@ impl RaftNetworkV2<Config> for Client {
         let spares = Arc::clone(&self.spares);
         let (ranks, rounds) = (Arc::clone(&spares), Arc::clone(&self.rounds));
         let is_spare = move |previous| rounds.is_busy() && ranks.is_spare(peer.get(), previous);
-        let answers = merge::merged(input, is_spare)
+        let answers = merge::merged(input, is_spare, spares.awaited())
             .then(move |request| {
                 let (pacing, link) = (Arc::clone(&pacing), Arc::clone(&link));
                 let is_left_behind = is_left_behind(&request, &retention);

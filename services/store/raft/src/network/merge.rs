@@ -2,6 +2,7 @@
 //!
 //! openraft sends each new commit index in an append of its own; here it waits for the next entry. Entries
 //! for a [spare](super::spare) follower wait too. openraft accepts one response for several requests.
+//! A read on a follower ends both waits.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -9,7 +10,8 @@ use std::time::Duration;
 use futures::stream::Fuse;
 use futures::{FutureExt as _, Stream, StreamExt};
 use openraft::raft::AppendEntriesRequest;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
 
 use crate::round::knob;
 use crate::tail;
@@ -31,20 +33,48 @@ struct Merger<S, F> {
     /// A request that was read and did not fit the one before.
     next: Option<Request>,
     is_spare: F,
+    reads: Reads,
+}
+
+/// Whether a read on the follower may be waiting for a request.
+struct Reads {
+    /// The highest index that a read on any follower was told to wait for.
+    awaited: watch::Receiver<u64>,
+    /// The last index that the requests so far let this follower apply.
+    told: u64,
+}
+
+impl Reads {
+    /// Waits until the deadline, or until a read needs more than the follower was told.
+    async fn hold(&mut self, deadline: Instant) {
+        let told = self.told;
+        let needed = self.awaited.wait_for(|awaited| *awaited > told);
+        // Either way the wait is over.
+        let _ = timeout_at(deadline, needed).await;
+    }
+
+    fn sent(&mut self, request: &Request) {
+        let index = |id: Option<LogId>| id.map_or(0, |id| id.index);
+        self.told = index(request.leader_commit).min(index(last(request)));
+    }
 }
 
 /// The requests of `input`, merged. `is_spare` is asked with the index before a request's entries.
 pub(super) fn merged(
     input: impl Stream<Item = Request> + Unpin,
     is_spare: impl Fn(u64) -> bool,
+    awaited: watch::Receiver<u64>,
 ) -> impl Stream<Item = Request> {
     let merger = Merger {
         input: input.fuse(),
         next: None,
         is_spare,
+        reads: Reads { awaited, told: 0 },
     };
     futures::stream::unfold(merger, |mut merger| async move {
-        Some((merger.request().await?, merger))
+        let request = merger.request().await?;
+        merger.reads.sent(&request);
+        Some((request, merger))
     })
 }
 
@@ -57,14 +87,18 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn(u64) -> bool> Merger<S, F> {
         let deadline = Instant::now() + *COMMIT_WAIT;
         // A heartbeat is a stream of one request, so it does not wait.
         while request.entries.is_empty() {
-            let next = timeout_at(deadline, self.input.next()).await;
-            if !self.add(&mut request, next.ok().flatten()) {
+            let next = tokio::select! {
+                biased;
+                next = self.input.next() => next,
+                () = self.reads.hold(deadline) => None,
+            };
+            if !self.add(&mut request, next) {
                 return Some(request);
             }
         }
         let previous = request.prev_log_id.map_or(0, |id| id.index);
         if !BATCH_PERIOD.is_zero() && (self.is_spare)(previous) && self.add_ready(&mut request) {
-            sleep_until(next_batch()).await;
+            self.reads.hold(next_batch()).await;
             self.add_ready(&mut request);
         }
         Some(request)
@@ -139,7 +173,8 @@ mod tests {
             let commit = request.leader_commit.unwrap().index;
             (previous.index + 1..last.index + 1, commit)
         };
-        let output = merged(input, |_| is_spare).map(describe);
+        let (_reads, awaited) = watch::channel(0);
+        let output = merged(input, |_| is_spare, awaited).map(describe);
         output.take(count).collect().await
     }
 
@@ -174,8 +209,31 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_read_on_a_follower_ends_the_wait() {
+        for (held, is_spare) in [(request(3..3, 2, 0), false), (request(2..3, 2, 10), true)] {
+            let (reads, awaited) = watch::channel(0);
+            let input = stream::iter([held]).chain(stream::pending());
+            let mut output = Box::pin(merged(input, |_| is_spare, awaited));
+            // Timers fire only while this task yields.
+            assert!(output.next().now_or_never().is_none());
+            reads.send_replace(2);
+            assert!(output.next().now_or_never().is_some());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_read_of_what_was_sent_ends_no_wait() {
+        let (_reads, awaited) = watch::channel(1);
+        let input = stream::iter([request(2..3, 1, 10), request(3..3, 2, 0)]);
+        let mut output = Box::pin(merged(input.chain(stream::pending()), |_| false, awaited));
+        assert!(output.next().now_or_never().is_some());
+        assert!(output.next().now_or_never().is_none());
+    }
+
+    #[tokio::test]
     async fn a_heartbeat_does_not_wait() {
-        let output = merged(stream::iter([request(3..3, 2, 0)]), |_| true);
+        let (_reads, awaited) = watch::channel(0);
+        let output = merged(stream::iter([request(3..3, 2, 0)]), |_| true, awaited);
         assert_eq!(output.count().now_or_never(), Some(1));
     }
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::watch;
+
 use crate::types::Membership;
 
 /// A follower that takes longer to acknowledge an append is not relied on.
@@ -13,7 +15,11 @@ const NOISE: Duration = Duration::from_millis(3);
 
 /// The followers of one shard, as its leader sees them.
 #[derive(Default)]
-pub(crate) struct Spares(Mutex<Followers>);
+pub(crate) struct Spares {
+    followers: Mutex<Followers>,
+    /// The highest index that a read on a follower was told to wait for.
+    awaited: watch::Sender<u64>,
+}
 
 #[derive(Default)]
 struct Followers {
@@ -25,7 +31,22 @@ struct Followers {
 
 impl Spares {
     fn followers(&self) -> MutexGuard<'_, Followers> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.followers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records that a read on a follower waits for `index`.
+    pub(crate) fn await_index(&self, index: u64) {
+        self.awaited.send_if_modified(|awaited| {
+            let is_higher = index > *awaited;
+            *awaited = index.max(*awaited);
+            is_higher
+        });
+    }
+
+    pub(super) fn awaited(&self) -> watch::Receiver<u64> {
+        self.awaited.subscribe()
     }
 
     /// Ranks the voters by id, from the leader on, so that every node is relied on by some leader. No follower
