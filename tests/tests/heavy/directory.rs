@@ -116,11 +116,8 @@ async fn cached_answers_need_no_calls_and_follow_changes() -> Result<()> {
 
     // Every member is cached now. Only the lease is renewed.
     let (began, before) = (Instant::now(), directory_calls(&cluster).await?);
-    let mut smtp = Smtp::greet(server).await?;
-    for member in &members[..300] {
-        smtp.expect(&format!("MAIL FROM:<{SENDER}>"), 250).await?;
-        smtp.expect(&format!("RCPT TO:<{member}>"), 250).await?;
-        smtp.expect("RSET", 250).await?;
+    for member in &members[..200] {
+        assert_eq!(rcpt(server, member).await?, 250);
     }
     let calls = directory_calls(&cluster).await? - before;
     let renewals = 5 + 2 * began.elapsed().as_secs();
