@@ -100,8 +100,10 @@ impl Context {
         let limits = Limits::of(&self.config.placement, &picture, 0);
         let placed = first_voters(&picture, &limits, created - count.created);
         for (shard, voters) in (count.created + 1..).zip(placed) {
-            if voters.is_empty() {
-                return Err(Status::unavailable("no node is active yet: try again"));
+            let up = voters.iter().filter(|node| picture.is_alive(**node));
+            if up.count() <= voters.len() / 2 {
+                let why = "too few nodes are up for a new shard to have a quorum: try again";
+                return Err(Status::unavailable(why));
             }
             for (id, row) in facts.nodes.iter().filter(|(id, _)| voters.contains(id)) {
                 // An address that is there stays: all founders of a shard must agree on it.

@@ -154,7 +154,7 @@ impl Picture {
         self.nodes.get(&node).map_or("", |node| &node.zone)
     }
 
-    fn is_alive(&self, node: NodeId) -> bool {
+    pub(crate) fn is_alive(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(|node| node.alive)
     }
 

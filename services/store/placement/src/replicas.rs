@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use postino_proto::store::v1::MoveCause;
 use postino_types::{NodeId, ShardId};
 
-use super::picture::{Move, Picture, Replica, Shard};
+use super::picture::{Move, Picture, Replica, Shard, Standing};
 use super::plan::Limits;
 
 /// The next moves within the limits, one for a shard at most. What is needed comes before what is
@@ -28,14 +28,15 @@ pub(crate) fn moves(picture: &Picture, limits: &Limits) -> Vec<Move> {
 
 /// The first voters of each of `count` new shards: across zones, on the nodes that hold least.
 pub(crate) fn first_voters(picture: &Picture, limits: &Limits, count: u32) -> Vec<Vec<NodeId>> {
-    // A new shard waits for every node anyway, and nothing is copied.
     let mut picture = picture.clone();
-    let takers = picture.nodes.keys().filter(|node| picture.takes(**node));
     let voters = target(limits.replicas, picture.active());
-    let is_short = takers.count() < voters;
-    for node in picture.nodes.values_mut() {
-        node.alive = true;
-        node.full &= !is_short;
+    // Nodes that are full, and then those that are down, only fill up: one that stays down can be
+    // drained only from a shard that has a leader.
+    let nodes = picture.nodes.values_mut();
+    let mut nodes: Vec<_> = nodes.filter(|it| it.standing == Standing::Active).collect();
+    nodes.sort_by_key(|node| (!node.alive, node.full));
+    for node in nodes.into_iter().take(voters) {
+        (node.alive, node.full) = (true, false);
     }
     let mut sketch = Sketch::of(&picture, *limits);
     sketch.copies.clear();

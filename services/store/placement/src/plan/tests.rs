@@ -284,6 +284,21 @@ fn new_shards_start_across_zones_on_the_emptiest_nodes() {
 }
 
 #[test]
+fn new_shards_avoid_nodes_that_are_down() {
+    let first = |picture: &Picture| {
+        let voters = replicas::first_voters(picture, &LIMITS, 1).concat();
+        Vec::from_iter(voters.into_iter().map(NodeId::get))
+    };
+    // Their replicas were rebuilt, so they hold least.
+    let mut five = picture(&[""; 5], &[&[1, 2, 3]]);
+    down(&mut five, 4);
+    down(&mut five, 5);
+    assert_eq!(first(&five), [1, 2, 3]);
+    down(&mut five, 3);
+    assert_eq!(first(&five), [1, 2, 3]);
+}
+
+#[test]
 fn leads_even_out() {
     let all: &[u64] = &[1, 2, 3];
     let three = picture(&["", "", ""], &[all; 5]);
