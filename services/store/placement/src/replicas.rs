@@ -220,7 +220,11 @@ impl<'a> Sketch<'a> {
         // A node that is only away, and back soon, is worth the wait.
         let is_lost = self.picture.is_lost(from);
         let is_away = is_lost || self.picture.is_replaced(from);
-        let is_spare = shard.voters().count() > self.target(id) && !is_away;
+        // An outage is no reason to do with fewer replicas.
+        let nodes = self.picture.nodes.keys();
+        let lost = nodes.filter(|node| self.picture.is_lost(**node)).count();
+        let needed = target(self.limits.wanted(id), self.active + lost);
+        let is_spare = shard.voters().count() > needed && !is_away;
         let enough = to.is_some() || is_spare;
         (learner || (enough && self.bears_the_loss(shard, from, to))).then_some(Move {
             shard: id,

@@ -229,6 +229,15 @@ fn a_lost_node_is_rebuilt_elsewhere_but_never_dropped() {
 }
 
 #[test]
+fn a_drain_drops_no_replica_because_another_node_is_lost() {
+    let mut four = picture(&[""; 4], &[&[1, 2, 3]]);
+    stand(&mut four, 3, Standing::Draining);
+    down(&mut four, 4);
+    stand(&mut four, 4, Standing::Lost);
+    assert_eq!(moves(&four), []);
+}
+
+#[test]
 fn shard_0_has_five_replicas_where_that_is_safer() {
     let voters = |picture: &mut Picture| {
         let settings = PlacementConfig::default();
