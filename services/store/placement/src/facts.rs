@@ -9,6 +9,7 @@ use postino_proto::store::v1::{NodeState, RecordNodeCommand, RecordReplicasComma
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
 use postino_store_raft::CAUGHT_UP;
+use postino_store_state::levels::GROWTH;
 use postino_store_state::model::directory::{self, MoveRow, NodeRow, ReplicasRow};
 use postino_store_state::model::{Rows, layout};
 use postino_types::{NodeId, ShardId};
@@ -244,7 +245,9 @@ impl Facts {
         let shards = heard.shards().into_iter();
         let weights = self.weights.0.shards.iter();
         let weights = weights.map(|it| (ShardId::new(it.shard), it.weight as usize));
+        let control = heard.leader(ShardId::CONTROL);
         Picture {
+            is_upgrading: control.is_some_and(|(_, group)| group.level < GROWTH),
             weights: weights.collect(),
             nodes: nodes.collect(),
             shards: shards.map(|id| (id, self.shard(id, heard))).collect(),

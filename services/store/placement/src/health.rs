@@ -78,6 +78,7 @@ mod tests {
         let whole = shard([(1, true), (2, true), (3, true)]);
         let mut picture = Picture {
             weights: [].into(),
+            is_upgrading: false,
             nodes: nodes
                 .map(|(id, alive)| (NodeId::new(id), node(alive)))
                 .into(),

@@ -12,6 +12,8 @@ pub(crate) struct Picture {
     pub shards: BTreeMap<ShardId, Shard>,
     /// The shards whose replicas count more than once.
     pub weights: BTreeMap<ShardId, usize>,
+    /// Shard 0 may still be led by a release that takes its extra replicas for surplus.
+    pub is_upgrading: bool,
 }
 
 /// A node that is not removed.
@@ -145,7 +147,7 @@ impl Picture {
         let per_zone = if zones.len() < 3 { 5 } else { 2 };
         let places: usize = zones.values().map(|nodes| per_zone.min(*nodes)).sum();
         match (replicas, places) {
-            (3, 5..) => 2,
+            (3, 5..) if !self.is_upgrading => 2,
             _ => 0,
         }
     }

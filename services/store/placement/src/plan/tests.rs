@@ -51,6 +51,7 @@ fn picture(zones: &[&str], shards: &[&[u64]]) -> Picture {
     Picture {
         nodes: nodes(zones),
         weights: BTreeMap::new(),
+        is_upgrading: false,
         shards: (0..)
             .map(ShardId::new)
             .zip(shards.iter().map(|on| shard(on)))
@@ -257,6 +258,9 @@ fn shard_0_has_five_replicas_where_that_is_safer() {
     let control = zoned.shards[&ShardId::CONTROL].voters();
     assert_eq!(control.filter(|it| zoned.zone(*it) == "a").count(), 2);
     let mut five = on(&[""; 5]);
+    five.is_upgrading = true;
+    assert_eq!(voters(&mut five), [3, 3]);
+    five.is_upgrading = false;
     assert_eq!(voters(&mut five), [5, 3]);
     stand(&mut five, 5, Standing::Draining);
     assert_eq!(voters(&mut five), [3, 3]);
