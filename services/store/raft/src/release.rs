@@ -84,8 +84,9 @@ impl RaftNode {
     where
         F: Future<Output = Option<Place>>,
     {
-        let group = self.group(shard);
-        match group.is_some_and(|group| group.status().last_index > 0) {
+        let status = self.group(shard).map(|group| group.status());
+        // An added shard begins with all of its members, at index 0.
+        match status.is_some_and(|it| it.last_index > 0 || it.voters.len() > 1) {
             true => self.begin_anew(shard, confirm).await,
             // There is nothing to let go.
             false => Ok(false),

@@ -58,6 +58,23 @@ pub(super) async fn write(node: &Node, from: u32, to: u32) -> u64 {
     last
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_founder_that_never_got_an_entry_is_released() {
+    let cluster = postino_store_db::identity::Identity::first(1)
+        .unwrap()
+        .cluster;
+    let volumes = [2, 3].map(|node| Volume::new(cluster, node, 1));
+    let (node, away) = (volumes[0].start().await, volumes[1].start().await);
+    let voters = vec![node.me(), away.me()];
+    away.stop().await;
+    node.group().found(voters).await.unwrap();
+    eventually("it has members", || node.group().status().voters.len() == 2).await;
+    let removed = || async { Some(Place { term: 1, index: 5 }) };
+    assert!(node.raft.release(SHARD, removed).await.unwrap());
+    assert!(node.group().status().voters.is_empty());
+    node.stop().await;
+}
+
 /// Three nodes, of which one, at the place that is returned, has left the shard: the one that made
 /// it, and was its only member at first.
 async fn left() -> (Vec<Volume>, Vec<Node>, usize, usize) {
