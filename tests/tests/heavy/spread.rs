@@ -269,6 +269,6 @@ async fn an_import_does_not_displace_other_audit_records() -> Result<()> {
             .any(|it| it["arguments"]["domain"] == "early.test")
     );
     let imported = actions.iter().filter(|it| it["method"] == "Admin/AddAlias");
-    assert!((10..=62).contains(&imported.count()), "{actions:?}");
+    assert!((10..=71).contains(&imported.count()), "{actions:?}");
     Ok(())
 }

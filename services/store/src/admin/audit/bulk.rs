@@ -10,6 +10,8 @@ use tokio::time::Instant;
 
 /// A caller's burst of regular actions with one method is `store.audit.records` divided by this.
 const SHARE: u64 = 1000;
+/// The least burst, so that a few commands are never a bulk operation.
+const LEAST: u32 = 10;
 /// The time in which a caller regains one regular action.
 const REGAINED: Duration = Duration::from_secs(60);
 /// Callers and methods that are counted.
@@ -41,7 +43,9 @@ impl Bursts {
         }
         let regained = known.entry(key.map(String::clone)).or_insert(now);
         let used = regained.saturating_duration_since(now);
-        let burst = u32::try_from(records / SHARE).unwrap_or(u32::MAX).max(1);
+        let burst = u32::try_from(records / SHARE)
+            .unwrap_or(u32::MAX)
+            .max(LEAST);
         let is_bulk = used + REGAINED > REGAINED * burst;
         if !is_bulk {
             *regained = now + used + REGAINED;
