@@ -306,6 +306,11 @@ export interface components {
             keepsCopy: boolean;
             targets: string[];
         };
+        GlobalScript: {
+            name: string;
+            /** @description In bytes. */
+            size: number;
+        };
         /** @description Either `global` or `domains`. */
         Grant: {
             /** @default [] */
@@ -554,6 +559,16 @@ export interface components {
             next?: string | null;
         };
         /** @description A part of a list. It may be short or empty although more follows. */
+        Page_GlobalScript: {
+            items: {
+                name: string;
+                /** @description In bytes. */
+                size: number;
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
         Page_QueuedMessage: {
             items: {
                 /** Format: int64 */
@@ -583,7 +598,6 @@ export interface components {
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
         };
-        /** @description A part of a list. It may be short or empty although more follows. */
         /** @description A page of a search. It may be short or empty although more follows. */
         Page_Timeline: {
             items: components["schemas"]["Timeline"][];
@@ -778,6 +792,12 @@ export interface components {
             reports: number;
             /** @description A list has only its largest 200 rows. */
             truncated: boolean;
+        };
+        TargetChange: {
+            /** @default [] */
+            add?: string[];
+            /** @default [] */
+            remove?: string[];
         };
         Targets: {
             targets: string[];
