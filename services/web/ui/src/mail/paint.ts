@@ -1,15 +1,19 @@
 // Work that would compete with the first paint of the list waits here.
 import { signal } from "@preact/signals";
 
-/** A timer, because a hidden tab gets no animation frames. */
-const AFTER_RENDER_MS = 100;
+/** A frame takes a moment to reach the screen. */
+const AFTER_FRAME_MS = 50;
+/** A hidden tab gets no frames. */
+const AT_LATEST_MS = 1000;
 
 export const isPainted = signal(false);
 export const painted = new Promise<void>((resolve) => isPainted.subscribe((is) => is && resolve()));
 
 /** Call it when the first list is about to render. */
 export function expectPaint(): void {
-  setTimeout(() => {
+  const finish = (): void => {
     isPainted.value = true;
-  }, AFTER_RENDER_MS);
+  };
+  requestAnimationFrame(() => setTimeout(finish, AFTER_FRAME_MS));
+  setTimeout(finish, AT_LATEST_MS);
 }
