@@ -141,7 +141,10 @@ test("a long list is rendered in part, and selected as a whole", async ({ page, 
   // The first call stores the default identities, which is a change of the account.
   await server.jmap(alice, "Identity/get");
   const queries: string[] = [];
-  page.on("request", (request) => request.postData()?.includes("Email/query") && queries.push(request.url()));
+  page.on("request", (request) => {
+    const url = request.url();
+    if (url.endsWith("/jmap/start") || request.postData()?.includes("Email/query")) queries.push(url);
+  });
   await logIn(page, alice);
   await expect(rows(page).first()).toContainText("Report 1099.");
   await expect(page.getByText("of 2 MiB used")).toBeVisible();
