@@ -14,6 +14,7 @@ class Stores(unittest.TestCase):
                 budget = chart.named(found, "PodDisruptionBudget", "-store")
                 self.assertEqual(budget["spec"]["maxUnavailable"], 1)
                 maps = [one["data"] for one in found if one["kind"] == "ConfigMap"]
-                settings = [tomllib.loads(text) for data in maps for name, text in data.items() if name.endswith(".toml")]
+                texts = [text for data in maps for name, text in data.items() if name.endswith(".toml")]
+                settings = [tomllib.loads(text) for text in texts]
                 joined = {len(set(one["store"]["join"])) for one in settings if "join" in one.get("store", {})}
                 self.assertEqual(joined, {count})

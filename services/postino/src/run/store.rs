@@ -13,8 +13,10 @@ use super::tiers::Place;
 
 /// How long leads that came back meanwhile may take to move when the groups end.
 const LAST_CHANCE: Duration = Duration::from_secs(1);
-/// How often readiness is looked at.
+/// How often readiness is checked while the store is not ready.
 const LOOK: Duration = Duration::from_millis(100);
+/// The same while it is ready. Each check visits all shards.
+const LOOK_WHEN_READY: Duration = Duration::from_secs(1);
 /// What `/readyz` waits for.
 const LEADERS: &str = "leaders of all shards";
 const REPLICAS: &str = "replicas to catch up";
@@ -75,7 +77,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
                 for part in parts.filter(|part| Some(*part) != missing) {
                     readiness.ready(part);
                 }
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(missing.map_or(LOOK_WHEN_READY, |_| LOOK)).await;
             }
         };
         shutdown.until_begun(watch).await;

@@ -3,7 +3,7 @@
 //! A proposal that finds a round under way waits for its end, or for [`LONGEST`]. So a shard without a
 //! quorum holds up the others only briefly.
 
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -11,17 +11,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::sync::SyncQueue;
 
-pub(crate) fn knob(name: &str, default: u64) -> u64 {
-    std::env::var(name)
-        .ok()
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(default)
-}
-
 /// How long proposals wait for a round at most.
-static LONGEST: LazyLock<Duration> = LazyLock::new(|| Duration::from_micros(knob("X_ROUND", 8000)));
-/// Entries that may be under way before proposals wait.
-static FREE: LazyLock<usize> = LazyLock::new(|| knob("X_FREE", 1) as usize);
+const LONGEST: Duration = Duration::from_millis(8);
 /// How long a node counts as busy after a proposal had to wait.
 const BUSY: Duration = Duration::from_millis(50);
 
@@ -83,9 +74,6 @@ impl Rounds {
                 self.begin(&mut state, now);
                 return self.ticket(&mut state);
             }
-            if state.entries < *FREE {
-                return self.ticket(&mut state);
-            }
             state.waiting += 1;
             state.busy_until = now + BUSY;
             (state.number, state.deadline)
@@ -101,7 +89,7 @@ impl Rounds {
 
     fn begin(&self, state: &mut State, now: Instant) {
         state.number += 1;
-        state.deadline = now + *LONGEST;
+        state.deadline = now + LONGEST;
         state.entries = 0;
         self.sync.expect(std::mem::take(&mut state.waiting));
     }

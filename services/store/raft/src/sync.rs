@@ -16,8 +16,7 @@ use tokio::sync::oneshot;
 use super::counters::Counters;
 
 /// How long a sync waits for writes that were announced.
-static LINGER: std::sync::LazyLock<Duration> =
-    std::sync::LazyLock::new(|| Duration::from_micros(crate::round::knob("X_LINGER", 1000)));
+const LINGER: Duration = Duration::from_millis(1);
 
 /// How a sync ended: how long it took, or why it failed.
 pub(crate) type SyncOutcome = Result<Duration, Arc<str>>;
@@ -160,7 +159,7 @@ fn run(shared: &Shared, db: &Db, counters: &Counters) {
             }
             let lingered = shared
                 .arrived
-                .wait_timeout_while(waiting, *LINGER, |waiting| waiting.expected > 0);
+                .wait_timeout_while(waiting, LINGER, |waiting| waiting.expected > 0);
             let (mut waiting, _) = lingered.unwrap_or_else(PoisonError::into_inner);
             waiting.expected = 0;
             std::mem::take(&mut waiting.callbacks)

@@ -13,18 +13,15 @@ use openraft::raft::AppendEntriesRequest;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::round::knob;
 use crate::tail;
 use crate::types::{Config, LogId};
 
 type Request = AppendEntriesRequest<Config>;
 
 /// How long a commit index waits for an entry.
-static COMMIT_WAIT: LazyLock<Duration> =
-    LazyLock::new(|| Duration::from_millis(knob("X_HOLD", 60)));
+const COMMIT_WAIT: Duration = Duration::from_millis(150);
 /// Spare followers get their entries at multiples of this, so that those of all shards share a frame.
-static BATCH_PERIOD: LazyLock<Duration> =
-    LazyLock::new(|| Duration::from_millis(knob("X_LAZY", 40)));
+const BATCH_PERIOD: Duration = Duration::from_millis(150);
 /// Requests of this size are sent as they are.
 const BYTES: usize = 256 << 10;
 
@@ -84,7 +81,7 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn(u64) -> bool> Merger<S, F> {
             Some(request) => request,
             None => self.input.next().await?,
         };
-        let deadline = Instant::now() + *COMMIT_WAIT;
+        let deadline = Instant::now() + COMMIT_WAIT;
         // A heartbeat is a stream of one request, so it does not wait.
         while request.entries.is_empty() {
             let next = tokio::select! {
@@ -142,7 +139,7 @@ fn next_batch() -> Instant {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
     let (origin, now) = (*ORIGIN, Instant::now());
     let into = (now - origin).as_nanos() % BATCH_PERIOD.as_nanos();
-    now + *BATCH_PERIOD - Duration::from_nanos(u64::try_from(into).unwrap_or(0))
+    now + BATCH_PERIOD - Duration::from_nanos(u64::try_from(into).unwrap_or(0))
 }
 
 #[cfg(test)]
