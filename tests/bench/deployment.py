@@ -79,17 +79,19 @@ class Deployment:
         return {shard["shard"] for shard in status["shards"] if shard["leader"] == node}
 
     def settle(self) -> None:
-        """Waits until all stores are up, each shard has three voters, and replicas and leaders are evenly placed."""
+        """Waits until all stores are up, each shard has its voters, and replicas and leaders are evenly placed."""
 
         def is_even() -> bool:
             time.sleep(0.5)
             status = self.ask("cluster", "status")
             nodes, shards = status["nodes"], status["shards"]
+            control = 5 if len(nodes) >= 5 else 3
+            voters = [[True] * (3 if shard["shard"] else control) for shard in shards]
             counts = [[node[what] for node in nodes] for what in ("replicas", "leads")]
             return (
                 not status["moves"]
                 and [node["health"] for node in nodes] == ["up"] * len(self.processes("store"))
-                and all([replica["voter"] for replica in shard["replicas"]] == [True] * 3 for shard in shards)
+                and [[replica["voter"] for replica in shard["replicas"]] for shard in shards] == voters
                 and sum(node["leads"] for node in nodes) == len(shards)
                 and all(max(count) - min(count) <= 1 for count in counts)
             )
