@@ -45,6 +45,8 @@ pub(crate) fn since(text: &str) -> Result<Timestamp, String> {
 }
 
 const COLUMNS: [&str; 6] = ["at", "method", "arguments", "by", "from", "outcome"];
+/// The table shows this many characters of an argument, since every row is as wide as the widest.
+const LONGEST_ARGUMENT: usize = 200;
 
 /// What an operator did.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -161,10 +163,17 @@ fn outcome(ended: AuditOutcome) -> String {
     }
 }
 
+fn shortened(value: &str) -> String {
+    match value.char_indices().nth(LONGEST_ARGUMENT) {
+        Some((end, _)) => format!("{}… (more with --json)", &value[..end]),
+        None => value.to_owned(),
+    }
+}
+
 fn line(row: &Row) -> Value {
     let arguments = row.arguments.iter();
     let arguments: Vec<String> = arguments
-        .map(|(name, value)| format!("{name}={value}"))
+        .map(|(name, value)| format!("{name}={}", shortened(value)))
         .collect();
     let by = match row.administrator.as_str() {
         "" => format!("{} {}", row.parties, row.program),
