@@ -21,6 +21,8 @@ pub(crate) enum Place<Q> {
     Shard(fn(&Q) -> Result<ShardId, CallError>),
     /// It is that of this account.
     Account(fn(&mut Q) -> &mut Option<Account>),
+    /// Any node takes the call: it goes to the leader of a random mail shard.
+    Anywhere,
 }
 
 /// Where accounts live that have moved.
@@ -52,6 +54,10 @@ impl StoreClient {
             Place::Shard(shard) => {
                 let shard = shard(&request)?;
                 return Box::pin(call(request, shard)).await;
+            }
+            Place::Anywhere => {
+                let shard = self.lock_view().choose(None, fastrand::u64(..));
+                return Box::pin(call(request, shard.unwrap_or(ShardId::CONTROL))).await;
             }
             Place::Account(account) => account,
         };

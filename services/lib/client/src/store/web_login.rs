@@ -22,14 +22,14 @@ fn control<Q>() -> Place<Q> {
 
 unary! { WebLoginClient, quick:
     /// Tells whose token it is.
-    check_token(CheckTokenRequest) -> TokenHolder, Always, control();
+    check_token(CheckTokenRequest) -> TokenHolder, Always, Place::Anywhere;
     /// An account's sessions, API tokens and app passwords.
     list_logins(SessionProof) -> LoginList, Always, control();
 }
 
 unary! { WebLoginClient, patient:
     /// Starts a session.
-    log_in(LogInRequest) -> IssuedToken, Unsubmitted, control();
+    log_in(LogInRequest) -> IssuedToken, Unsubmitted, Place::Anywhere;
     /// Ends sessions or an API token.
     revoke_tokens(RevokeTokensRequest) -> LoginsChanged, Unsubmitted, control();
     /// Makes an API token.
