@@ -25,6 +25,8 @@ async fn start(stores: usize, shards: usize) -> Result<(Cluster, Value)> {
         .stores(stores)
         .set("store.shards", shards);
     let builder = builder.set("ingress.rates.exempt", r#"["0.0.0.0/0"]"#);
+    // Nothing listens there, so outgoing mail is deferred.
+    let builder = builder.set("routing.routes", r#"["far.test=127.0.0.1:1"]"#);
     let cluster = builder.set("listen.web", "127.0.0.1:0").start().await?;
     let is_ready = |status: &Value| {
         let is_new = |shard: &Value| shard["level"].as_u64() >= Some(HIGHEST);
@@ -66,10 +68,10 @@ async fn rcpt(server: SocketAddr, to: &str) -> Result<u16> {
     Ok(smtp.command(&format!("RCPT TO:<{to}>")).await?.code)
 }
 
-/// The calls that the three stores have answered for the directory's caches.
-async fn directory_calls(cluster: &Cluster) -> Result<u64> {
-    let mut calls = 0;
-    for store in ["store-1", "store-2", "store-3"] {
+/// The calls that each of the three stores has answered, of the services or methods with these names.
+async fn calls_of(cluster: &Cluster, names: &[&str]) -> Result<[u64; 3]> {
+    let mut all = [0; 3];
+    for (store, calls) in ["store-1", "store-2", "store-3"].into_iter().zip(&mut all) {
         let page = http(cluster.address(store, "http")?, "GET", "/metrics", &[], b"")
             .await?
             .text();
@@ -77,12 +79,28 @@ async fn directory_calls(cluster: &Cluster) -> Result<u64> {
             .lines()
             .filter(|it| it.starts_with("postino_grpc_requests_total"))
         {
-            if line.contains("DirectoryReads") || line.contains("\"Lookup\"") {
-                calls += line.rsplit(' ').next().context("a value")?.parse::<u64>()?;
+            if names.iter().any(|name| line.contains(name)) {
+                *calls += line.rsplit(' ').next().context("a value")?.parse::<u64>()?;
             }
         }
     }
-    Ok(calls)
+    Ok(all)
+}
+
+/// The calls for the directory's caches.
+async fn directory_calls(cluster: &Cluster) -> Result<u64> {
+    let calls = calls_of(cluster, &["DirectoryReads", "\"Lookup\""]).await?;
+    Ok(calls.iter().sum())
+}
+
+/// Logs in to web mail, and returns the session's cookie.
+async fn web_login(web: SocketAddr, address: &str) -> Result<String> {
+    let body = json!({"address": address, "password": SECRET}).to_string();
+    let kind = ("Content-Type", "application/json");
+    let session = http(web, "POST", "/api/session", &[kind], body.as_bytes()).await?;
+    ensure!(session.status < 300, "{}", session.text());
+    let cookie = session.header("set-cookie").split(';').next();
+    Ok(cookie.context("a cookie")?.to_owned())
 }
 
 async fn identities(jmap: &Jmap) -> Result<BTreeSet<String>> {
@@ -104,6 +122,9 @@ async fn cached_answers_need_no_calls_and_follow_changes() -> Result<()> {
         audit.contains("AddAccounts") && audit.contains("u1099@big.test"),
         "{audit}"
     );
+    let table = done(&cluster, &["audit", "list"]).await?;
+    ensure!(table.contains("more with --json"), "{table}");
+    assert!(table.lines().all(|line| line.len() < 1000));
 
     let members: Vec<String> = (0..1000).map(|n| format!("u{n}@big.test")).collect();
     let mut add = vec!["alias", "add", "all@big.test"];
@@ -123,9 +144,21 @@ async fn cached_answers_need_no_calls_and_follow_changes() -> Result<()> {
     let renewals = 5 + 2 * began.elapsed().as_secs();
     ensure!(calls <= renewals, "{calls} calls in {:?}", began.elapsed());
 
+    let web = cluster.address("access-1", "web")?;
+    until(
+        "two stores have served web logins",
+        seconds(60),
+        async || {
+            web_login(web, "u6@big.test").await.ok()?;
+            let calls = calls_of(&cluster, &["\"LogIn\""]).await.ok()?;
+            (calls.iter().filter(|calls| **calls > 0).count() > 1).then_some(())
+        },
+    )
+    .await?;
+
     // Each change is in force when its command returns.
     let user = basic("u7@big.test", SECRET);
-    let jmap = Jmap::connect(cluster.address("access-1", "web")?, user).await?;
+    let jmap = Jmap::connect(web, user).await?;
     assert_eq!(
         identities(&jmap).await?,
         ["all@big.test", "u7@big.test"].map(String::from).into()
@@ -181,6 +214,7 @@ async fn known_accounts_work_while_shard_0_has_no_quorum() -> Result<()> {
     for name in &lost {
         cluster.kill(name).await?;
     }
+    let quorum_timeout = tokio::time::Instant::now() + seconds(5);
 
     // No process has looked these addresses up before.
     let server = cluster.smtp()?;
@@ -198,25 +232,8 @@ async fn known_accounts_work_while_shard_0_has_no_quorum() -> Result<()> {
     let web = cluster.address("access-1", "web")?;
     let jmap = Jmap::connect(web, basic(known, SECRET)).await?;
     assert!(identities(&jmap).await?.contains("info@big.test"));
-    let (body, kind) = (
-        json!({"address": known, "password": SECRET}),
-        ("Content-Type", "application/json"),
-    );
-    let session = http(
-        web,
-        "POST",
-        "/api/session",
-        &[kind],
-        body.to_string().as_bytes(),
-    )
-    .await?;
-    ensure!(session.status < 300, "{}", session.text());
-    let cookie = session
-        .header("set-cookie")
-        .split(';')
-        .next()
-        .context("a cookie")?;
-    let reply = http(web, "GET", "/.well-known/jmap", &[("Cookie", cookie)], b"").await?;
+    let cookie = web_login(web, known).await?;
+    let reply = http(web, "GET", "/.well-known/jmap", &[("Cookie", &cookie)], b"").await?;
     assert_eq!(reply.status, 200, "{}", reply.text());
 
     for unknown in ["nobody@big.test", removed, "someone@other.example"] {
@@ -224,6 +241,13 @@ async fn known_accounts_work_while_shard_0_has_no_quorum() -> Result<()> {
     }
     assert!(Imap::login(cluster.imap()?, known, "wrong").await.is_err());
     assert!(Imap::login(cluster.imap()?, removed, SECRET).await.is_err());
+
+    // Outgoing mail may go to any shard, also to one whose leader has outlived its quorum.
+    tokio::time::sleep_until(quorum_timeout).await;
+    for _ in 0..12 {
+        let message = letter(&fresh_id(), known, "a@far.test", 2000);
+        smtp::submit(submission, known, SECRET, &["a@far.test"], &message).await?;
+    }
 
     cluster.start(lost[0]).await?;
     let is_refused = async || (rcpt(server, "nobody@big.test").await.ok()? == 550).then_some(());

@@ -1,9 +1,15 @@
 //! What a client knows about the cluster: shards, leaders, nodes.
 
 use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
 
 use postino_proto::store::v1::Topology;
 use postino_types::ShardId;
+use tokio::time::Instant;
+
+/// How long new messages avoid a shard after a call to it has failed. Nodes keep naming a leader that has
+/// lost its quorum, so the topology does not show such a shard.
+const AVOIDED: Duration = Duration::from_secs(20);
 
 /// A view that grows with every answer; it may be old, and is then corrected by the next refusal.
 #[derive(Debug, Clone, Default)]
@@ -14,6 +20,8 @@ pub(crate) struct View {
     first_mail_shards: u32,
     leaders: HashMap<ShardId, Leader>,
     endpoints: BTreeSet<String>,
+    /// When a call to each shard last failed, unless its retry has succeeded.
+    failed: HashMap<ShardId, Instant>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -115,14 +123,28 @@ impl View {
         }
     }
 
-    /// A mail shard for a new letter: the preferred one, unless it is known to have no leader; else
-    /// one of those with a leader, or of all. `random` decides. `None` before the first answer.
+    pub(crate) fn avoid(&mut self, shard: ShardId, now: Instant) {
+        self.failed.insert(shard, now);
+    }
+
+    pub(crate) fn stop_avoiding(&mut self, shard: ShardId) {
+        self.failed.remove(&shard);
+    }
+
+    /// Whether a shard has a leader, and no call to it has failed lately.
+    pub(crate) fn is_available(&self, shard: ShardId) -> bool {
+        let failed = self.failed.get(&shard);
+        self.leader(shard).is_some() && failed.is_none_or(|at| at.elapsed() >= AVOIDED)
+    }
+
+    /// A mail shard for a new letter: the preferred one, unless it is known to be unavailable; else
+    /// one of those that are available, or of all. `random` decides. `None` before the first answer.
     pub(crate) fn choose(&self, preferred: Option<ShardId>, random: u64) -> Option<ShardId> {
         let all: Vec<_> = (1..=self.mail_shards).map(ShardId::new).collect();
         let led: Vec<_> = all
             .iter()
             .copied()
-            .filter(|s| self.leader(*s).is_some())
+            .filter(|s| self.is_available(*s))
             .collect();
         if let Some(shard) = preferred
             && all.contains(&shard)
@@ -201,6 +223,20 @@ mod tests {
         assert_eq!(view.leader(shard), Some("b"));
         view.merge(answer(1, 5, "a"));
         assert_eq!(view.leader(shard), Some("a"));
+    }
+
+    #[test]
+    fn new_messages_avoid_a_failed_shard_although_it_has_a_leader() {
+        let (mut view, one, two) = (View::default(), ShardId::new(1), ShardId::new(2));
+        view.merge(answer(2, 1, "b"));
+        view.avoid(one, Instant::now());
+        view.merge(answer(1, 1, "a"));
+        assert_eq!(view.choose(None, 0), Some(two));
+        assert_eq!(view.choose(Some(one), 0), Some(two));
+        view.stop_avoiding(one);
+        assert_eq!(view.choose(None, 0), Some(one));
+        view.avoid(one, Instant::now().checked_sub(AVOIDED).unwrap());
+        assert_eq!(view.choose(None, 0), Some(one));
     }
 
     #[test]

@@ -303,6 +303,10 @@ impl Group {
         if size > limit {
             return Err(ProposeError::TooLarge { size, limit });
         }
+        // Queued behind entries that cannot commit, its outcome would be unknown until the quorum returns.
+        if self.is_cut_off() {
+            return Err(ProposeError::NotLeader { leader: None });
+        }
         let needed = size.saturating_add(OVERHEAD);
         let permits = u32::try_from(needed.min(self.inner.settings.queued_bytes));
         let permits = permits.map_err(|_| ProposeError::TooLarge { size, limit })?;

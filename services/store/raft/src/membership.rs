@@ -247,6 +247,14 @@ impl Group {
         self.members().is_ok_and(|members| members.follow())
     }
 
+    /// Whether this node still leads, but no quorum has answered it lately.
+    pub(super) fn is_cut_off(&self) -> bool {
+        let acked = self.raft().metrics().borrow_watched().last_quorum_acked;
+        let is_old = acked.is_some_and(|at| at.elapsed() > self.patience());
+        // The followers of a quiet group answer only beats.
+        is_old && self.members().is_ok_and(|members| !members.follow())
+    }
+
     /// After how long without an answer a member is taken to be away.
     pub(super) fn patience(&self) -> Duration {
         self.settings().patience()

@@ -40,6 +40,8 @@ struct Call<'a> {
     silence: Instant,
     /// Whether it may have been done: an answer was lost.
     maybe_done: bool,
+    /// Whether it has made new messages avoid its shard.
+    has_failed: bool,
 }
 
 impl StoreClient {
@@ -115,6 +117,7 @@ impl<'a> Call<'a> {
             silent: Vec::new(),
             silence: Instant::now(),
             maybe_done: false,
+            has_failed: false,
         }
     }
 
@@ -133,8 +136,13 @@ impl<'a> Call<'a> {
 
     /// A node has answered: the next calls ask it, too, if the leader is silent or not known.
     fn answered(&self, endpoint: &str) {
-        self.client
-            .update(|view| view.stand_in(self.shard, &self.silent, endpoint));
+        self.client.update(|view| {
+            view.stand_in(self.shard, &self.silent, endpoint);
+            // Other calls prove nothing: a leader without quorum answers some from memory.
+            if self.has_failed {
+                view.stop_avoiding(self.shard);
+            }
+        });
     }
 
     /// An attempt has failed. Gives how long to wait before the next one, and why; or the end of the call.
@@ -173,7 +181,11 @@ impl<'a> Call<'a> {
                 text
             }
         };
-        self.client.update(|view| view.forget(self.shard, endpoint));
+        self.has_failed = true;
+        self.client.update(|view| {
+            view.forget(self.shard, endpoint);
+            view.avoid(self.shard, Instant::now());
+        });
         if self.maybe_done && self.repeat == Repeat::Unsubmitted {
             return Err(CallError::Unknown(reason));
         }

@@ -6,7 +6,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use super::releasing::calm_settings;
 use super::sandbox::{DEADLINE, Node, eventually, leader, proposal, three, three_with};
 use crate::beat::lease_index;
-use crate::{Group, ReadError};
+use crate::{Group, ProposeError, ReadError};
 
 fn messages(nodes: &[Node]) -> u64 {
     nodes.iter().map(|node| node.raft.messages_sent()).sum()
@@ -78,6 +78,23 @@ async fn a_leader_without_followers_loses_its_lease() {
     join_all(nodes.into_iter().map(Node::stop)).await;
     eventually("the lease ends", || !has_lease(&group)).await;
     assert_eq!(group.leased_read_index().await, Err(ReadError::NoQuorum));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_without_quorum_refuses_proposals_while_earlier_ones_wait() {
+    let (_volumes, mut nodes) = three(1).await;
+    let alone = nodes.remove(leader(&nodes).await);
+    alone.propose(proposal("committed")).await;
+    let group = alone.group();
+    assert!(!group.is_cut_off());
+    join_all(nodes.into_iter().map(Node::stop)).await;
+    for _ in 0..=group.settings().entries_in_flight {
+        let (group, large) = (group.clone(), "x".repeat(group.settings().entry_bytes));
+        tokio::spawn(async move { group.propose(proposal(&large)).await });
+    }
+    eventually("the leader is cut off", || group.is_cut_off()).await;
+    let outcome = tokio::time::timeout(DEADLINE, group.propose(proposal("late"))).await;
+    assert_eq!(outcome, Ok(Err(ProposeError::NotLeader { leader: None })));
 }
 
 #[tokio::test(flavor = "multi_thread")]
