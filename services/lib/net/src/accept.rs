@@ -103,9 +103,9 @@ pub async fn serve_observed_sessions<S, F>(
         let (session, until) = (session.clone(), shutdown.clone());
         let observer = Arc::clone(&observer);
         sessions.spawn(postino_telemetry::in_current_role(async move {
-            until
-                .drain(run(stream, peer, &acceptor, &limits, &observer, session))
-                .await;
+            // Pinned here, or `drain` would hold room for it twice.
+            let work = std::pin::pin!(run(stream, peer, &acceptor, &limits, &observer, session));
+            until.drain(work).await;
         }));
     }
     drop(listener);

@@ -8,6 +8,8 @@ use std::fmt;
 use std::future::Future;
 use std::str::FromStr;
 
+use futures::future::Either;
+
 /// A role of the product.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
@@ -115,18 +117,22 @@ pub fn current_role() -> Option<Role> {
 
 /// Hands the current task's role on: `tokio::spawn(in_current_role(task))`.
 pub fn in_current_role<F: Future>(task: F) -> impl Future<Output = F::Output> {
-    let inherited = current_role();
-    async move {
-        match inherited {
-            Some(inherited) => TASK.scope(inherited, task).await,
-            None => task.await,
-        }
+    // An async block would hold room for the task twice.
+    match current_role() {
+        Some(inherited) => Either::Left(TASK.scope(inherited, task)),
+        None => Either::Right(task),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_task_in_a_role_is_stored_once() {
+        let task = in_current_role(std::future::ready([0_u8; 4096]));
+        assert!(size_of_val(&task) < 4200, "{}", size_of_val(&task));
+    }
 
     #[test]
     fn targets_and_paths_name_roles() {
