@@ -25,7 +25,7 @@ use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::directory::{self, ControlRow};
 use postino_store_state::model::mailbox::{self, INBOX, MailboxRow};
 use postino_store_state::model::spool::{self, LeaseRow, ShardRow};
-use postino_store_state::model::{decode, encode};
+use postino_store_state::model::{aliases, decode, encode};
 use postino_types::{QueueId, ShardId};
 use prost::Message;
 use tempfile::TempDir;
@@ -89,8 +89,13 @@ impl Node {
             let level = levels::of_shard(node.db(), ShardId::new(shard)).unwrap();
             level < levels::BACKUPS
         };
+        // A restored cluster would otherwise complete the index, and have one more row.
+        let is_indexed = || {
+            let (snapshot, space) = node.db().view(ShardId::CONTROL).unwrap();
+            aliases::is_complete(&snapshot, space).unwrap()
+        };
         let end = tokio::time::Instant::now() + DEADLINE;
-        while (1..=SHARDS).any(low) {
+        while (1..=SHARDS).any(low) || !is_indexed() {
             assert!(tokio::time::Instant::now() < end, "shards do not rise");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -715,7 +720,7 @@ async fn no_shard_is_added_during_a_hold() {
     let hold = HoldRequest { cut: cut.clone() };
     backup.hold(hold).await.unwrap();
     let refused = growth.add_shards(add).await.unwrap_err();
-    assert_eq!(refused.code(), Code::Unavailable);
+    assert_eq!(refused.code(), Code::ResourceExhausted);
     assert!(refused.message().contains("backup"), "{refused}");
     backup.end_hold(EndHoldRequest { cut }).await.unwrap();
     let added = growth.add_shards(add).await.unwrap().into_inner();
