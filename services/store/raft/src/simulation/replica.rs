@@ -102,7 +102,10 @@ pub(super) enum End {
 
 fn settings(mutant: Option<Mutant>) -> openraft::Config {
     let settings = RaftSettings::default().openraft("simulation".to_owned());
-    let forgets = matches!(mutant, Some(Mutant::OldIdentity | Mutant::ForgottenPlace));
+    let forgets = matches!(
+        mutant,
+        Some(Mutant::UnsyncedLog | Mutant::OldIdentity | Mutant::ForgottenPlace)
+    );
     openraft::Config {
         // Otherwise openraft sees that something is wrong before anything comes of it.
         allow_log_reversion: Some(forgets),
