@@ -26,10 +26,10 @@ const GOALS: [(Goal, f64); 8] = [
     (Goal::SmallProposals, 0.7),
     (Goal::LargeProposals, 0.4),
     (Goal::Written, 3.0),
-    (Goal::KillMedian, 3500.0),
+    (Goal::KillMedian, 1500.0),
     (Goal::Kill, 5000.0),
     (Goal::Drain, 500.0),
-    (Goal::Idle, 5.0),
+    (Goal::Idle, 1.0),
     (Goal::Mailbox, 1.3),
 ];
 
