@@ -267,7 +267,9 @@ impl<K: Kind> Upload<K> {
         chunks: &[K::Request],
         finish: &K::Finish,
     ) -> Result<K::Response, CallError> {
-        let (max, limits) = (self.client.max_message(), self.client.quick());
+        let (max, mut limits) = (self.client.max_message(), self.client.quick());
+        // An attempt that the deadline cuts short would tie the message to a shard that refused it.
+        limits.answer = limits.attempt;
         let accepted = self
             .client
             .call(self.shard, Repeat::Always, limits, |channel, _| {

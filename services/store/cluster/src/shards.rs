@@ -49,6 +49,8 @@ pub struct Committed {
 
 /// How long one try of a command that may be repeated waits for its answer.
 const ONE_TRY: Duration = Duration::from_secs(3);
+/// The last try waits this long past the deadline, so that a refusal does not become an unknown outcome.
+const SHORTEST_TRY: Duration = Duration::from_millis(500);
 
 /// Access to the shards. Clones share it.
 #[derive(Clone)]
@@ -186,7 +188,8 @@ impl Shards {
     ) -> Result<Committed, Status> {
         let tried = self.propose(group, kind.clone(), body.clone()).await;
         match tried {
-            Err(status) if is_elsewhere(&status) => {
+            // Without a quorum, this node learns of no successor.
+            Err(status) if is_elsewhere(&status) && !group.has_lost_quorum() => {
                 // Shorter than the caller waits, who can ask elsewhere, too.
                 self.propose_until_done(group.shard(), kind, body, ONE_TRY)
                     .await
@@ -220,7 +223,8 @@ impl Shards {
         let mut before = String::new();
         loop {
             // A node that hangs must not use up the time in which another one may lead.
-            let one = deadline.min(Instant::now() + ONE_TRY);
+            let now = Instant::now();
+            let one = deadline.clamp(now + SHORTEST_TRY, now + ONE_TRY);
             let tried = self.propose_once(shard, kind.clone(), body.clone());
             let outcome = tokio::time::timeout_at(one, tried).await;
             match outcome.unwrap_or_else(|_| Err(unknown(&before))) {

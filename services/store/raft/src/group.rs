@@ -117,6 +117,7 @@ struct Inner {
     tail: Arc<Tail>,
     proposals: mpsc::UnboundedSender<Pending>,
     barriers: mpsc::UnboundedSender<barrier::Waiter>,
+    prober: Prober,
     leadership: watch::Receiver<Leadership>,
     lead_changes: Arc<AtomicU64>,
     counters: Arc<Counters>,
@@ -131,6 +132,8 @@ struct Inner {
 
 /// What a proposal takes from the budget besides its bytes.
 const OVERHEAD: usize = 256;
+/// How long a proposal waits for a connection that was reset to come up again.
+const RECONNECT: Duration = Duration::from_millis(200);
 
 pub(crate) struct Parts {
     pub shard: ShardId,
@@ -170,7 +173,7 @@ impl Group {
         let addresses = Arc::clone(&parts.addresses);
         tokio::spawn(barrier::run(
             parts.raft.clone(),
-            parts.prober,
+            parts.prober.clone(),
             addresses,
             queue,
         ));
@@ -195,6 +198,7 @@ impl Group {
                 tail: parts.tail,
                 proposals,
                 barriers,
+                prober: parts.prober,
                 leadership,
                 lead_changes,
                 counters: parts.counters,
@@ -293,6 +297,16 @@ impl Group {
         outcome
     }
 
+    /// Whether this node still leads, but cannot commit.
+    pub fn has_lost_quorum(&self) -> bool {
+        self.is_disconnected() || self.is_cut_off()
+    }
+
+    /// Whether this node still leads, but is not connected to a quorum.
+    pub(crate) fn is_disconnected(&self) -> bool {
+        self.is_leader() && self.inner.prober.is_disconnected(&self.inner.raft)
+    }
+
     async fn submit(&self, proposal: Proposal) -> Result<Applied, ProposeError> {
         let room = *self.inner.room.borrow();
         if !(room.is_ample() || proposal.urgent && room == Room::Low) {
@@ -303,8 +317,11 @@ impl Group {
         if size > limit {
             return Err(ProposeError::TooLarge { size, limit });
         }
+        if self.is_disconnected() {
+            tokio::time::sleep(RECONNECT).await;
+        }
         // Queued behind entries that cannot commit, its outcome would be unknown until the quorum returns.
-        if self.is_cut_off() {
+        if self.has_lost_quorum() {
             return Err(ProposeError::NotLeader { leader: None });
         }
         let needed = size.saturating_add(OVERHEAD);

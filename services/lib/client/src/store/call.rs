@@ -80,7 +80,7 @@ impl StoreClient {
             let left = call.deadline.saturating_duration_since(Instant::now());
             let endpoint = call.endpoint()?;
             let limit = match repeat {
-                Repeat::Always => left.min(limits.attempt),
+                Repeat::Always => left.max(limits.answer).min(limits.attempt),
                 Repeat::Unsubmitted => left.max(limits.answer),
             };
             let verdict = match self.attempt(&endpoint, limit, &attempt).await {

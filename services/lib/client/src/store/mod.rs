@@ -95,8 +95,8 @@ struct Inner {
 pub(crate) struct Limits {
     pub(crate) call: Duration,
     pub(crate) attempt: Duration,
-    /// How long at least the answer is waited for if the call must not be repeated: whoever gives up
-    /// does not learn what was done.
+    /// How long at least an answer is waited for, past the call's deadline too: whoever gives up does not
+    /// learn what was done. `attempt` limits it if the call may be repeated.
     pub(crate) answer: Duration,
     /// Whether a call waits until an account that is moving is where it moves to; or is handed back
     /// to somebody who has other work meanwhile.

@@ -1,8 +1,13 @@
 //! Letters handed over: small ones again and again, large ones once.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::StreamExt;
-use postino_client::{BodyStream, CallError, StoreClient, UploadError};
+use postino_client::{
+    BodyStream, CallError, Channels, StoreClient, StoreClientConfig, UploadError,
+};
+use postino_config::GrpcConfig;
 use postino_proto::store::v1::{AcceptFinish, AcceptResponse, DeliverBegin};
 use postino_proto::{Fault, FaultKind};
 use tonic::Status;
@@ -45,6 +50,26 @@ async fn a_small_letter_follows_the_leader() {
         "{sizes:?}"
     );
     assert!(uploads.iter().all(|(read, _)| *read == octets(3000)));
+}
+
+#[tokio::test]
+async fn the_deadline_does_not_make_the_outcome_of_the_last_attempt_unknown() {
+    let node = Node::default();
+    let config = StoreClientConfig {
+        endpoints: vec![node.start().await],
+        call_timeout: postino_config::Duration::millis(100),
+        attempt_timeout: postino_config::Duration::secs(20),
+        ..StoreClientConfig::default()
+    };
+    let client = StoreClient::new(config, Channels::new(GrpcConfig::default()));
+    node.script("accept", [Act::Late(Duration::from_millis(300))]);
+    assert!(accept(&client, 3000).await.expect("accepted").filed);
+    node.script(
+        "accept",
+        vec![Act::Refuse(Fault::not_leader(None).into()); 1000],
+    );
+    let error = accept(&client, 3000).await.expect_err("no leader");
+    assert!(matches!(error, UploadError::NotAccepted(_)), "{error:?}");
 }
 
 #[tokio::test]

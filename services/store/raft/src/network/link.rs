@@ -95,6 +95,11 @@ impl Link {
         (connection.as_ref()).is_some_and(|one| one.answers_beats.load(Ordering::Relaxed))
     }
 
+    /// Whether there is no connection.
+    pub(super) fn is_down(&self) -> bool {
+        self.connection.borrow().is_none()
+    }
+
     /// Makes a link that waits try again now.
     pub(super) fn wake(&self) {
         self.woken.notify_one();

@@ -30,6 +30,7 @@ use crate::{codec, rows};
 type Kind = proto::message::Kind;
 
 /// Probes the voters of one shard.
+#[derive(Clone)]
 pub(crate) struct Prober {
     network: Arc<Network>,
     shard: ShardId,
@@ -57,6 +58,23 @@ impl Prober {
         let able = able.map(|link| link.peer()).chain([self.network.node]);
         let able = able.map(NodeId::get).collect();
         is_quorum(members.membership().get_joint_config(), &able)
+    }
+
+    /// Whether so many voters are disconnected that the others are no quorum. A killed peer shows here at
+    /// once, long before its silence does.
+    pub(crate) fn is_disconnected(&self, raft: &Raft) -> bool {
+        let members = Arc::clone(&raft.server_metrics().borrow_watched().membership_config);
+        let links = self
+            .network
+            .links
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let is_down = |voter: &&u64| {
+            let link = links.get(&NodeId::new(**voter));
+            link.is_some_and(|link| link.is_down() && link.peer() != self.network.node)
+        };
+        let mut configs = members.membership().get_joint_config().iter();
+        configs.any(|voters| voters.iter().filter(is_down).count() * 2 >= voters.len().max(1))
     }
 
     /// What a read that began before this call must wait for, if a quorum confirms this leader. It has

@@ -87,14 +87,33 @@ async fn a_leader_without_quorum_refuses_proposals_while_earlier_ones_wait() {
     alone.propose(proposal("committed")).await;
     let group = alone.group();
     assert!(!group.is_cut_off());
-    join_all(nodes.into_iter().map(Node::stop)).await;
+    // The followers stay connected, and fall silent.
+    for node in &nodes {
+        node.group().end().await;
+    }
     for _ in 0..=group.settings().entries_in_flight {
         let (group, large) = (group.clone(), "x".repeat(group.settings().entry_bytes));
         tokio::spawn(async move { group.propose(proposal(&large)).await });
     }
     eventually("the leader is cut off", || group.is_cut_off()).await;
+    assert!(!group.is_disconnected());
     let outcome = tokio::time::timeout(DEADLINE, group.propose(proposal("late"))).await;
     assert_eq!(outcome, Ok(Err(ProposeError::NotLeader { leader: None })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_refuses_proposals_as_soon_as_its_quorum_has_disconnected() {
+    let (_volumes, mut nodes) = three_with(1, calm_settings()).await;
+    let alone = nodes.remove(leader(&nodes).await);
+    let group = alone.group();
+    nodes.remove(0).stop().await;
+    alone.propose(proposal("committed")).await;
+    let last_index = group.status().last_index;
+    nodes.remove(0).stop().await;
+    eventually("the leader is disconnected", || group.is_disconnected()).await;
+    let outcome = tokio::time::timeout(DEADLINE, group.propose(proposal("late"))).await;
+    assert_eq!(outcome, Ok(Err(ProposeError::NotLeader { leader: None })));
+    assert_eq!(group.status().last_index, last_index);
 }
 
 #[tokio::test(flavor = "multi_thread")]

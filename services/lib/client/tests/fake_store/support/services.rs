@@ -44,6 +44,9 @@ impl Node {
             }
         }
         self.state().log.uploads.push((octets, finished));
+        if let Act::Late(time) = act {
+            tokio::time::sleep(time).await;
+        }
         match act {
             Act::ReadThenRefuse(status) => Err(status),
             Act::Hang => std::future::pending().await,
