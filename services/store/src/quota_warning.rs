@@ -38,7 +38,7 @@ const DOCUMENT: &str = "last";
 const HYSTERESIS: u32 = 5;
 /// Accounts that one read examines.
 const ACCOUNTS: usize = 1000;
-/// The pause after a pass is at least this many times as long as its reads took.
+/// The pauses in and after a pass are at least this many times as long as its reads took.
 const PAUSE: u32 = 50;
 
 /// Runs until the future is dropped. `interval` is the shortest pause between passes.
@@ -140,12 +140,17 @@ async fn pass(
             Ok((page, began.elapsed()))
         });
         let ((found, rest), took) = read.await?;
-        (next, *reading) = (rest, *reading + took);
+        next = rest;
         for due in found {
             // An account that is moving or removed must not hold up the others.
             if let Err(status) = update(shards, group, &due).await {
                 tracing::debug!(account = due.account, %status, "the quota warning is retried later");
             }
+        }
+        // A large shard must not take a core for seconds. Small ones share one pause.
+        match next {
+            Some(_) => sleep(took * PAUSE).await,
+            None => *reading += took,
         }
     }
     Ok(())

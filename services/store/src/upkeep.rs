@@ -19,8 +19,10 @@ use tonic::{Code, Status};
 const PAGE: u32 = 256;
 /// Accounts that one read examines.
 const ACCOUNTS: usize = 1000;
-/// After each step the job pauses for this many times the step's duration.
+/// After each command the job pauses for this many times the step's duration.
 const PAUSE: u32 = 3;
+/// The same after a read that found no work. All shards of a node make their passes at the same time.
+const SEARCH_PAUSE: u32 = 50;
 /// The interval between checks of the feature level, and before a failed pass is repeated.
 const RETRY: Duration = Duration::from_secs(1);
 /// The interval between passes. An account that moves here may bring an incomplete catalog.
@@ -49,9 +51,12 @@ async fn pass(shards: &Shards, group: &Group) -> Result<(), Status> {
         let next = shards.read(group, move |snapshot, space| {
             next_step(snapshot, space, from).map_err(broken)
         });
-        match next.await? {
+        let pause = match next.await? {
             Step::End => return Ok(()),
-            Step::Search(next) => from = next,
+            Step::Search(next) => {
+                from = next;
+                SEARCH_PAUSE
+            }
             Step::Propose { command, next } => {
                 from = next;
                 match shards.propose(group, *command, None).await {
@@ -59,9 +64,10 @@ async fn pass(shards: &Shards, group: &Group) -> Result<(), Status> {
                     Err(status) if status.code() == Code::NotFound => {}
                     outcome => drop(outcome?),
                 }
+                PAUSE
             }
-        }
-        sleep(began.elapsed() * PAUSE).await;
+        };
+        sleep(began.elapsed() * pause).await;
     }
 }
 

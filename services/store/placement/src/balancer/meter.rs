@@ -10,12 +10,13 @@ use std::time::Duration;
 
 use postino_proto::cluster::v1::balancer_server::Balancer;
 use postino_proto::cluster::v1::{AccountSample, MeasureShardRequest, ShardUsage};
-use postino_store_cluster::shards::broken;
-use postino_store_db::{DbError, Family, Space, last_u64};
+use postino_store_cluster::shards::{broken, internal};
+use postino_store_db::{DbError, Family, Snapshot, Space, last_u64};
 use postino_store_state::model::account::{self, Standing};
 use postino_store_state::model::{Range, Rows};
 use postino_types::ShardId;
-use tokio::time::Instant;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
 
 use crate::Context;
@@ -28,6 +29,15 @@ const WARM_UP: u32 = 12;
 
 /// Accounts in the sample for each power of two of size, and of load.
 const PER_CLASS: usize = 32;
+
+/// Accounts in one read.
+const PAGE: usize = 1000;
+
+/// After each page the meter pauses for this many times as long as the page took.
+const PAUSE: u32 = 20;
+
+/// After this long it pauses no more, so that the balancer's call does not time out.
+const PACED: Duration = Duration::from_secs(60);
 
 /// An account as it is read.
 #[derive(Clone, Copy)]
@@ -103,13 +113,13 @@ fn sample(mut accounts: Vec<AccountSample>) -> Vec<AccountSample> {
     chosen.into_values().collect()
 }
 
-/// Reads one row of each account.
-fn read(rows: &impl Rows, space: Space) -> Result<Vec<Reading>, DbError> {
-    let (mut readings, mut next) = (Vec::new(), Some(0));
-    while let Some(from) = next {
+/// Reads one row of each account of a page. Returns where the next page starts.
+fn read(rows: &impl Rows, space: Space, from: u64) -> Result<(Vec<Reading>, Option<u64>), DbError> {
+    let (mut readings, mut next) = (Vec::new(), Some(from));
+    while let Some(from) = next.filter(|_| readings.len() < PAGE) {
         let rest = Range::prefix(space.key()).from(space.key().u64(from));
         let Some((key, _)) = rows.head(Family::Mailbox, &rest)? else {
-            break;
+            return Ok((readings, None));
         };
         let account = last_u64(key.get(..rest.start.len()).unwrap_or_default())?;
         if let Standing::Here(row) = account::standing(rows, space, account)? {
@@ -121,7 +131,7 @@ fn read(rows: &impl Rows, space: Space) -> Result<Vec<Reading>, DbError> {
         }
         next = account.checked_add(1);
     }
-    Ok(readings)
+    Ok((readings, next))
 }
 
 #[tonic::async_trait]
@@ -133,15 +143,26 @@ impl Balancer for Context {
         let request = request.into_inner();
         self.shards.check_cluster(&request.cluster_id)?;
         let shard = self.shards.mail(request.shard)?.shard();
+        let (began, mut readings, mut next) = (Instant::now(), Vec::new(), Some(0));
+        while let Some(from) = next {
+            let page_began = Instant::now();
+            let page = move |view: &Snapshot<'_>, space| read(view, space, from).map_err(broken);
+            let (page, rest) = self.shards.look(shard, page).await?;
+            readings.extend(page);
+            next = rest;
+            if next.is_some() {
+                let left = PACED.saturating_sub(began.elapsed());
+                sleep(left.min(page_began.elapsed() * PAUSE)).await;
+            }
+        }
         let context = self.clone();
-        let usage = self.shards.look(shard, move |view, space| {
-            let readings = read(view, space).map_err(broken)?;
+        let usage = spawn_blocking(move || {
             let mut meters = context.placement.meters.lock();
             meters.retain(|shard, _| context.shards.led(*shard).is_ok());
             let meter = meters.entry(shard).or_default();
-            Ok(meter.measure(&readings, Instant::now()))
+            meter.measure(&readings, Instant::now())
         });
-        usage.await.map(Response::new)
+        usage.await.map(Response::new).map_err(internal)
     }
 }
 
