@@ -110,6 +110,10 @@ impl Faults {
         if path.contains(".SearchIndex/") && self.lock().trouble == Some(Trouble::NoIndex) {
             return Ok(Status::unimplemented("injected").into_http());
         }
+        // Faults are injected and reads are counted per call.
+        if path.contains(".ReadStream/") {
+            return Ok(Status::unimplemented("injected").into_http());
+        }
         let reads = path.strip_prefix("/postino.store.v1.MailboxReads/");
         let watch = path.strip_prefix("/postino.store.v1.AccountWatch/");
         let is_new = reads.or(watch).is_some() || path.contains(".MailAppend/");

@@ -314,6 +314,15 @@ impl Channels {
         local
     }
 
+    /// Counts a read that this process's store has answered without a gRPC call of its own, with the `count`
+    /// of [`Self::read_locally`].
+    pub fn count_answered(&self, path: &str, began: Instant) {
+        let local = self.shared.lock().local.upgrade();
+        if let Some(local) = local {
+            (local.count)(path, began);
+        }
+    }
+
     /// The store of this process, and the cluster that calls are meant for.
     pub(crate) fn local_reads(&self) -> Option<(Arc<LocalReads>, &str)> {
         let cluster = self.cluster.id()?;

@@ -220,6 +220,7 @@ const TABLE: &[Row] = &[
         &["Select", "Fetch"],
         &[ACCESS],
     ),
+    ("postino.store.v1.ReadStream", &["StreamReads"], &[ACCESS]),
     (
         "postino.store.v1.Catalog",
         &["ReadCatalog", "UpdateEmails"],

@@ -1,7 +1,7 @@
 //! The store's mailbox services, for delivery, IMAP, POP3 and JMAP.
 //!
-//! `mailstore` serves delivery and IMAP's changes, `reads` IMAP's reads, and `catalog`, `blobs`,
-//! `documents`, `snooze` and `push` JMAP. `local` serves clients in the same process without gRPC.
+//! `mailstore` serves delivery and IMAP's changes, `reads` and `read_stream` IMAP's reads, and `catalog`,
+//! `blobs`, `documents`, `snooze` and `push` JMAP. `local` serves clients in the same process without gRPC.
 
 mod append_all;
 mod blobs;
@@ -16,6 +16,7 @@ mod mailboxes;
 mod mailstore;
 mod messages;
 mod push;
+mod read_stream;
 mod reads;
 mod snooze;
 mod steps;
@@ -34,6 +35,7 @@ use postino_proto::store::v1::mail_store_server::MailStoreServer;
 use postino_proto::store::v1::mailbox_details_server::MailboxDetailsServer;
 use postino_proto::store::v1::mailbox_reads_server::MailboxReadsServer;
 use postino_proto::store::v1::push_server::PushServer;
+use postino_proto::store::v1::read_stream_server::ReadStreamServer;
 use postino_proto::store::v1::snooze_server::SnoozeServer;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
@@ -94,7 +96,7 @@ impl MailboxService {
     /// Adds the services that deliver, read and change the mail of accounts.
     pub fn add_routes(&self, router: &mut Router) {
         add_routes!(router, *self => MailStoreServer, MailboxReadsServer, MailboxDetailsServer);
-        add_routes!(router, *self => MailAppendServer, MailImportServer);
+        add_routes!(router, *self => MailAppendServer, MailImportServer, ReadStreamServer);
         add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer);
         add_routes!(router, *self => SnoozeServer, PushServer, AccountWatchServer);
     }

@@ -10,3 +10,4 @@ mod lists;
 mod local;
 mod moves;
 mod node;
+mod read_stream;

@@ -19,6 +19,7 @@ mod mailbox;
 mod outbox;
 mod push;
 mod rates;
+mod read_stream;
 mod reads;
 mod records;
 pub(crate) mod reports;
@@ -87,6 +88,7 @@ struct Inner {
     /// When was last said that stores of another cluster answer.
     foreign: Mutex<Option<Instant>>,
     reads_missing: reads::Missing,
+    read_streams: read_stream::ReadStreams,
     directory: cached::State,
 }
 
@@ -125,6 +127,7 @@ impl StoreClient {
             refreshed: tokio::sync::Mutex::default(),
             foreign: Mutex::default(),
             reads_missing: reads::Missing::default(),
+            read_streams: read_stream::ReadStreams::default(),
         }))
     }
 

@@ -44,12 +44,15 @@ impl Missing {
 }
 
 impl StoreClient {
-    /// As [`Self::open_mailbox`], without gRPC if the store is in this process.
+    /// As [`Self::open_mailbox`], without a gRPC call of its own where possible.
     pub async fn mailbox_state(
         &self,
         request: OpenMailboxRequest,
     ) -> Result<MailboxState, CallError> {
-        match Box::pin(self.open_locally(&request)).await {
+        if let Some(state) = Box::pin(self.open_locally(&request)).await {
+            return Ok(state);
+        }
+        match Box::pin(self.open_streamed(&request)).await {
             Some(state) => Ok(state),
             None => Box::pin(self.open_mailbox(request)).await,
         }
@@ -59,6 +62,9 @@ impl StoreClient {
     /// call may miss \Recent flags that the lost attempt claimed.
     pub async fn select(&self, request: SelectRequest) -> Result<SelectResponse, CallError> {
         if let Some(response) = Box::pin(self.select_locally(&request)).await {
+            return Ok(response);
+        }
+        if let Some(response) = Box::pin(self.select_streamed(&request)).await {
             return Ok(response);
         }
         if !self.0.reads_missing.is_recent() {
@@ -74,6 +80,9 @@ impl StoreClient {
     pub async fn fetch(&self, request: FetchRequest) -> Result<FetchPages, CallError> {
         if let Some(pages) = Box::pin(self.fetch_locally(&request)).await {
             return Ok(pages);
+        }
+        if let Some(page) = Box::pin(self.fetch_streamed(&request)).await {
+            return Ok(Box::pin(futures::stream::iter([Ok(page)])));
         }
         if !self.0.reads_missing.is_recent() {
             match self.call_fetch(request.clone()).await {

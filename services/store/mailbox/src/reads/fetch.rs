@@ -41,10 +41,11 @@ enum Cursor {
     Messages { from: u32 },
 }
 
-pub(crate) async fn pages(
+/// The first page, and where the next starts.
+async fn begin(
     context: &MailboxService,
     request: FetchRequest,
-) -> Result<Pages<FetchPage>, Status> {
+) -> Result<(Arc<Fetch>, FetchPage, Option<Cursor>), Status> {
     let (group, account) = accounts::readable(&context.shards, request.account)?;
     let wanted = (!request.all_uids).then(|| uid_set::decode(&request.uids));
     let wanted = wanted.transpose();
@@ -66,17 +67,34 @@ pub(crate) async fn pages(
         },
         None => Cursor::Messages { from: 1 },
     };
-    // The first page is read before the call is answered, so that its error is the call's.
     let first = Arc::clone(&fetch);
     let first = move |snapshot: &Snapshot<'_>, space: Space| first.read(snapshot, space, start);
-    let (first, mut next) = match is_small {
+    let (first, next) = match is_small {
         true => shards.look_small(shard, first).await?,
         false => shards.look(shard, first).await?,
     };
+    Ok((fetch, first, next))
+}
+
+/// The page of a request that succeeds and has only one.
+pub(crate) async fn only_page(
+    context: &MailboxService,
+    request: FetchRequest,
+) -> Option<FetchPage> {
+    let (_, page, next) = begin(context, request).await.ok()?;
+    next.is_none().then_some(page)
+}
+
+pub(crate) async fn pages(
+    context: &MailboxService,
+    request: FetchRequest,
+) -> Result<Pages<FetchPage>, Status> {
+    // The first page is read before the call is answered, so that its error is the call's.
+    let (fetch, first, mut next) = begin(context, request).await?;
     if next.is_none() {
         return Ok(pages::one(first));
     }
-    let shards = shards.clone();
+    let (shards, shard) = (context.shards.clone(), fetch.group.shard());
     Ok(pages::stream(move |pages| async move {
         pages.send(first).await?;
         // One page waits in the channel while the next is read.
