@@ -95,6 +95,9 @@ class Kubernetes:
         names = [f"pod/{pod.name}" for pod in pods or self.pods.values()]
         self.kubectl("wait", "--for=condition=Ready", "--timeout=120s", *names)
 
+    def metrics_of(self, pod):
+        return metrics.page_of(self.cluster.nodes[pod.node], pod.address, 60)
+
     def restarts(self, pod):
         return int(self.kubectl("get", "pod", pod.name, "-o", "jsonpath={.status.containerStatuses[0].restartCount}"))
 

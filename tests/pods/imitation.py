@@ -3,6 +3,7 @@ running, their names, Services that lead to those that are ready, Jobs, and upda
 import collections
 import threading
 import time
+import urllib.request
 
 import chart
 import engine
@@ -107,6 +108,10 @@ class Imitation:
     def all_served(self):
         """Whether there is a pod behind each of them."""
         return all(f" -d {address} " in self.served for address, _ in self.services())
+
+    def metrics_of(self, pod):
+        with urllib.request.urlopen(f"http://{pod.address}:2080/metrics", timeout=60) as page:
+            return page.read().decode()
 
     def serves(self, pods):
         """Whether each of these is behind one."""

@@ -21,6 +21,12 @@ METRICS = "http://{address}:2080/metrics"
 WINDOW = "10s"
 
 
+def page_of(node, address, seconds):
+    """A pod's metrics, or nothing after the timeout. They are read from its node, which no NetworkPolicy keeps out."""
+    return run("nsenter", f"--net=/run/netns/{node.netns}", "curl", "--silent", "--max-time", str(seconds),
+               METRICS.format(address=address), check=False)
+
+
 class Metrics:
     """Those of `cluster`, until they are closed."""
 
@@ -76,10 +82,10 @@ class Metrics:
                                "cpu": f"{each['cpu']['usageNanoCores']}n", "memory": str(each["memory"]["workingSetBytes"])}} for each in containers]}
 
     def values(self, pods, metric):
-        """As the pods tell it; no NetworkPolicy keeps a node from its own pods."""
+        """As the pods tell it."""
         for pod in pods:
             node, address = self.cluster.nodes[pod["spec"]["nodeName"]], pod["status"]["podIP"]
-            page = run("nsenter", f"--net=/run/netns/{node.netns}", "curl", "--silent", "--max-time", "5", METRICS.format(address=address), check=False)
+            page = page_of(node, address, 5)
             if found := re.findall(rf"^{metric}(?:{{.*}})? ([0-9.]+)$", page, re.M):
                 yield {"describedObject": {"kind": "Pod", "apiVersion": "/v1", "name": pod["metadata"]["name"], "namespace": pod["metadata"]["namespace"]},
                        "metric": {"name": metric}, "value": str(sum(map(float, found))),

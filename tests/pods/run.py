@@ -11,7 +11,6 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
 
 import chart
 import engine
@@ -19,7 +18,6 @@ import genuine
 import idle
 import imitation
 import letters
-import metrics
 import namespaces
 import scaling
 import sink
@@ -128,10 +126,10 @@ def kill_each(cluster, load):
         say(f"killed {name}: {load.since(before)} letters accepted in {time.monotonic() - before:.1f} s")
 
 
-def cpu_seconds(pod):
+def cpu_seconds(cluster, pod):
     """The time, and the CPU time that the pod has used until then."""
-    with urllib.request.urlopen(metrics.METRICS.format(address=pod.address), timeout=60) as page:
-        used = re.search(r"(?m)^process_cpu_seconds_total (\S+)", page.read().decode())
+    used = re.search(r"(?m)^process_cpu_seconds_total (\S+)", cluster.metrics_of(pod))
+    assert used, f"{pod.name} gave no metrics"
     return time.monotonic(), float(used[1])
 
 
@@ -142,11 +140,12 @@ def rate(cluster, load, replicas):
     until("new connections go to each of them", lambda: cluster.serves(pods))
     changed = time.monotonic()
     until("all senders have come anew", lambda: load.since(changed) > 2 * SCALE_SENDERS * letters.LETTERS)
-    used = [cpu_seconds(pod) for pod in pods]
+    used = [cpu_seconds(cluster, pod) for pod in pods]
     before, machine = time.monotonic(), scaling.Machine()
     time.sleep(WHILE)
     per_second, idle_share = load.since(before) / (time.monotonic() - before), machine.idle()
-    cores = max((cpu - first_cpu) / (at - first_at) for (first_at, first_cpu), (at, cpu) in zip(used, map(cpu_seconds, pods)))
+    after = [cpu_seconds(cluster, pod) for pod in pods]
+    cores = max((cpu - first_cpu) / (at - first_at) for (first_at, first_cpu), (at, cpu) in zip(used, after))
     usable = scaling.usable_pods(pod.node for pod in pods) if cluster.nodes else replicas
     point = scaling.Point(usable, per_second, idle_share, cores * 1000 / MILLICORES)
     say(f"{replicas} ingress pods of {LITTLE}, of which the load balancer can fill {usable}: {per_second:.0f} messages a second; "
