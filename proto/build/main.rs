@@ -10,6 +10,7 @@ const SECRET: &[&str] = &[
     ".postino.store.v1.Record",
     ".postino.store.v1.PutRecordRequest",
     ".postino.store.v1.DkimKey",
+    ".postino.store.v1.Pack",
     ".postino.store.v1.PushSubscription",
     ".postino.admin.v1.ImportDkimKeyRequest",
     ".postino.account.v1.LogInRequest",

@@ -64,6 +64,7 @@ opaque!(
     console::NewPassword,
     console::ImportAccountsRequest,
     console::ImportedAccount,
+    store::Pack,
     store::PushSubscription,
     store::Totp,
     store::TotpEnrolment

@@ -24,7 +24,9 @@ use postino_ingress::{IngressConfig, RelayConfig};
 use postino_net::NetConfig;
 use postino_queue::QueueConfig;
 use postino_routing::RoutingConfig;
-use postino_store::{BalancerConfig, QuotaConfig, ReadsConfig, StoreConfig};
+use postino_store::{
+    BalancerConfig, EncryptionConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig, StoreConfig,
+};
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
 use postino_web::acme::AcmeConfig;
@@ -52,6 +54,8 @@ pub(crate) struct Config {
     pub(crate) listen: ListenConfig,
     pub(crate) store: StoreConfig,
     pub(crate) store_reads: ReadsConfig,
+    pub(crate) object_storage: ObjectStorageConfig,
+    pub(crate) encryption: EncryptionConfig,
     pub(crate) quota: QuotaConfig,
     pub(crate) balancer: BalancerConfig,
     pub(crate) store_client: StoreClientConfig,
@@ -149,6 +153,8 @@ impl Config {
     fn check(&self) -> Result<()> {
         self.name()?;
         self.store.check()?;
+        self.object_storage.check()?;
+        self.encryption.check()?;
         self.quota.check()?;
         self.balancer.check()?;
         self.store_client.check()?;

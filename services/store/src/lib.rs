@@ -26,11 +26,13 @@ mod upkeep;
 
 pub use admin::console::AdminConsole;
 pub use exported::{OwnAccounts, Rehasher, SameCluster};
+pub use postino_seal::EncryptionConfig;
 pub use postino_store_cluster::BalancerConfig;
 pub use postino_store_cluster::config::{
     DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, StoreConfig, TrackingConfig,
 };
 pub use postino_store_db::identity;
+pub use postino_store_packs::ObjectStorageConfig;
 pub use postino_store_state::levels::Levels;
 pub use quota_warning::QuotaConfig;
 pub use store::{Readiness, Store, StoreError};

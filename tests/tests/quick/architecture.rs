@@ -33,13 +33,14 @@ const SERVICES: [&str; 6] = [
     "postino-web",
 ];
 /// The crates of the store, bottom first.
-const STORE: [&str; 13] = [
+const STORE: [&str; 14] = [
     "postino-store-db",
     "postino-store-raft",
     "postino-store-state",
     "postino-store-cluster",
     "postino-store-placement",
     "postino-store-request",
+    "postino-store-packs",
     "postino-store-search",
     "postino-store-filter",
     "postino-store-identity",
@@ -166,6 +167,7 @@ fn heavy_libraries_live_in_one_place() -> Result<()> {
         ("openraft", "postino-store-raft"),
         ("rocksdb", "postino-store-db"),
         ("hickory-resolver", "postino-routing"),
+        ("object_store", "postino-bucket"),
     ] {
         for name in graph.ours() {
             assert_eq!(
@@ -209,7 +211,7 @@ fn dependencies_point_one_way() -> Result<()> {
         | "postino-net" | "postino-client" | "postino-archive" | "postino-rspamd"
         | "postino-report" | "postino-sieve" => 2,
         "postino-jmap" | "postino-jmap-email" => 2,
-        "postino-credential" | "postino-oauth" => 2,
+        "postino-credential" | "postino-oauth" | "postino-seal" | "postino-bucket" => 2,
         "postino-roster" => 2,
         "postino-admin" => 4,
         "postino" | "postino-tests" => 5,

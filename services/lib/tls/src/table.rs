@@ -565,6 +565,16 @@ const TABLE: &[Row] = &[
         &[ADMIN],
     ),
     (
+        "postino.admin.v1.Bucket",
+        &["GetPacks", "VerifyPacks"],
+        &[ADMIN, STORE],
+    ),
+    (
+        "postino.admin.v1.Bucket",
+        &["Pin", "Unpin", "Adopt", "ReadPacked"],
+        &[ADMIN],
+    ),
+    (
         "postino.admin.v1.Growth",
         &["AddShards", "GetShards"],
         &[ADMIN, STORE],

@@ -10,6 +10,8 @@ const SOURCES: &[&str] = &[
     include_str!("../../../store/cluster/src/config.rs"),
     include_str!("../../../store/cluster/src/config/reads.rs"),
     include_str!("../../../store/cluster/src/balancer.rs"),
+    include_str!("../../../store/packs/src/config.rs"),
+    include_str!("../../../lib/seal/src/config.rs"),
     include_str!("../../../store/src/quota_warning/config.rs"),
     include_str!("../../../routing/src/config.rs"),
     include_str!("../../../queue/src/config.rs"),

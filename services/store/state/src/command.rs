@@ -143,6 +143,11 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::RecordQuota(_)
         | Kind::RecordAct(_)
         | Kind::RecordBackup(_)
+        | Kind::BeginPack(_)
+        | Kind::CommitPack(_)
+        | Kind::ForgetPacks(_)
+        | Kind::PinPacks(_)
+        | Kind::AdoptPacks(_)
         | Kind::SetDisabled(_) => true,
     }
 }
@@ -239,6 +244,11 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::RecordBackup(_)
         | Kind::AppendEvents(_)
         | Kind::PutRecord(_)
+        | Kind::BeginPack(_)
+        | Kind::CommitPack(_)
+        | Kind::ForgetPacks(_)
+        | Kind::PinPacks(_)
+        | Kind::AdoptPacks(_)
         | Kind::SetDisabled(_) => None,
     }
 }

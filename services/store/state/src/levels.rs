@@ -89,6 +89,8 @@ pub const SPREAD_TRACKING: u32 = 9;
 pub const BULK_AUDIT: u32 = 9;
 /// The level at which shards can be added, and the balancer runs.
 pub const GROWTH: u32 = 9;
+/// The level at which bodies can move to object storage.
+pub const PACKS: u32 = 9;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -242,6 +244,11 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
         Kind::PutRecord(put) if crate::model::layout::is_shard_count(put) => GROWTH,
         Kind::PutRecord(_) => RECORDS,
+        Kind::BeginPack(_)
+        | Kind::CommitPack(_)
+        | Kind::ForgetPacks(_)
+        | Kind::PinPacks(_)
+        | Kind::AdoptPacks(_) => PACKS,
         Kind::SetDisabled(_) => DISABLED_ACCOUNTS,
         Kind::AppendAll(_) => ATOMIC_APPENDS,
         Kind::ImportMailbox(_) | Kind::AppendImported(_) => IMPORTS,

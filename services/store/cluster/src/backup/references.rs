@@ -195,6 +195,10 @@ fn parts(family: Family, key: &[u8], value: &Bytes) -> Result<Vec<BodyPart>, DbE
         | RowKind::Sieve
         | RowKind::Blob
         | RowKind::BlobChunk
+        | RowKind::PackedBody
+        | RowKind::Pack
+        | RowKind::PackPin
+        | RowKind::AdoptedPacks
         | RowKind::Story => Vec::new(),
     })
 }

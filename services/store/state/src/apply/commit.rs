@@ -70,8 +70,8 @@ pub(crate) struct Commit<'a> {
     pub(super) number: u32,
     pub(super) body: CommandBody,
     news: News,
-    /// Bodies that nothing refers to any more.
-    gone: Vec<(u64, u32)>,
+    /// Bodies that nothing refers to any more, or that have moved to a pack.
+    pub(super) gone: Vec<(u64, u32)>,
     /// Octets of bodies that went, and lie in files by now.
     pub(super) deleted: u64,
     /// Of the command under way; joins the others when it is done.
@@ -144,6 +144,7 @@ impl<'a> Commit<'a> {
     /// Keeps what the command wrote.
     pub(super) fn finish_command(&mut self) -> Result<(), DbError> {
         self.count_own_body();
+        self.release_packed()?;
         self.rows.keep();
         self.gone.append(&mut self.freed);
         self.number += 1;

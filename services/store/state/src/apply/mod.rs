@@ -37,6 +37,7 @@ mod mailbox;
 mod mailbox_edit;
 mod metadata;
 mod overlay;
+mod packs;
 mod placement;
 mod reap;
 mod records;
@@ -265,6 +266,11 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::CallOffAccountMove(command) => relocate::call_off(commit, &command),
         Kind::EndAccountMove(command) => relocate::end(commit, &command),
         Kind::RecordBackup(command) => directory::record_backup(commit, &command),
+        Kind::BeginPack(command) => packs::begin(commit, command),
+        Kind::CommitPack(command) => packs::commit(commit, &command),
+        Kind::ForgetPacks(command) => packs::forget(commit, &command),
+        Kind::PinPacks(command) => packs::pin(commit, command),
+        Kind::AdoptPacks(_) => packs::adopt(commit),
         Kind::Checksum(_) => level::mark(commit),
         Kind::RaiseLevel(command) => level::raise(commit, &command),
         Kind::AppendEvents(command) => tracking::append(commit, command),

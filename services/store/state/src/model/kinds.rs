@@ -94,6 +94,10 @@ row_kinds! {
     DocumentState: Mailbox, documents::STATE, Catalog;
     Blob: Mailbox, blobs::BLOB, Catalog;
     BlobChunk: Mailbox, blobs::CHUNK, Catalog;
+    PackedBody: Email, super::packs::PACKED, Shard;
+    Pack: Email, super::packs::PACK, Shard;
+    PackPin: Email, super::packs::PIN, Shard;
+    AdoptedPacks: Email, super::packs::ADOPTED, Shard;
 }
 
 impl RowKind {

@@ -14,6 +14,7 @@
 //! | `keywords`  |                     | its keywords, in that row                               |
 //! | `uidl`      |                     | its imported POP3 UIDL, in that row                     |
 //! | `email`     | Email               | immutable emails, counts of references                  |
+//! | `packs`     | Email               | bodies in object storage, and the backups that pin them |
 //! | `catalog`   | Mailbox, Change     | each account's emails: threads, locations, removals     |
 //! | `metadata`  | Mailbox             | metadata entries of accounts and mailboxes              |
 //! | `sieve`     | Mailbox             | scripts, vacation and duplicate records                 |
@@ -41,6 +42,7 @@ pub mod layout;
 pub mod mailbox;
 pub mod message;
 pub mod metadata;
+pub mod packs;
 pub mod records;
 mod rows;
 pub(crate) mod runs;

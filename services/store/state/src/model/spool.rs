@@ -160,6 +160,11 @@ pub struct ShardRow {
     /// No account below this one has a removed mailbox that is to be emptied.
     #[prost(uint64, tag = "10")]
     pub doomed_floor: u64,
+    #[prost(uint64, tag = "11")]
+    pub last_pack: u64,
+    /// No body of a later log entry is in a pack.
+    #[prost(uint64, tag = "12")]
+    pub packed_upto: u64,
 }
 
 /// How far a removed mailbox is emptied.

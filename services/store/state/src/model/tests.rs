@@ -231,6 +231,8 @@ fn rows_of_the_spool_are_golden() {
         }),
         remote_held: true,
         doomed_floor: 8,
+        last_pack: 0,
+        packed_upto: 0,
     };
     check(
         shard,

@@ -1,0 +1,5 @@
+//! Bodies in object storage.
+
+mod config;
+
+pub use config::ObjectStorageConfig;
