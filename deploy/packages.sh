@@ -14,7 +14,8 @@
 #   install      those of build, and tools for tests/install.sh
 #   lint, fuzz   only the tools for tests/lint.sh or tests/fuzz.sh
 # Exim and OpenSMTPD cannot be installed beside Postfix, nor Cyrus beside Dovecot: their packages are unpacked
-# into $POSTINO_SERVERS (~/.cache/postino-servers). "test" also installs conda-forge's Jaeger there, if micromamba exists.
+# into $POSTINO_SERVERS (~/.cache/postino-servers). If micromamba exists, "test" and "bench" also install
+# conda-forge's SeaweedFS there, and "test" its Jaeger.
 set -euo pipefail
 
 build=(g++ make pkg-config perl libclang-dev curl)
@@ -115,16 +116,20 @@ unpack() {
     rm -rf "$scratch"
 }
 
-# Debian has no Jaeger. Without it, tests/run.sh reports its test as skipped.
-if [ "$1" = test ] && [ ! -d "$servers/jaeger" ] && command -v micromamba >/dev/null; then
-    echo "installing: jaeger"
+# conda NAME VERSION: installs a server that Debian lacks. Without it, tests/run.sh reports its tests as skipped.
+conda() {
+    local partial
+    if [ -d "$servers/$1" ] || ! command -v micromamba >/dev/null; then return 0; fi
+    echo "installing: $1"
     mkdir -p "$servers"
     partial=$(mktemp -d "$servers/partial.XXXXXX")
-    if micromamba create -q -y -p "$partial/jaeger" -c conda-forge jaeger=1.31; then
-        [ -d "$servers/jaeger" ] || mv -T "$partial/jaeger" "$servers/jaeger"
+    if micromamba create -q -y -p "$partial/$1" -c conda-forge "$1=$2"; then
+        [ -d "$servers/$1" ] || mv -T "$partial/$1" "$servers/$1"
     fi
     rm -rf "$partial"
-fi
+}
+[ "$1" != test ] || conda jaeger 1.31
+[[ $1 != test && $1 != bench ]] || conda seaweedfs 4.18
 
 missing=()
 for package in "${wanted[@]}"; do

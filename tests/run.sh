@@ -102,11 +102,15 @@ e2e() {
     program=$(jq -ser --arg name "$1" 'map(select(.target.name == $name and .profile.test))[0].executable' \
         "$log/programs") && cd tests && "$program" "${@:2}"
 }
-# Reports the tests of an end-to-end program as skipped.
+# skip PROGRAM [FILTER]: reports the tests of an end-to-end program as skipped.
 skip() {
     local list
-    list=$(e2e "$1" --list) || return
+    list=$(e2e "$@" --list) || return
     echo "test result: ok. 0 passed; 0 failed; $(grep -c ': test$' <<<"$list") ignored"
+}
+# Runs an end-to-end program without the tests that need SeaweedFS. Those have "bucket" in their paths.
+e2e_without_bucket() {
+    skip "$1" bucket && e2e "$@" --skip bucket
 }
 # The names of the integration tests of all packages in these directories, at any depth.
 targets() {
@@ -137,11 +141,13 @@ stage build build --bins "${programs[@]/#/--test=}"
 finish lint
 tests/cargo.sh build --bins "${programs[@]/#/--test=}" --message-format=json >"$log/programs" || exit 1
 start builds other_builds
+# deploy/packages.sh installs Jaeger and SeaweedFS only where there is a micromamba.
+servers=${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}
 for name in "${programs[@]}"; do
-    # deploy/packages.sh installs Jaeger only where there is a micromamba.
-    if [[ -n $quick && $name != quick ]] ||
-        [[ $name == jaeger && ! -d ${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}/jaeger ]]; then
+    if [[ -n $quick && $name != quick ]] || [[ $name == jaeger && ! -d $servers/jaeger ]]; then
         stage "e2e-$name" skip "$name"
+    elif [ ! -d "$servers/seaweedfs" ]; then
+        stage "e2e-$name" e2e_without_bucket "$name" --test-threads="${threads[$name]}"
     else
         stage "e2e-$name" e2e "$name" --test-threads="${threads[$name]}"
     fi

@@ -108,7 +108,7 @@ impl Builder {
         self
     }
 
-    /// Sets an environment variable for every process.
+    /// Sets an environment variable for every process. Commands get the `AWS_*` variables too.
     pub fn environment(mut self, name: &str, value: &str) -> Self {
         self.environment.push(format!("{name}={value}"));
         self
@@ -340,9 +340,13 @@ impl Cluster {
     /// Runs a command of the binary against one store node, without a certificate.
     pub async fn run_at(&self, node: &str, arguments: &[&str]) -> Result<Output> {
         let endpoint = format!("http://{}", self.address(node, "admin")?);
-        let mut all: Vec<&str> = arguments.to_vec();
+        let binary = binary()?.display().to_string();
+        let variables = self.environment.iter().map(String::as_str);
+        let mut all: Vec<&str> = variables.filter(|it| it.starts_with("AWS_")).collect();
+        all.push(&binary);
+        all.extend(arguments);
         all.extend(["--endpoint", &endpoint]);
-        run(&binary()?.to_string_lossy(), &all).await
+        run("env", &all).await
     }
 
     /// Where the certificates of a cluster with TLS are.

@@ -5,6 +5,7 @@
 //! process behind. [`smtp`] and [`imap`] are small clients that show every octet; [`load`] drives
 //! any server and can prove afterwards what became of each letter.
 
+pub mod bucket;
 pub mod certificate;
 pub mod cluster;
 pub mod dns;

@@ -2,6 +2,7 @@
 
 mod audit;
 mod authentication;
+mod bucket;
 mod certificates;
 mod directory;
 mod dkim;

@@ -1,0 +1,277 @@
+//! An HTTP proxy in front of the S3 server. It records requests and injects faults.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use anyhow::{Context, Result, ensure};
+use tokio::io::{self, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::{Handle, Runtime};
+use tokio::task::{JoinHandle, JoinSet};
+
+use crate::port::Port;
+
+const SLOW_DOWN: &str = "<Error><Code>SlowDown</Code><Message>Injected</Message></Error>";
+
+/// What happens to a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fault {
+    /// The response is a 503. The server does not see the request.
+    Unavailable,
+    /// There is no response. The server does not see the request.
+    Silent,
+    /// The response stops in the middle of its body, and the connection stays open.
+    SilentBody,
+    /// The connection closes in the middle of the response's body.
+    CutBody,
+    /// The server carries the request out, and the connection closes without a response.
+    LostResponse,
+}
+
+/// Which requests a fault hits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Share {
+    /// All.
+    All,
+    /// The next one, and then every nth.
+    OneIn(usize),
+    /// The next n.
+    Next(usize),
+}
+
+/// A request that reached the proxy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Request {
+    /// `GET`, `PUT` and so on.
+    pub method: String,
+    /// The object's name in the bucket, percent-encoded. It is empty in a listing.
+    pub key: String,
+    /// The value of the Range header.
+    pub range: Option<String>,
+    /// The fault that hit it.
+    pub fault: Option<Fault>,
+}
+
+struct Rule {
+    fault: Fault,
+    share: Share,
+    filter: Box<dyn Fn(&Request) -> bool + Send>,
+    matched: usize,
+}
+
+impl Rule {
+    fn apply(&mut self, request: &Request) -> Option<Fault> {
+        if !(self.filter)(request) {
+            return None;
+        }
+        let hits = match self.share {
+            Share::All => true,
+            Share::OneIn(n) => self.matched.is_multiple_of(n),
+            Share::Next(n) => self.matched < n,
+        };
+        self.matched += 1;
+        hits.then_some(self.fault)
+    }
+}
+
+#[derive(Default)]
+struct State {
+    rule: Option<Rule>,
+    requests: Vec<Request>,
+}
+
+type Shared = Arc<Mutex<State>>;
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A running proxy. It has a thread of its own, so a test that blocks does not stall it.
+pub struct Proxy {
+    port: Port,
+    server: SocketAddr,
+    state: Shared,
+    listening: Mutex<Option<JoinHandle<()>>>,
+    handle: Handle,
+    runtime: Option<Runtime>,
+}
+
+impl Proxy {
+    pub(super) fn start(server: SocketAddr) -> Result<Self> {
+        let mut runtime = tokio::runtime::Builder::new_multi_thread();
+        let runtime = runtime.worker_threads(1).enable_all().build()?;
+        let proxy = Self {
+            port: Port::reserve()?,
+            server,
+            state: Shared::default(),
+            listening: Mutex::default(),
+            handle: runtime.handle().clone(),
+            runtime: Some(runtime),
+        };
+        proxy.heal()?;
+        Ok(proxy)
+    }
+
+    /// Where it listens.
+    pub fn address(&self) -> SocketAddr {
+        self.port.address()
+    }
+
+    /// Injects a fault from now on, in place of the previous one.
+    pub fn inject(&self, fault: Fault, share: Share) {
+        self.inject_where(fault, share, |_| true);
+    }
+
+    /// The same for the requests that pass a filter.
+    pub fn inject_where(
+        &self,
+        fault: Fault,
+        share: Share,
+        filter: impl Fn(&Request) -> bool + Send + 'static,
+    ) {
+        lock(&self.state).rule = Some(Rule {
+            fault,
+            share,
+            filter: Box::new(filter),
+            matched: 0,
+        });
+    }
+
+    /// Closes all connections, and refuses new ones until [`Self::heal`].
+    pub async fn refuse(&self) {
+        let listening = lock(&self.listening).take();
+        if let Some(task) = listening {
+            task.abort();
+            let _ = task.await;
+        }
+    }
+
+    /// Ends all faults for new requests.
+    pub fn heal(&self) -> Result<()> {
+        lock(&self.state).rule = None;
+        let mut listening = lock(&self.listening);
+        if listening.is_none() {
+            let listener = std::net::TcpListener::bind(self.address())?;
+            listener.set_nonblocking(true)?;
+            let _entered = self.handle.enter();
+            let listener = TcpListener::from_std(listener)?;
+            let accepting = accept(listener, self.server, self.state.clone());
+            *listening = Some(self.handle.spawn(accepting));
+        }
+        Ok(())
+    }
+
+    /// The requests since the last call of [`Self::take_requests`].
+    pub fn requests(&self) -> Vec<Request> {
+        lock(&self.state).requests.clone()
+    }
+
+    /// Returns those requests, and forgets them.
+    pub fn take_requests(&self) -> Vec<Request> {
+        std::mem::take(&mut lock(&self.state).requests)
+    }
+}
+
+impl Drop for Proxy {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+async fn accept(listener: TcpListener, server: SocketAddr, state: Shared) {
+    let mut connections = JoinSet::new();
+    loop {
+        if let Ok((client, _)) = listener.accept().await {
+            connections.spawn(serve(BufReader::new(client), server, state.clone()));
+        }
+        while connections.try_join_next().is_some() {}
+    }
+}
+
+/// Serves one request. `Connection: close` makes the server end its response, and tell the client so.
+async fn serve(mut client: BufReader<TcpStream>, server: SocketAddr, state: Shared) -> Result<()> {
+    client.get_ref().set_nodelay(true)?;
+    let head = Head::read(&mut client).await?;
+    let fault = record(&state, head.request().context("a request line")?);
+    let mut body = (&mut client).take(head.content_length());
+    if let Some(Fault::Unavailable | Fault::Silent) = fault {
+        io::copy_buf(&mut body, &mut io::sink()).await?;
+        return match fault {
+            Some(Fault::Silent) => until_closed(client).await,
+            _ => Ok(client.write_all(unavailable().as_bytes()).await?),
+        };
+    }
+    let mut server = BufReader::with_capacity(1 << 16, TcpStream::connect(server).await?);
+    server.get_ref().set_nodelay(true)?;
+    let forwarded = format!("{}Connection: close\r\n\r\n", head.0);
+    server.write_all(forwarded.as_bytes()).await?;
+    io::copy_buf(&mut body, &mut server).await?;
+    let response = Head::read(&mut server).await?;
+    let length = match fault {
+        Some(Fault::LostResponse) => return Ok(()),
+        Some(_) => response.content_length() / 2,
+        None => u64::MAX,
+    };
+    client.write_all((response.0 + "\r\n").as_bytes()).await?;
+    io::copy_buf(&mut server.take(length), &mut client).await?;
+    match fault {
+        Some(Fault::SilentBody) => until_closed(client).await,
+        _ => Ok(()),
+    }
+}
+
+fn record(state: &Shared, mut request: Request) -> Option<Fault> {
+    let mut state = lock(state);
+    let fault = state.rule.as_mut().and_then(|rule| rule.apply(&request));
+    request.fault = fault;
+    state.requests.push(request);
+    fault
+}
+
+fn unavailable() -> String {
+    let head = "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length";
+    format!("{head}: {}\r\n\r\n{SLOW_DOWN}", SLOW_DOWN.len())
+}
+
+async fn until_closed(mut client: BufReader<TcpStream>) -> Result<()> {
+    io::copy_buf(&mut client, &mut io::sink()).await?;
+    Ok(())
+}
+
+/// The first line and the header fields of a request or response, without the empty line.
+struct Head(String);
+
+impl Head {
+    async fn read(stream: &mut BufReader<TcpStream>) -> Result<Self> {
+        let mut text = String::new();
+        while !text.ends_with("\r\n\r\n") {
+            ensure!(stream.read_line(&mut text).await? > 0, "closed");
+        }
+        text.truncate(text.len() - 2);
+        Ok(Self(text))
+    }
+
+    fn field(&self, name: &str) -> Option<&str> {
+        let mut fields = self.0.lines().filter_map(|line| line.split_once(':'));
+        let (_, value) = fields.find(|(own, _)| own.eq_ignore_ascii_case(name))?;
+        Some(value.trim())
+    }
+
+    fn content_length(&self) -> u64 {
+        let length = self.field("content-length");
+        length.and_then(|it| it.parse().ok()).unwrap_or(0)
+    }
+
+    fn request(&self) -> Option<Request> {
+        let mut words = self.0.split(' ');
+        let (method, path) = (words.next()?, words.next()?.split('?').next()?);
+        Some(Request {
+            method: method.to_owned(),
+            key: path.splitn(3, '/').nth(2).unwrap_or_default().to_owned(),
+            range: self.field("range").map(str::to_owned),
+            fault: None,
+        })
+    }
+}

@@ -1,0 +1,3 @@
+//! Object storage, against SeaweedFS.
+
+mod client;
