@@ -63,7 +63,7 @@ pub struct S3 {
 }
 
 impl S3 {
-    /// Starts the server and creates [`BUCKET`]. Takes about three seconds.
+    /// Starts the server and creates [`BUCKET`]. Waits about 15 s, with little CPU time.
     pub async fn start() -> Result<Self> {
         let directory = TempDir::with_prefix("postino-s3-")?;
         write_keys(directory.path())?;
@@ -89,8 +89,9 @@ impl S3 {
             output.ok()?.success().ok()
         };
         until("SeaweedFS creates the bucket", seconds(90), create).await?;
-        // The first write waits for a volume.
+        // The first write creates a volume. SeaweedFS 4.18 then holds writes until it has run for 15 s.
         let objects = self.objects("")?;
+        objects.put("ready", "first".into()).await?;
         objects.put("ready", "ready".into()).await?;
         Ok(objects.delete("ready").await?)
     }
