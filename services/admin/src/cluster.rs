@@ -90,7 +90,8 @@ pub enum ClusterAction {
         #[arg(long)]
         wait: bool,
     },
-    /// Compare the checksums of each shard's replicas. Exits with 1 unless all agree.
+    /// Compare the checksums of each shard's replicas, and download and check its objects in the
+    /// bucket. Exits with 1 unless all is intact.
     Verify {
         /// Verify only this shard.
         #[arg(long, value_name = "NUMBER")]
@@ -131,7 +132,8 @@ pub async fn run(action: ClusterAction, target: Target) -> Result<(), AdminError
         ClusterAction::Repair { shard, node, wait } => repair(shard, node, wait, &target).await,
         ClusterAction::Rebalance { wait } => rebalance(wait, &target).await,
         ClusterAction::Verify { shard, patience } => {
-            cluster_verify::run(shard, Duration::from_secs(patience), &target).await
+            let depth = super::bucket_verify::Depth::Content;
+            cluster_verify::run(shard, Duration::from_secs(patience), depth, &target).await
         }
     }
 }

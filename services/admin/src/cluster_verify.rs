@@ -10,6 +10,7 @@ use postino_store::cluster::status_of;
 use serde::Serialize;
 use serde_json::json;
 
+use super::bucket_verify::{Depth, Objects};
 use super::cluster_status::hexadecimal;
 use super::progress::{Progress, Unit};
 use super::target::{Target, patiently};
@@ -41,10 +42,11 @@ struct ReplicaRow {
     result: String,
 }
 
-/// Compares all shards, or one. An error if not all replicas agree.
+/// Compares all shards, or one. An error if not all replicas agree, or an object is bad.
 pub(crate) async fn run(
     shard: Option<u32>,
     patience: Duration,
+    depth: Depth,
     target: &Target,
 ) -> Result<(), AdminError> {
     let status = status_of(&target.channels()?, &target.endpoint()?).await?;
@@ -61,7 +63,7 @@ pub(crate) async fn run(
     let all = shards.len();
     let progress = Progress::new(Unit::Steps, all as u64);
     progress.now(&format!("comparing {all} shards"));
-    let compared = stream::iter(shards).map(|shard| async move {
+    let compared = stream::iter(shards.clone()).map(|shard| async move {
         let compared = compare(nodes, shard, patience).await;
         (shard, compared)
     });
@@ -85,11 +87,13 @@ pub(crate) async fn run(
         }
     }
     drop(progress);
-    if !agree {
+    let objects = Objects::check(&shards, depth, target).await?;
+    let is_sound = agree && objects.are_intact();
+    if !is_sound {
         output::bad_news();
     }
-    show(target.json, agree, rows);
-    match agree {
+    show(target.json, agree, rows, &objects);
+    match is_sound {
         true => Ok(()),
         false => Err(AdminError::Shown),
     }
@@ -110,9 +114,9 @@ async fn compare(
     .await
 }
 
-fn show(json: bool, agree: bool, mut rows: Vec<ReplicaRow>) {
+fn show(json: bool, agree: bool, mut rows: Vec<ReplicaRow>, objects: &Objects) {
     if json {
-        let all = json!({ "agree": agree, "replicas": rows });
+        let all = json!({ "agree": agree, "replicas": rows, "objects": objects });
         return output::done(true, "", &all);
     }
     for row in &mut rows {
@@ -130,6 +134,7 @@ fn show(json: bool, agree: bool, mut rows: Vec<ReplicaRow>) {
                 repair SHARD NODE",
         ),
     }
+    objects.show();
 }
 
 fn row(shard: u32, index: u64, replica: ReplicaChecksum) -> ReplicaRow {

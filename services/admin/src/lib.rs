@@ -10,6 +10,8 @@ pub mod app_password;
 pub mod archive;
 pub mod audit;
 pub mod backup;
+pub mod bucket;
+pub mod bucket_verify;
 pub mod certificates;
 pub mod cluster;
 pub mod cluster_shards;

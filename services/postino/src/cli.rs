@@ -14,8 +14,9 @@ use postino_admin::alias::AliasCommand;
 use postino_admin::archive::{ExportArgs, ImportArgs};
 use postino_admin::audit::AuditAction;
 use postino_admin::backup::{BackupAction, RestoreArgs};
+use postino_admin::bucket::BucketAction;
+use postino_admin::bucket_verify::ClusterLine;
 use postino_admin::certificates::CertificatesArgs;
-use postino_admin::cluster_shards::ClusterCommand;
 use postino_admin::domain::DomainCommand;
 use postino_admin::events::EventsArgs;
 use postino_admin::migrate::MigrateAction;
@@ -172,7 +173,14 @@ pub(crate) enum Command {
     /// Manage the store nodes.
     Cluster {
         #[command(subcommand)]
-        action: ClusterCommand,
+        action: ClusterLine,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Show and manage the message bodies in object storage.
+    Bucket {
+        #[command(subcommand)]
+        action: BucketAction,
         #[command(flatten)]
         target: Target,
     },

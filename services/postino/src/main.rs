@@ -133,10 +133,10 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             (target.json, admin::upgrade::run(action, target).await)
         }
         Command::Audit { action, target } => (target.json, admin::audit::run(action, target).await),
-        Command::Cluster { action, target } => (
-            target.json,
-            admin::cluster_shards::run(action, target).await,
-        ),
+        Command::Cluster { action, target } => (target.json, action.run(target).await),
+        Command::Bucket { action, target } => {
+            (target.json, admin::bucket::run(action, target).await)
+        }
     };
     done.map_err(|error| {
         if !matches!(error, admin::AdminError::Shown) {

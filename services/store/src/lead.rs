@@ -35,6 +35,7 @@ pub(crate) struct Jobs {
     pub(crate) accounts: Accounts,
     pub(crate) census: Arc<Census>,
     pub(crate) leases: Arc<Leases>,
+    pub(crate) packs: postino_store_packs::Packs,
     pub(crate) placement: Arc<Placement>,
     pub(crate) placer: placement::Context,
     pub(crate) reaper: Arc<Notify>,
@@ -96,6 +97,7 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
         end_holds(context, group),
         counting,
         upkeep,
+        context.packs.run(group),
         waking
     );
 }

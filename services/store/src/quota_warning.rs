@@ -20,11 +20,11 @@ use postino_proto::store::v1::{
     DocumentWrite, FilterPlan, PlannedCopy, QuotaWarning, WriteDocumentsCommand,
 };
 use postino_store_cluster::shards::{Shards, broken, internal, unexpected};
-use postino_store_db::{DbError, Family, Space, last_u64};
+use postino_store_db::{DbError, Space};
 use postino_store_raft::Group;
 use postino_store_state::levels;
 use postino_store_state::model::account::{self, AccountRow, Standing};
-use postino_store_state::model::{Range, Rows, documents};
+use postino_store_state::model::{Rows, documents};
 use postino_types::{EmailAddress, QueueId};
 use prost::Message as _;
 use tokio::time::{Instant, sleep};
@@ -110,11 +110,9 @@ fn page(
 ) -> Result<(Vec<Due>, Option<u64>), DbError> {
     let mut found = Vec::new();
     for _ in 0..ACCOUNTS {
-        let rest = Range::prefix(space.key()).from(space.key().u64(from));
-        let Some((key, _)) = rows.head(Family::Mailbox, &rest)? else {
+        let Some(id) = account::next_id(rows, space, from)? else {
             return Ok((found, None));
         };
-        let id = last_u64(key.get(..rest.start.len()).unwrap_or_default())?;
         found.extend(due(rows, space, id, warn_at)?);
         match id.checked_add(1) {
             Some(next) => from = next,

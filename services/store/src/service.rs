@@ -10,6 +10,7 @@ use postino_store_directory::{DirectoryReader, DirectoryService};
 use postino_store_filter::FilterService;
 use postino_store_identity::IdentityService;
 use postino_store_mailbox::MailboxService;
+use postino_store_packs::Packs;
 use postino_store_placement::{self as placement, Placement};
 use postino_store_request::propose;
 use postino_store_request::router::Router;
@@ -61,6 +62,7 @@ impl Services {
             shards: shards.clone(),
             checksummer,
         };
+        let packs = Packs::new(shards.clone());
         let accounts = Accounts::new(config.clone(), shards.clone(), reaper.clone());
         let reader = DirectoryReader::new(shards.clone(), notifier.clone());
         let filter = FilterService::new(config.clone(), shards.clone(), everywhere.clone());
@@ -90,6 +92,7 @@ impl Services {
             placement: placement.clone(),
             placer: placer.clone(),
             comparer: comparer.clone(),
+            packs: packs.clone(),
             accounts: accounts.clone(),
             spool: spool.clone(),
             identity: identity.clone(),
@@ -104,6 +107,7 @@ impl Services {
                 accounts,
                 census: Arc::default(),
                 leases: spool.leases(),
+                packs,
                 placement,
                 placer: placer.clone(),
                 reaper,

@@ -236,6 +236,19 @@ impl Store {
         self.services.jobs.placement.configure(config);
     }
 
+    /// Starts to keep old bodies in the bucket that `config` names, if any. Fails if its credentials
+    /// cannot be read; a bucket that is down is no error.
+    pub fn use_object_storage(
+        &self,
+        config: &crate::ObjectStorageConfig,
+    ) -> Result<(), postino_bucket::BucketError> {
+        if let Some(bucket) = config.open()? {
+            let probing = self.services.jobs.packs.configure(config, bucket);
+            tokio::spawn(self.stop.clone().run_until_cancelled_owned(probing));
+        }
+        Ok(())
+    }
+
     /// Starts to warn users who are near their quota, on the shards that this node leads.
     pub fn warn_of_quotas(&self, config: QuotaConfig) {
         let interval = self.services.jobs.config.census_interval.get();

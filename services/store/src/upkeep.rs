@@ -7,11 +7,11 @@ use std::time::Duration;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{BackfillCatalogCommand, WriteBlobCommand};
 use postino_store_cluster::shards::{Shards, broken};
-use postino_store_db::{DbError, Family, Space, last_u64};
+use postino_store_db::{DbError, Space};
 use postino_store_raft::Group;
 use postino_store_state::levels;
 use postino_store_state::model::account::{self, Standing};
-use postino_store_state::model::{Range, Rows, blobs};
+use postino_store_state::model::{Rows, blobs};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
@@ -84,11 +84,9 @@ enum Step {
 
 fn next_step(rows: &impl Rows, space: Space, mut from: u64) -> Result<Step, DbError> {
     for _ in 0..ACCOUNTS {
-        let rest = Range::prefix(space.key()).from(space.key().u64(from));
-        let Some((key, _)) = rows.head(Family::Mailbox, &rest)? else {
+        let Some(id) = account::next_id(rows, space, from)? else {
             return Ok(Step::End);
         };
-        let id = last_u64(key.get(..rest.start.len()).unwrap_or_default())?;
         let Some(next) = id.checked_add(1) else {
             return Ok(Step::End);
         };

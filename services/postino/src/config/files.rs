@@ -11,10 +11,11 @@ use super::Config;
 
 /// Directories that appear only when the server starts: the systemd unit creates the first, Compose
 /// mounts the second, and the Helm chart the others. Settings are checked before that, or elsewhere.
-const PROVIDED_AT_START: [&str; 7] = [
+const PROVIDED_AT_START: [&str; 8] = [
     "/var/lib/postino/certificates",
     "/etc/postino/certificates",
     "/etc/postino/grpc",
+    "/etc/postino/object-storage",
     "/etc/postino/tls",
     "/etc/postino/smart-host",
     "/etc/postino/outbound-ca",
@@ -40,6 +41,13 @@ pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
                 // The roles are a flag of `serve`, so only the chain can be verified here.
                 tls.check(Parties::default())?;
             }
+            Ok(())
+        });
+    }
+    let bucket = config.object_storage.files();
+    if !bucket.is_empty() {
+        report.open("object_storage", &bucket, || {
+            config.object_storage.open()?;
             Ok(())
         });
     }
@@ -136,6 +144,11 @@ mod tests {
         (
             "grpc.tls",
             "grpc.tls.certificate=FILE grpc.tls.key=FILE grpc.tls.authorities=FILE",
+        ),
+        (
+            "object_storage",
+            "object_storage.url=s3://mail object_storage.access_key_id_file=FILE \
+             object_storage.secret_access_key_file=FILE",
         ),
         ("acme.ca_file", "acme.ca_file=FILE"),
         ("web_egress.ca_file", "web_egress.ca_file=FILE"),

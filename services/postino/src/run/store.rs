@@ -35,6 +35,9 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     let store = Store::start(config, &directory, endpoint, channels).await?;
     store.configure_reads(&process.config.store_reads);
     store.balance_with(process.config.balancer.clone());
+    store
+        .use_object_storage(&process.config.object_storage)
+        .context("object_storage")?;
     store.warn_of_quotas(process.config.quota.clone());
     store.cluster().guard(demo::gate(process.authenticator()?));
     *grpc = Grpc::from(store.routes(&process.config.auth, max_message));

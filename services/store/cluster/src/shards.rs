@@ -566,6 +566,10 @@ pub fn refusal(refused: Refused) -> Status {
 
 /// An error of the database or of a row in it. The caller learns only that.
 pub fn broken(error: DbError) -> Status {
+    if let Some(why) = error.as_remote() {
+        // Clients treat this fault as temporary, and do not take the node for down.
+        return Fault::new(FaultKind::Overloaded, why).into();
+    }
     // `Shards::look_small` repeats such a read.
     if !error.would_block() {
         tracing::error!(%error, "a read failed");

@@ -126,6 +126,29 @@ pub struct BodyBatch {
 }
 
 impl BodyBatch {
+    /// Reads the bodies that are not on this disk from object storage. Blocks if there are any.
+    pub fn with_remote(
+        mut self,
+        view: &Snapshot<'_>,
+        order: &mut dyn Iterator<Item = BodyId>,
+    ) -> Result<Self, DbError> {
+        if self.values.iter().all(Option::is_some) {
+            return Ok(self);
+        }
+        let Some(remote) = view.remote()? else {
+            return Ok(self);
+        };
+        // Packs hold bodies in the order of their mailboxes, not of their keys.
+        let mut ids: Vec<BodyId> = order.filter(|id| self.get(*id).is_none()).collect();
+        ids.dedup();
+        for (id, body) in ids.iter().zip(remote.get(view, self.bodies.space, &ids)?) {
+            if let Ok(place) = self.keys.binary_search(&self.bodies.key(*id)) {
+                self.values[place] = body;
+            }
+        }
+        Ok(self)
+    }
+
     /// A body; `None` if it has been deleted or was not asked for.
     pub fn get(&self, id: BodyId) -> Option<&Bytes> {
         self.values[self.keys.binary_search(&self.bodies.key(id)).ok()?].as_ref()

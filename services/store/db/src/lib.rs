@@ -45,6 +45,7 @@ mod lookup;
 mod number;
 mod range;
 mod read;
+mod remote;
 mod room;
 mod settings;
 mod space;
@@ -73,6 +74,7 @@ pub use ingest::{SortedFile, SortedFiles};
 pub use number::{last_u32, last_u64};
 pub use range::{Direction, KeyRange};
 pub use read::{LentRow, Read, Row, Scan, Snapshot};
+pub use remote::{BodyStream, RemoteBodies};
 pub use room::{Disk, Room, RoomSettings, RoomWatch};
 pub use settings::DbSettings;
 pub use space::{Key, Space};
@@ -90,6 +92,7 @@ struct Inner {
     /// Which generation of each shard is the current one (see [`Space`]).
     generations: Generations,
     deleted: Deleted,
+    remote: std::sync::OnceLock<Arc<dyn RemoteBodies>>,
     /// How much room the disk has, as the last look found it.
     room: watch::Sender<Room>,
     /// What was found to be damaged, once something was.
@@ -130,6 +133,7 @@ impl Db {
                 path: directory.to_owned(),
                 generations: Generations::default(),
                 deleted: Deleted::default(),
+                remote: std::sync::OnceLock::new(),
                 room: watch::Sender::new(Room::Ample),
                 damage: watch::Sender::new(None),
                 synced,

@@ -213,6 +213,17 @@ impl<'a> Snapshot<'a> {
         self.budget.as_ref().is_some_and(Budget::is_spent)
     }
 
+    /// The reader of bodies that are not on this disk. It may wait, so a non-blocking snapshot refuses.
+    pub fn remote(&self) -> Result<Option<&dyn super::RemoteBodies>, DbError> {
+        self.spend(u16::MAX.into())?;
+        Ok(self.db.inner.remote.get().map(AsRef::as_ref))
+    }
+
+    /// Whether [`Self::non_blocking`] limits it.
+    pub fn is_non_blocking(&self) -> bool {
+        self.budget.is_some()
+    }
+
     fn limited(&self, options: ReadOptions) -> ReadOptions {
         match self.budget {
             Some(_) => Budget::memory_only(options),

@@ -174,7 +174,7 @@ impl MailboxService {
         let segments = content.unwrap_or_default().segments;
         let octets = body::delivered(&segments, &email.body, request.offset, request.length);
         let octets = octets.map_err(broken)?;
-        Ok(body::read(&self.shards, group.shard(), octets))
+        body::read(&self.shards, group.shard(), octets).await
     }
 }
 

@@ -4,13 +4,14 @@ use bytes::Bytes;
 use postino_proto::mail::v1::Segment;
 use postino_proto::mail::v1::segment::Piece;
 use postino_proto::store::v1::BodyChunk;
-use postino_store_cluster::shards::{Shards, broken, check_reach};
+use postino_store_cluster::shards::Shards;
 use postino_store_db::{Bodies, BodyId, DbError, Snapshot, Space};
 use postino_store_state::model::email::BodyPart;
 use postino_types::ShardId;
 use tonic::Status;
 
 use super::pages::{self, End, Pages};
+use super::parts::Parts;
 
 /// From here on a piece is one of many, which would drive everything else out of the cache.
 pub const LARGE: u64 = 64 << 10;
@@ -89,56 +90,75 @@ fn cut(bytes: &Bytes, skip: u64, take: u64) -> Bytes {
     bytes.slice(start..end)
 }
 
-/// Streams octets of a shard's bodies.
-pub fn read(shards: &Shards, shard: ShardId, octets: Vec<Octets>) -> Pages<BodyChunk> {
-    let shards = shards.clone();
-    pages::stream(move |pages| async move {
+/// Streams octets of a shard's bodies. The first stored part is read at once, so that a message that cannot
+/// be read fails the call before a client has sent any of it.
+#[postino_boxed::boxed]
+pub async fn read(
+    shards: &Shards,
+    shard: ShardId,
+    octets: Vec<Octets>,
+) -> Result<Pages<BodyChunk>, Status> {
+    let mut parts = Parts::new(shards, shard, stored(&octets).copied().collect());
+    let mut first = parts.next().await?;
+    Ok(pages::stream(move |pages| async move {
         for piece in octets {
             let data = match piece {
-                Octets::Literal(literal) => literal,
-                Octets::Stored(part) => read_part(&shards, shard, part).await?,
+                Octets::Literal(literal) => Some(literal),
+                Octets::Stored(_) if first.is_some() => first.take(),
+                Octets::Stored(_) => parts.next().await?,
             };
+            let data = data.unwrap_or_default();
             pages.send(BodyChunk { data }).await?;
         }
         Ok::<(), End>(())
-    })
+    }))
 }
 
 /// Reads one stored part of a body from this node's replica.
 pub async fn read_part(shards: &Shards, shard: ShardId, part: BodyPart) -> Result<Bytes, Status> {
-    let group = shards.group(shard)?;
-    let look = shards.look(shard, move |snapshot, space| {
-        let found = find_part(snapshot, space, shard, part).map_err(broken)?;
-        if found.is_none() {
-            check_reach(&group, snapshot, space, part.index)?;
-        }
-        // The last reference went since the caller looked: another session's EXPUNGE, say.
-        found.ok_or_else(|| Status::not_found("the message was removed meanwhile"))
-    });
-    look.await
+    let mut parts = Parts::new(shards, shard, [part].into());
+    Ok(parts.next().await?.unwrap_or_default())
 }
 
-/// Octets of a body, unless nothing refers to it any more.
-fn find_part(
+fn stored(octets: &[Octets]) -> impl Iterator<Item = &BodyPart> {
+    octets.iter().filter_map(|piece| match piece {
+        Octets::Stored(part) => Some(part),
+        Octets::Literal(_) => None,
+    })
+}
+
+/// A local body, unless nothing refers to it any more or it has moved to object storage.
+pub(crate) fn local(
     snapshot: &Snapshot<'_>,
     space: Space,
-    shard: ShardId,
-    part: BodyPart,
+    part: &BodyPart,
 ) -> Result<Option<Bytes>, DbError> {
-    debug_assert_eq!(space.shard(), shard);
-    let (bodies, id) = (Bodies::of(space), id_of(&part));
-    let stored = match part.length >= LARGE {
-        true => bodies.get_once(snapshot, id)?,
-        false => bodies.get(snapshot, id)?,
-    };
-    stored.map(|stored| part_of(&stored, part)).transpose()
+    match part.length >= LARGE {
+        true => Bodies::of(space).get_once(snapshot, id_of(part)),
+        false => Bodies::of(space).get(snapshot, id_of(part)),
+    }
 }
 
-fn id_of(part: &BodyPart) -> BodyId {
+/// Starts to download the first chunk of each body that is in object storage, so that the reads which
+/// follow do not wait one after another.
+pub fn prefetch(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    firsts: &mut dyn Iterator<Item = BodyPart>,
+) -> Result<(), DbError> {
+    if snapshot.is_non_blocking() {
+        return Ok(());
+    }
+    let mut ids = firsts.map(|part| id_of(&part));
+    let remote = snapshot.remote()?;
+    remote.map_or(Ok(()), |remote| remote.prefetch(snapshot, space, &mut ids))
+}
+
+pub(crate) fn id_of(part: &BodyPart) -> BodyId {
     BodyId::new(part.index, part.number)
 }
 
-fn part_of(stored: &Bytes, part: BodyPart) -> Result<Bytes, DbError> {
+pub(crate) fn part_of(stored: &Bytes, part: BodyPart) -> Result<Bytes, DbError> {
     let end = part.offset.saturating_add(part.length);
     match end <= stored.len() as u64 {
         true => Ok(cut(stored, part.offset, part.length)),
@@ -152,11 +172,9 @@ pub fn copy_all(
     space: Space,
     messages: &[Vec<Octets>],
 ) -> Result<Vec<Option<Bytes>>, DbError> {
-    let mut ids = messages.iter().flatten().filter_map(|piece| match piece {
-        Octets::Stored(part) => Some(id_of(part)),
-        Octets::Literal(_) => None,
-    });
-    let bodies = Bodies::of(space).get_batch(snapshot, &mut ids)?;
+    let ids = || messages.iter().flat_map(|octets| stored(octets)).map(id_of);
+    let bodies = Bodies::of(space).get_batch(snapshot, &mut ids())?;
+    let bodies = bodies.with_remote(snapshot, &mut ids())?;
     let join = |octets: &Vec<Octets>| -> Result<Option<Bytes>, DbError> {
         let mut pieces = Vec::with_capacity(octets.len());
         for piece in octets {
@@ -187,16 +205,17 @@ pub fn copy(
     shard: ShardId,
     octets: Vec<Octets>,
 ) -> Result<Option<Bytes>, DbError> {
+    debug_assert_eq!(space.shard(), shard);
     let mut copy = Vec::new();
-    for piece in octets {
-        let found = match piece {
-            Octets::Literal(literal) => Some(literal),
-            Octets::Stored(part) => find_part(snapshot, space, shard, part)?,
-        };
-        let Some(found) = found else {
-            return Ok(None);
-        };
-        copy.extend_from_slice(&found);
+    for piece in &octets {
+        match piece {
+            Octets::Literal(literal) => copy.extend_from_slice(literal),
+            Octets::Stored(part) => match local(snapshot, space, part)? {
+                Some(stored) => copy.extend_from_slice(&part_of(&stored, *part)?),
+                // The batch reads all remote parts with one request.
+                None => return Ok(copy_all(snapshot, space, &[octets])?.pop().flatten()),
+            },
+        }
     }
     Ok(Some(copy.into()))
 }

@@ -12,6 +12,7 @@ pub mod leadership;
 pub mod lookup;
 pub mod names;
 pub mod pages;
+mod parts;
 pub mod propose;
 pub mod records;
 pub mod router;

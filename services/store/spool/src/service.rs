@@ -220,11 +220,8 @@ impl Spool for SpoolService {
         };
         let parts = body::slice(&row.body, request.offset, length);
         let octets = parts.into_iter().map(body::Octets::Stored).collect();
-        Ok(Response::new(body::read(
-            &self.shards,
-            group.shard(),
-            octets,
-        )))
+        let chunks = body::read(&self.shards, group.shard(), octets).await?;
+        Ok(Response::new(chunks))
     }
 
     async fn acquire_lease(

@@ -19,6 +19,7 @@ use postino_proto::admin::v1::administrators_server::Administrators;
 use postino_proto::admin::v1::aliases_server::Aliases;
 use postino_proto::admin::v1::audit_server::Audit;
 use postino_proto::admin::v1::backup_server::Backup;
+use postino_proto::admin::v1::bucket_server::Bucket;
 use postino_proto::admin::v1::bulk_server::Bulk;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::formation_server::Formation;
@@ -29,6 +30,7 @@ use postino_proto::admin::v1::queue_control_server::QueueControl;
 use postino_proto::admin::v1::sieve_server::Sieve;
 use postino_proto::admin::v1::tracking_server::Tracking;
 use postino_proto::admin::v1::*;
+use postino_proto::admin::v1::{AdoptRequest, AdoptResponse};
 use postino_proto::cluster::v1::placement_server::Placement;
 use postino_proto::cluster::v1::*;
 use postino_proto::store::v1::{
@@ -67,6 +69,10 @@ impl Audited {
 
     fn dkim(&self) -> &super::DkimAdmin {
         &self.0.dkim
+    }
+
+    fn packs(&self) -> &super::Packs {
+        &self.0.packs
     }
 
     fn nodes(&self) -> &super::NodeAdmin {
@@ -250,6 +256,23 @@ audited! {
         polls {}
         others {
             check_alias(CheckAliasRequest) -> CheckAliasResponse;
+        }
+    }
+}
+
+audited! {
+    Bucket by packs {
+        acts {
+            unpin(UnpinRequest) -> UnpinResponse;
+            adopt(AdoptRequest) -> AdoptResponse;
+        }
+        polls {
+            read_packed(ReadPackedRequest) -> ReadPackedResponse;
+        }
+        others {
+            get_packs(GetPacksRequest) -> ShardPacks;
+            verify_packs(VerifyPacksRequest) -> VerifyPacksResponse;
+            pin(PinRequest) -> PinResponse;
         }
     }
 }

@@ -36,6 +36,7 @@ use postino_proto::admin::v1::administrators_server::AdministratorsServer;
 use postino_proto::admin::v1::aliases_server::AliasesServer;
 use postino_proto::admin::v1::audit_server::AuditServer;
 use postino_proto::admin::v1::backup_server::BackupServer;
+use postino_proto::admin::v1::bucket_server::BucketServer;
 use postino_proto::admin::v1::bulk_server::BulkServer;
 use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
@@ -61,6 +62,7 @@ use postino_store_cluster::shards::Shards;
 use postino_store_directory::accounts::Accounts;
 use postino_store_filter::FilterService;
 use postino_store_identity::IdentityService;
+use postino_store_packs::Packs;
 use postino_store_placement::{self as placement, Placement};
 use postino_store_request::add_routes;
 use postino_store_request::router::Router;
@@ -87,6 +89,7 @@ pub(crate) struct AdminServices {
     queue: QueueAdmin,
     mail: MailAdmin,
     dkim: DkimAdmin,
+    packs: Packs,
     reports: ReportAdmin,
     tracking: TrackingAdmin,
     nodes: NodeAdmin,
@@ -104,6 +107,7 @@ pub(crate) struct AdminParts {
     pub(crate) placement: Arc<Placement>,
     pub(crate) placer: placement::Context,
     pub(crate) comparer: Comparer,
+    pub(crate) packs: Packs,
     pub(crate) accounts: Accounts,
     pub(crate) spool: SpoolService,
     pub(crate) identity: IdentityService,
@@ -136,6 +140,7 @@ impl AdminServices {
             dkim: DkimAdmin {
                 shards: shards.clone(),
             },
+            packs: parts.packs,
             reports: ReportAdmin {
                 shards: shards.clone(),
             },
@@ -171,7 +176,7 @@ impl AdminServices {
         };
         add_routes!(router, audited => AdminServer, AccountsServer, AdministratorsServer);
         add_routes!(router, audited => AliasesServer, DkimServer, ForwardsServer, SieveServer);
-        add_routes!(router, audited => AcmeServer, BulkServer);
+        add_routes!(router, audited => AcmeServer, BucketServer, BulkServer);
         add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
         add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
         add_routes!(router, audited => GrowthServer);

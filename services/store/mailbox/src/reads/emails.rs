@@ -43,6 +43,11 @@ impl Parts {
         }
     }
 
+    /// Whether the octets of each message are read on their own.
+    fn reads_each(self) -> bool {
+        self.max_header > 0 || self.max_start > 0 || (self.content && self.max_body > 0)
+    }
+
     pub(super) fn is_empty(self) -> bool {
         self == Self::default()
     }
@@ -76,7 +81,13 @@ pub(super) fn page(
         })?;
         let mut later = Later::default();
         let mut is_full = false;
-        for ((uid, row), stored) in batch.iter().zip(email_rows(mailbox, &batch)?) {
+        let found = email_rows(mailbox, &batch)?;
+        if batch.len() > 1 && parts.reads_each() {
+            let rows = found.iter().flatten().cloned().map(decode::<EmailRow>);
+            let mut firsts = rows.filter_map(|row| row.ok()?.body.first().copied());
+            body::prefetch(mailbox.snapshot, mailbox.space, &mut firsts)?;
+        }
+        for ((uid, row), stored) in batch.iter().zip(found) {
             if octets + rows.octets() >= PAGE_OCTETS {
                 next = Some(*uid);
                 is_full = true;

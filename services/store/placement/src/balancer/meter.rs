@@ -11,9 +11,9 @@ use std::time::Duration;
 use postino_proto::cluster::v1::balancer_server::Balancer;
 use postino_proto::cluster::v1::{AccountSample, MeasureShardRequest, ShardUsage};
 use postino_store_cluster::shards::{broken, internal};
-use postino_store_db::{DbError, Family, Snapshot, Space, last_u64};
+use postino_store_db::{DbError, Snapshot, Space};
+use postino_store_state::model::Rows;
 use postino_store_state::model::account::{self, Standing};
-use postino_store_state::model::{Range, Rows};
 use postino_types::ShardId;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
@@ -117,11 +117,9 @@ fn sample(mut accounts: Vec<AccountSample>) -> Vec<AccountSample> {
 fn read(rows: &impl Rows, space: Space, from: u64) -> Result<(Vec<Reading>, Option<u64>), DbError> {
     let (mut readings, mut next) = (Vec::new(), Some(from));
     while let Some(from) = next.filter(|_| readings.len() < PAGE) {
-        let rest = Range::prefix(space.key()).from(space.key().u64(from));
-        let Some((key, _)) = rows.head(Family::Mailbox, &rest)? else {
+        let Some(account) = account::next_id(rows, space, from)? else {
             return Ok((readings, None));
         };
-        let account = last_u64(key.get(..rest.start.len()).unwrap_or_default())?;
         if let Standing::Here(row) = account::standing(rows, space, account)? {
             readings.push(Reading {
                 account,

@@ -1,5 +1,6 @@
 //! What a request asks for, as the audit log keeps it.
 
+use postino_proto::admin::v1::AdoptRequest;
 use postino_proto::admin::v1::*;
 use postino_proto::cluster::v1::*;
 use postino_proto::console::v1::{ChangeQueueRequest, NewPassword};
@@ -36,6 +37,9 @@ arguments! {
     AddDomainRequest { domain };
     RemoveDomainRequest { domain };
     RenewCertificateRequest {};
+    UnpinRequest { backup };
+    AdoptRequest {};
+    ReadPackedRequest {} secret { pack, bodies };
     GenerateDkimKeyRequest { domain, algorithm, selector };
     ImportDkimKeyRequest { domain, selector, when_published } secret { key_file };
     RetireDkimKeyRequest { domain, selector, force };

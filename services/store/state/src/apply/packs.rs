@@ -70,6 +70,10 @@ pub(super) fn commit(commit: &mut Commit<'_>, command: &CommitPackCommand) -> Ou
         pack.live_bytes += u64::from(place.size);
     }
     pack.open = !command.close;
+    // It never held a body, so no backup needs its object.
+    if command.close && pack.live_bodies == 0 && pack.garbage_since_ms == 0 {
+        pack.size = 0;
+    }
     commit.put_pack(pack);
     Ok(DONE)
 }
@@ -171,6 +175,9 @@ impl Commit<'_> {
         let mut pack = pack.ok_or_else(|| DbError::corrupt("a body without its pack"))?;
         pack.live_bodies = pack.live_bodies.saturating_sub(1);
         pack.live_bytes = pack.live_bytes.saturating_sub(place.size.into());
+        if pack.garbage_since_ms == 0 {
+            pack.garbage_since_ms = self.now_ms().max(1);
+        }
         self.put_pack(pack);
         Ok(())
     }

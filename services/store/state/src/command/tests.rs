@@ -1005,6 +1005,50 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "0182013a 1238 08011002 1a32 b2092f 0801 120c0a01611001180320042a016b \
              1a0c0a0171120165180320042805 22070a016b10011803 2a0173 320172 3807",
         ),
+        (
+            Kind::BeginPack(proto::BeginPackCommand {
+                pack: Some(proto::Pack {
+                    cluster: "c".into(),
+                    key: bytes("k"),
+                    size: 5,
+                    checksum: bytes("s"),
+                    ..proto::Pack::default()
+                }),
+            }),
+            "01 d20f0d 0a0b 1a0163 22016b 2805 320173",
+        ),
+        (
+            Kind::CommitPack(proto::CommitPackCommand {
+                pack: 1,
+                bodies: vec![proto::commit_pack_command::Body {
+                    index: 2,
+                    number: 3,
+                    place: Some(proto::PackedBody {
+                        pack: 1,
+                        offset: 4,
+                        size: 5,
+                        length: 6,
+                    }),
+                    source: Some(proto::commit_pack_command::body::Source::Email(7)),
+                }],
+                close: true,
+            }),
+            "01 da0f16 0801 1210 0802 1003 1a08 0801100418052006 2007 1801",
+        ),
+        (
+            Kind::ForgetPacks(proto::ForgetPacksCommand { packs: vec![1, 2] }),
+            "01 e20f04 0a020102",
+        ),
+        (
+            Kind::PinPacks(proto::PinPacksCommand {
+                step: 2,
+                backup: "b".into(),
+                location: "l".into(),
+                cluster: "c".into(),
+            }),
+            "01 ea0f0b 0802 120162 1a016c 220163",
+        ),
+        (Kind::AdoptPacks(proto::AdoptPacksCommand {}), "01 f20f00"),
     ]
 }
 

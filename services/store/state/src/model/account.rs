@@ -9,9 +9,9 @@ use postino_proto::store::v1::Credential;
 use postino_store_db::{DbError, Family, Key, Space};
 use postino_types::ShardId;
 
-use super::Rows;
 use super::catalog::CatalogState;
 use super::sieve::SieveState;
+use super::{Range, Rows, last_u64};
 
 pub const ACCOUNT: u8 = 1;
 pub(super) const CREDENTIAL: u8 = 2;
@@ -129,4 +129,11 @@ pub fn find_credential(
     id: u64,
 ) -> Result<Option<Credential>, DbError> {
     rows.row(Family::Mailbox, credential(space, id))
+}
+
+/// The lowest id, from `from` on, of an account that has rows on the shard.
+pub fn next_id(rows: &impl Rows, space: Space, from: u64) -> Result<Option<u64>, DbError> {
+    let rest = Range::prefix(space.key()).from(space.key().u64(from));
+    let id = |(key, _): (Vec<u8>, _)| last_u64(key.get(..rest.start.len()).unwrap_or_default());
+    rows.head(Family::Mailbox, &rest)?.map(id).transpose()
 }

@@ -14,6 +14,7 @@ mod holding;
 mod levels;
 mod mailboxes;
 mod moving;
+mod packs;
 mod placement;
 mod reaping;
 mod records;

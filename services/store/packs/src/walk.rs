@@ -1,0 +1,192 @@
+//! Finds the local bodies of old messages, mailbox by mailbox and in UID order.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+
+use postino_store_db::{BodyId, DbError, Family, Snapshot, Space};
+use postino_store_raft::applied_index;
+use postino_store_state::model::account::{self, Standing};
+use postino_store_state::model::email::{self, BodyPart};
+use postino_store_state::model::message::{self, MessageRow};
+use postino_store_state::model::spool::{self, LetterRow};
+use postino_store_state::model::{Flow, Range, Rows, decode, last_u32, mailbox, packs};
+
+/// Accounts, mailboxes and messages that one step reads.
+const STEP: usize = 512;
+
+/// For each account and mailbox, the UID below which all bodies are known to be in packs.
+pub(crate) type Marks = HashMap<(u64, u64), u32>;
+
+/// A message with local bodies.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Candidate {
+    pub(crate) email: u64,
+    /// Each with the bytes that the message uses of it.
+    pub(crate) bodies: Vec<(BodyId, u64)>,
+}
+
+/// One pass over a shard, in steps that each have their own snapshot.
+pub(crate) struct Walk {
+    cutoff_ms: i64,
+    /// The queue's bodies stay local, so that it never depends on the bucket.
+    queued: HashSet<BodyId>,
+    /// The log index at which `queued` was read. Later bodies stay local too.
+    index: u64,
+    known: Marks,
+    marks: Marks,
+    next_account: Option<u64>,
+    /// The mailboxes left of the current account.
+    open: VecDeque<Place>,
+}
+
+struct Place {
+    mailbox: (u64, u64),
+    from: u32,
+    /// Whether all bodies below `from` are in packs.
+    is_packed: bool,
+}
+
+fn id_of(part: &BodyPart) -> BodyId {
+    BodyId::new(part.index, part.number)
+}
+
+impl Walk {
+    /// A pass that skips the messages below the marks of an earlier one.
+    pub(crate) fn start(
+        view: &Snapshot<'_>,
+        space: Space,
+        cutoff_ms: i64,
+        known: Marks,
+    ) -> Result<Self, DbError> {
+        let mut queued = HashSet::new();
+        view.visit(Family::Spool, &spool::letters(space), &mut |_, row| {
+            let row: LetterRow = decode(row.to_vec().into())?;
+            queued.extend(row.body.iter().map(id_of));
+            Ok(Flow::Continue(()))
+        })?;
+        let chunks = Range::prefix(space.key().u8(spool::CHUNK));
+        view.visit(Family::Spool, &chunks, &mut |_, row| {
+            queued.insert(id_of(&decode(row.to_vec().into())?));
+            Ok(Flow::Continue(()))
+        })?;
+        Ok(Self {
+            cutoff_ms,
+            queued,
+            index: applied_index(view, space)?,
+            known,
+            marks: Marks::new(),
+            next_account: Some(0),
+            open: VecDeque::new(),
+        })
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        self.next_account.is_none() && self.open.is_empty()
+    }
+
+    /// The marks for the next pass. Those of accounts that have left the shard are dropped.
+    pub(crate) fn into_marks(self) -> Marks {
+        self.marks
+    }
+
+    pub(crate) fn step(
+        &mut self,
+        view: &Snapshot<'_>,
+        space: Space,
+    ) -> Result<Vec<Candidate>, DbError> {
+        let (mut found, mut left) = (Vec::new(), STEP);
+        while left > 0 && !self.is_over() {
+            left -= 1;
+            match self.open.pop_front() {
+                Some(place) => {
+                    left -= self
+                        .read(view, space, place, left.max(1), &mut found)?
+                        .min(left)
+                }
+                None => self.open_account(view, space)?,
+            }
+        }
+        Ok(found)
+    }
+
+    fn open_account(&mut self, view: &Snapshot<'_>, space: Space) -> Result<(), DbError> {
+        let from = self.next_account.take().unwrap_or(u64::MAX);
+        let Some(id) = account::next_id(view, space, from)? else {
+            return Ok(());
+        };
+        self.next_account = id.checked_add(1);
+        if !matches!(account::standing(view, space, id)?, Standing::Here(_)) {
+            return Ok(());
+        }
+        for (number, row) in mailbox::all(view, space, id)? {
+            let mailbox = (id, number);
+            let from = self.known.remove(&mailbox).unwrap_or(1);
+            if from > 1 {
+                self.marks.insert(mailbox, from);
+            }
+            if row.exists > 0 && from < row.uid_next {
+                self.open.push_back(Place {
+                    mailbox,
+                    from,
+                    is_packed: true,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads up to `limit` messages, and returns how many there were.
+    fn read(
+        &mut self,
+        view: &Snapshot<'_>,
+        space: Space,
+        mut place: Place,
+        limit: usize,
+        found: &mut Vec<Candidate>,
+    ) -> Result<usize, DbError> {
+        let (account, mailbox) = place.mailbox;
+        let range = message::between(space, account, mailbox, place.from, u32::MAX);
+        let rows = view.page(Family::Mailbox, &range, limit)?;
+        let mut has_more = rows.len() == limit;
+        for (key, row) in &rows {
+            let row = MessageRow::decode(row)?;
+            // A client can set a date in the future, but not the save date.
+            let date_ms = row.date_ms.min(row.saved_ms.unwrap_or(i64::MAX));
+            place.is_packed &=
+                date_ms <= self.cutoff_ms && self.examine(view, space, row.email, found)?;
+            let next = last_u32(key)?.checked_add(1);
+            has_more &= next.is_some();
+            place.from = next.unwrap_or(u32::MAX);
+            if place.is_packed {
+                self.marks.insert(place.mailbox, place.from);
+            }
+        }
+        if has_more {
+            self.open.push_front(place);
+        }
+        Ok(rows.len())
+    }
+
+    /// Adds an old email to `found` if it can move. Returns whether all of it is in packs already.
+    fn examine(
+        &self,
+        view: &Snapshot<'_>,
+        space: Space,
+        email: u64,
+        found: &mut Vec<Candidate>,
+    ) -> Result<bool, DbError> {
+        let parts = email::find(view, space, email)?.map(|row| row.body);
+        let mut bodies = Vec::new();
+        for part in parts.iter().flatten().filter(|part| part.length > 0) {
+            if packs::find_packed(view, space, id_of(part))?.is_none() {
+                bodies.push((id_of(part), part.length));
+            }
+        }
+        let is_packed = bodies.is_empty();
+        let may_move =
+            |(id, _): &(BodyId, u64)| id.index <= self.index && !self.queued.contains(id);
+        if !is_packed && bodies.iter().all(may_move) {
+            found.push(Candidate { email, bodies });
+        }
+        Ok(is_packed)
+    }
+}
