@@ -1,5 +1,7 @@
 //! `postino backup` and `postino restore`.
 
+mod keys;
+
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -10,6 +12,8 @@ use serde_json::{Value, json};
 use super::progress::{Progress, Unit};
 use super::target::Target;
 use super::{AdminError, output};
+
+pub use keys::KeyArgs;
 
 /// The subcommands of `postino backup`.
 #[derive(Debug, Subcommand)]

@@ -40,7 +40,8 @@ pub use store::{Readiness, Store, StoreError};
 /// Backups: all shards as files, and files as the shards of a new cluster.
 pub mod backup {
     pub use postino_store_cluster::backup::{
-        BackupError, Manifest, ShardFile, Tell, Told, create, restore, verify,
+        BackupError, Location, Manifest, Page, ShardFile, ShardReader, Source, Tell, Told, create,
+        restore, verify,
     };
 }
 

@@ -619,6 +619,11 @@ const TABLE: &[Row] = &[
         &[ADMIN],
     ),
     (
+        "postino.admin.v1.BackupReader",
+        &["Describe", "ReadBodies"],
+        &[ADMIN],
+    ),
+    (
         "postino.admin.v1.Backup",
         &["Hold", "EndHold", "Read", "Complete", "Restore"],
         &[ADMIN],

@@ -18,20 +18,25 @@ mod create;
 mod earlier;
 mod error;
 mod file;
+mod location;
 mod manifest;
 mod reading;
 mod references;
 mod renew;
 mod restore;
 mod rows;
+mod source;
 mod verify;
 
 pub use create::create;
 pub use error::BackupError;
 pub use file::Reader;
+pub use location::Location;
 pub use manifest::{Manifest, ShardFile};
 pub(crate) use renew::Renewal;
 pub use restore::restore;
+pub use rows::Page;
+pub use source::{ShardReader, Source};
 pub use verify::{read_back, verify};
 
 use std::time::Duration;

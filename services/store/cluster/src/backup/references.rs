@@ -3,12 +3,20 @@
 //! Rows come before bodies, and bodies in order of their place, so what was noted of the rows is
 //! sorted once and then compared one by one. A shard may have more references than should be in
 //! memory at once; then they are gone through in windows of places, with a pass over the file each.
+//!
+//! A `PackedBody` row replaces a body that is in the bucket. It comes after the references, and before
+//! the `Pack` row that it needs.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use postino_proto::store::v1::PackedBody;
 use postino_store_db::{BodyId, DbError, Family};
 use postino_store_state::model::email::EmailRow;
 use postino_store_state::model::spool::{BodyPart, LetterRow};
-use postino_store_state::model::{RowKind, decode};
+use postino_store_state::model::{RowKind, decode, last_u64};
+
+use super::rows::Page;
 
 /// References held at once: 24 bytes each.
 const AT_ONCE: usize = 4 << 20;
@@ -25,7 +33,14 @@ pub(super) struct References {
     /// Places, with the length that the body must have at least.
     wanted: Vec<(Place, u64)>,
     next: Option<usize>,
+    /// Whether `wanted` is sorted, which the first packed body causes.
+    has_packed: bool,
+    /// Packs that a body is in, and whose rows have not come.
+    packs: BTreeSet<u64>,
 }
+
+/// The length in `wanted` of a body that is in a pack. A reference is never empty.
+const PACKED: u64 = 0;
 
 impl References {
     /// The first window.
@@ -40,6 +55,8 @@ impl References {
             below: None,
             wanted: Vec::new(),
             next: None,
+            has_packed: false,
+            packs: BTreeSet::new(),
         }
     }
 
@@ -48,14 +65,46 @@ impl References {
         self.below.map(|from| Self::window(from, self.limit))
     }
 
+    /// Takes the rows of a page.
+    pub(super) fn page(&mut self, page: &Page) -> Result<(), String> {
+        let mut rows = page.rows.rows.iter();
+        rows.try_for_each(|row| self.row(page.family, &row.key, &row.value))
+    }
+
     /// Takes a row, in the order of a shard's file. An error says which body is missing.
     pub(super) fn row(&mut self, family: Family, key: &[u8], value: &Bytes) -> Result<(), String> {
         let broken = |error: DbError| format!("a row of family {}: {error}", family.name());
         if family == Family::Bodies {
             return self.body(place(key).map_err(broken)?, value.len() as u64);
         }
-        for part in parts(family, key, value).map_err(broken)? {
-            self.note(&part);
+        match RowKind::of(family, key) {
+            Some(RowKind::PackedBody) => {
+                let body = decode(value.clone()).map_err(broken)?;
+                self.packed(place(key).map_err(broken)?, body)?;
+            }
+            Some(RowKind::Pack) => {
+                self.packs.remove(&last_u64(key).map_err(broken)?);
+            }
+            Some(kind) => {
+                for part in parts(kind, value).map_err(broken)? {
+                    self.note(&part);
+                }
+            }
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn packed(&mut self, place: Place, body: PackedBody) -> Result<(), String> {
+        if !std::mem::replace(&mut self.has_packed, true) {
+            self.sort();
+        }
+        self.packs.insert(body.pack);
+        if let Ok(at) = self.wanted.binary_search_by_key(&place, |it| it.0) {
+            if u64::from(body.length) < self.wanted[at].1 {
+                return Err(format!("the packed body at {place:?} is too short"));
+            }
+            self.wanted[at].1 = PACKED;
         }
         Ok(())
     }
@@ -125,6 +174,7 @@ impl References {
             Some(next) => next,
             None => {
                 self.sort();
+                self.wanted.retain(|(_, end)| *end != PACKED);
                 self.next = Some(0);
                 0
             }
@@ -133,6 +183,9 @@ impl References {
 
     /// After the last row: an error if a body did not come.
     pub(super) fn end(&mut self) -> Result<(), String> {
+        if let Some(pack) = self.packs.first() {
+            return Err(format!("the row of pack {pack} is missing"));
+        }
         let at = self.sorted();
         match self.wanted.get(at) {
             Some((wanted, _)) => Err(missing(*wanted)),
@@ -151,10 +204,7 @@ pub(super) fn place(key: &[u8]) -> Result<Place, DbError> {
 }
 
 /// What a row refers to.
-fn parts(family: Family, key: &[u8], value: &Bytes) -> Result<Vec<BodyPart>, DbError> {
-    let Some(kind) = RowKind::of(family, key) else {
-        return Ok(Vec::new());
-    };
+fn parts(kind: RowKind, value: &Bytes) -> Result<Vec<BodyPart>, DbError> {
     Ok(match kind {
         RowKind::Letter => decode::<LetterRow>(value.clone())?.body,
         RowKind::Chunk => vec![decode(value.clone())?],
@@ -242,6 +292,35 @@ mod tests {
         assert!(check(100, &parts, &bodies[..3]).is_err());
         assert!(check(100, &parts, &[(3, 9), (5, 3), (9, 7)]).is_err());
         assert_eq!(check(100, &[], &bodies), Ok(1));
+    }
+
+    #[test]
+    fn a_packed_body_needs_its_pack_and_no_row_of_its_own() {
+        use postino_store_state::model::packs;
+        let references = |length| {
+            let mut references = References::new();
+            references.note(&part(9, 5));
+            references.note(&part(3, 5));
+            let body = PackedBody {
+                pack: 4,
+                length,
+                ..PackedBody::default()
+            };
+            references.packed((3, 1), body).map(|()| references)
+        };
+        assert!(references(6).is_err());
+        let mut without_pack = references(7).unwrap();
+        without_pack.body((9, 1), 7).unwrap();
+        assert!(without_pack.end().unwrap_err().contains("pack 4"));
+
+        let mut whole = references(7).unwrap();
+        let key = [&[packs::PACK][..], &4_u64.to_be_bytes()].concat();
+        whole.row(Family::Email, &key, &Bytes::new()).unwrap();
+        assert_eq!(whole.wants((3, 1)), Some(false));
+        assert_eq!(whole.wants((9, 1)), Some(true));
+        assert!(whole.end().is_err());
+        whole.body((9, 1), 7).unwrap();
+        assert_eq!(whole.end(), Ok(()));
     }
 
     #[test]

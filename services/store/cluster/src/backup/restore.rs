@@ -7,9 +7,8 @@ use postino_store_db::identity::ClusterId;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::manifest::Manifest;
 use super::verify::verify;
-use super::{BackupError, Tell, Told, client, identity_of, reading};
+use super::{BackupError, Location, Source, Tell, Told, client, identity_of, reading};
 use crate::form;
 
 /// Steps read ahead.
@@ -30,8 +29,8 @@ pub async fn restore(
     };
     // Before anything is read: this is known at once.
     check_empty(channels, first).await?;
-    let manifest = verify(directory, tell).await?;
-    let id = send(channels, directory, &manifest, first, tell).await?;
+    verify(directory, tell).await?;
+    let id = send(channels, directory, first, tell).await?;
     tell(Told::Line(&format!(
         "{first} is the first node of cluster {id}"
     )));
@@ -66,15 +65,14 @@ async fn check_empty(channels: &Channels, endpoint: &str) -> Result<(), BackupEr
 async fn send(
     channels: &Channels,
     directory: &Path,
-    manifest: &Manifest,
     endpoint: &str,
     tell: &'static Tell,
 ) -> Result<String, BackupError> {
     let node = client(channels, endpoint);
     let mut node = node.map_err(BackupError::node(endpoint))?;
     let (steps, sent) = mpsc::channel(AHEAD);
-    let (directory, manifest) = (directory.to_owned(), manifest.clone());
-    let reading = move || reading::send_all(&directory, &manifest, &steps, tell);
+    let source = Source::open(&Location::Directory(directory.to_owned()), None).await?;
+    let reading = move || reading::send_all(&source, &steps, tell);
     let reading = tokio::task::spawn_blocking(reading);
     let answer = node.restore(ReceiverStream::new(sent)).await;
     // If the files could not be read, the node only knows that the stream ended.

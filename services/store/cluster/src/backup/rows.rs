@@ -4,7 +4,8 @@
 //! A file is right only as a whole: what it gave is what was written once it says that there is no
 //! more.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use postino_proto::admin::v1::ShardHead;
@@ -20,11 +21,13 @@ use super::manifest::{Manifest, ShardFile};
 use super::references;
 
 /// Rows of one family.
-pub(super) struct Page {
-    pub(super) family: Family,
-    pub(super) rows: SnapshotRows,
-    /// Bodies of an earlier backup: some may be of no use any more.
-    pub(super) is_earlier: bool,
+pub struct Page {
+    /// The family.
+    pub family: Family,
+    /// The rows in key order; keys are without the shard and the generation.
+    pub rows: SnapshotRows,
+    /// Bodies that were read before the snapshot: some may be deleted or packed since.
+    pub(super) may_be_stale: bool,
 }
 
 /// The rows of one file.
@@ -145,33 +148,31 @@ impl Order {
 }
 
 /// The rows of a shard in one sequence, with the bodies of all files in the order of their places.
-pub(super) struct ShardRows<'a> {
-    directory: &'a Path,
-    manifest: &'a Manifest,
-    file: &'a ShardFile,
+pub(super) struct ShardRows {
+    directory: PathBuf,
+    manifest: Arc<Manifest>,
     own: FileRows,
     /// All that refers to bodies has come.
     state_is_over: bool,
     /// The first bodies of `own`, which come behind those of the earlier files.
     held: Option<(Family, SnapshotRows)>,
-    earlier: std::slice::Iter<'a, ShardFile>,
+    earlier: std::vec::IntoIter<ShardFile>,
     current: Option<FileRows>,
 }
 
-impl<'a> ShardRows<'a> {
+impl ShardRows {
     pub(super) fn open(
-        directory: &'a Path,
-        manifest: &'a Manifest,
-        file: &'a ShardFile,
+        directory: &Path,
+        manifest: &Arc<Manifest>,
+        file: &ShardFile,
     ) -> Result<Self, BackupError> {
         Ok(Self {
-            directory,
-            manifest,
-            file,
+            directory: directory.to_owned(),
+            manifest: Arc::clone(manifest),
             own: FileRows::open(directory, manifest, file)?,
             state_is_over: false,
             held: None,
-            earlier: file.earlier.iter(),
+            earlier: file.earlier.clone().into_iter(),
             current: None,
         })
     }
@@ -186,7 +187,7 @@ impl<'a> ShardRows<'a> {
 
     /// That the backup's own file is not what it should be.
     pub(super) fn damaged(&self, what: impl std::fmt::Display) -> BackupError {
-        BackupError::damaged(&self.file.path(self.directory), what)
+        BackupError::damaged(&self.own.file.path(&self.directory), what)
     }
 
     /// The next rows; `None` behind the last ones, if all files are what was written.
@@ -206,7 +207,7 @@ impl<'a> ShardRows<'a> {
             return Ok(Some(Page {
                 family: Family::Bodies,
                 rows,
-                is_earlier: true,
+                may_be_stale: true,
             }));
         }
         let next = match self.held.take() {
@@ -222,7 +223,7 @@ impl<'a> ShardRows<'a> {
                 let Some(next) = self.earlier.next() else {
                     return Ok(None);
                 };
-                self.current = Some(FileRows::open(self.directory, self.manifest, next)?);
+                self.current = Some(FileRows::open(&self.directory, &self.manifest, &next)?);
                 continue;
             };
             match file.next()? {
@@ -240,7 +241,7 @@ impl Page {
         Self {
             family,
             rows,
-            is_earlier: false,
+            may_be_stale: false,
         }
     }
 }

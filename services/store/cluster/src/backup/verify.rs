@@ -1,6 +1,7 @@
 //! Reading a backup back: nothing is missing, nothing has changed.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use super::manifest::{Manifest, ShardFile};
 use super::references::References;
@@ -18,7 +19,7 @@ pub async fn verify(directory: &Path, tell: &'static Tell) -> Result<Manifest, B
 
 /// The same. Blocks.
 pub fn read_back(directory: &Path, tell: &Tell) -> Result<Manifest, BackupError> {
-    let manifest = Manifest::read(directory)?;
+    let manifest = Arc::new(Manifest::read(directory)?);
     tell(Told::Begin(manifest.total().1 + manifest.earlier_bytes()));
     for file in &manifest.shards {
         let mut window = References::new();
@@ -33,13 +34,13 @@ pub fn read_back(directory: &Path, tell: &Tell) -> Result<Manifest, BackupError>
             file.shard, file.rows, file.bytes
         )));
     }
-    Ok(manifest)
+    Ok(Arc::unwrap_or_clone(manifest))
 }
 
 /// Goes through a shard once, and looks at the references of one window.
 fn pass(
     directory: &Path,
-    manifest: &Manifest,
+    manifest: &Arc<Manifest>,
     file: &ShardFile,
     window: &mut References,
     tell: &Tell,

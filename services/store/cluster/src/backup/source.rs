@@ -1,0 +1,161 @@
+//! Reading a finished backup of any format.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use postino_proto::admin::v1::ShardHead;
+use postino_seal::Keyring;
+use postino_store_db::{BodyId, Family};
+
+use super::manifest::{Manifest, ShardFile};
+use super::references::{self, References};
+use super::rows::{Page, ShardRows};
+use super::{BackupError, Location, Tell};
+
+/// A finished backup. Clones share it.
+#[derive(Clone)]
+pub struct Source {
+    directory: PathBuf,
+    manifest: Arc<Manifest>,
+}
+
+impl Source {
+    /// Reads the manifest. An encrypted backup needs `keys`.
+    #[postino_boxed::boxed]
+    pub async fn open(location: &Location, keys: Option<Keyring>) -> Result<Self, BackupError> {
+        let (Location::Directory(directory), _) = (location, keys) else {
+            return Err(BackupError::Refused(format!("{location} is no directory")));
+        };
+        Ok(Self {
+            manifest: Arc::new(Manifest::read(directory)?),
+            directory: directory.clone(),
+        })
+    }
+
+    /// The number of mail shards. Shard 0 comes on top.
+    pub fn shard_count(&self) -> u32 {
+        self.manifest.shard_count
+    }
+
+    /// The id of the cluster that was backed up, in hexadecimal digits.
+    pub fn cluster(&self) -> &str {
+        &self.manifest.cluster
+    }
+
+    /// When the shards were snapshotted, in Unix milliseconds.
+    pub fn taken_ms(&self) -> u64 {
+        self.manifest.taken_ms
+    }
+
+    /// About how many bytes of keys and values a shard has, at most; 0 for an unknown shard.
+    pub fn shard_bytes(&self, shard: u32) -> u64 {
+        let bytes =
+            |file: &ShardFile| file.bytes + file.earlier.iter().map(|file| file.bytes).sum::<u64>();
+        self.manifest.shards.get(shard as usize).map_or(0, bytes)
+    }
+
+    /// Reads the whole backup: all checksums, and that every body that a row refers to is there.
+    #[postino_boxed::boxed]
+    pub async fn verify(&self, tell: &'static Tell) -> Result<(), BackupError> {
+        super::verify(&self.directory, tell).await.map(drop)
+    }
+
+    /// A shard in snapshot order: the state families, then the bodies that a restore needs. Blocks.
+    pub fn shard(&self, shard: u32) -> Result<ShardReader, BackupError> {
+        self.reader(shard, Select::All(References::new()))
+    }
+
+    /// A shard without its bodies. In formats 1 and 2 this checks no checksum, since one covers the
+    /// whole file; [`Self::bodies`] does. Blocks.
+    pub fn state(&self, shard: u32) -> Result<ShardReader, BackupError> {
+        self.reader(shard, Select::State)
+    }
+
+    /// These bodies of a shard, in key order. One that the backup lacks is left out. Blocks.
+    pub fn bodies(&self, shard: u32, ids: &BTreeSet<BodyId>) -> Result<ShardReader, BackupError> {
+        self.reader(shard, Select::Bodies(ids.clone()))
+    }
+
+    fn reader(&self, shard: u32, select: Select) -> Result<ShardReader, BackupError> {
+        let file = self.manifest.shards.get(shard as usize);
+        let unknown = || BackupError::Refused(format!("the backup has no shard {shard}"));
+        let rows = ShardRows::open(&self.directory, &self.manifest, file.ok_or_else(unknown)?)?;
+        Ok(ShardReader {
+            source: self.clone(),
+            rows,
+            select,
+        })
+    }
+}
+
+enum Select {
+    /// With the references of the state so far.
+    All(References),
+    State,
+    Bodies(BTreeSet<BodyId>),
+}
+
+/// Rows of one shard. They are known to be intact only when [`Self::next`] has returned `None`.
+pub struct ShardReader {
+    source: Source,
+    rows: ShardRows,
+    select: Select,
+}
+
+impl ShardReader {
+    /// The shard, its cluster, and the last log entry that the rows include.
+    pub fn head(&self) -> ShardHead {
+        self.rows.head()
+    }
+
+    /// The next rows, at least one; `None` after the last. Blocks.
+    #[expect(clippy::should_implement_trait, reason = "reading can fail")]
+    pub fn next(&mut self) -> Result<Option<Page>, BackupError> {
+        while let Some(mut page) = self.rows.next()? {
+            match (&mut self.select, page.family == Family::Bodies) {
+                (Select::State, true) => return Ok(None),
+                (Select::State, false) => {}
+                (Select::Bodies(_), false) => continue,
+                (Select::Bodies(ids), true) => {
+                    let is_asked =
+                        |key: &[u8]| BodyId::of_key(key).is_ok_and(|id| ids.contains(&id));
+                    page.rows.rows.retain(|row| is_asked(&row.key));
+                }
+                (Select::All(wanted), false) => {
+                    wanted.page(&page).map_err(|what| self.rows.damaged(what))?;
+                }
+                (Select::All(_), true) if page.may_be_stale => self.keep_wanted(&mut page)?,
+                (Select::All(_), true) => {}
+            }
+            if !page.rows.rows.is_empty() {
+                return Ok(Some(page));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Drops the bodies that no row refers to: nothing would ever delete them.
+    fn keep_wanted(&mut self, page: &mut Page) -> Result<(), BackupError> {
+        let Select::All(wanted) = &mut self.select else {
+            return Ok(());
+        };
+        for row in std::mem::take(&mut page.rows.rows) {
+            let place = references::place(&row.key).map_err(|error| self.rows.damaged(error))?;
+            while wanted.wants(place).is_none()
+                && let Some(window) = wanted.following()
+            {
+                // The references did not fit in memory at once.
+                *wanted = window;
+                let mut state = self.source.state(self.rows.head().shard)?;
+                while let Some(page) = state.next()? {
+                    wanted.page(&page).map_err(|what| self.rows.damaged(what))?;
+                }
+            }
+            if wanted.wants(place) == Some(true) {
+                page.rows.rows.push(row);
+            }
+        }
+        Ok(())
+    }
+}
