@@ -2,7 +2,7 @@
 //!
 //! This crate has the admin services, the background jobs (`lead`) and the wiring (`service`). The
 //! layers below it are crates of their own, bottom first: `postino-store-db`, `-raft`, `-state`,
-//! `-cluster`, `-placement` and `-request`, then the service groups `-search`, `-filter`, `-identity`,
+//! `-cluster`, `-placement`, `-request` and `-packs`, then the service groups `-search`, `-filter`, `-identity`,
 //! `-directory`, `-spool` and `-mailbox`. They are internal; the public API is what this crate exports.
 //!
 //! How a call travels: a service checks it and proposes a command to the group of its shard; [`raft`]
