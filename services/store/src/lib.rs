@@ -12,6 +12,7 @@
 
 mod admin;
 mod census;
+mod encryption;
 mod exported;
 mod lead;
 mod metrics;
@@ -19,6 +20,7 @@ mod quota_warning;
 mod reaper;
 mod scrub;
 mod service;
+mod start;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -26,7 +28,7 @@ mod upkeep;
 
 pub use admin::console::AdminConsole;
 pub use exported::{OwnAccounts, Rehasher, SameCluster};
-pub use postino_seal::EncryptionConfig;
+pub use postino_seal::{EncryptionConfig, Keyring};
 pub use postino_store_cluster::BalancerConfig;
 pub use postino_store_cluster::config::{
     DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, StoreConfig, TrackingConfig,
@@ -35,6 +37,7 @@ pub use postino_store_db::identity;
 pub use postino_store_packs::ObjectStorageConfig;
 pub use postino_store_state::levels::Levels;
 pub use quota_warning::QuotaConfig;
+pub use start::{StartError, StartOptions};
 pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.
@@ -55,9 +58,9 @@ pub mod cluster {
 /// The RocksDB database that all shards of a node share.
 pub mod db {
     pub use postino_store_db::{
-        Db, DbError, DbSettings, Direction, Disk, Family, Key, KeyRange, LentRow, NewGeneration,
-        Read, Room, RoomSettings, RoomWatch, Row, Scan, Snapshot, SortedFile, SortedFiles, Space,
-        WriteBatch,
+        Db, DbError, DbSettings, Direction, Disk, Family, Key, KeyError, KeyRange, LentRow,
+        NewGeneration, Read, Room, RoomSettings, RoomWatch, Row, Scan, Snapshot, SortedFile,
+        SortedFiles, Space, WriteBatch,
     };
 }
 

@@ -39,10 +39,13 @@ use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
 use crate::admin::console::AdminConsole;
+use crate::encryption::{self, Converter};
 use crate::exported::{OwnAccounts, Rehasher, SameCluster};
 use crate::service::Services;
-use crate::{QuotaConfig, ReadsConfig, lead, metrics, quota_warning};
+use crate::{QuotaConfig, ReadsConfig, StartError, StartOptions, lead, metrics, quota_warning};
 
+/// The database's directory within the store's.
+pub(crate) const DATABASE: &str = "db";
 /// How long a lead that comes to a node which stops may take to go again.
 const SHUN: Duration = Duration::from_secs(1);
 
@@ -107,6 +110,7 @@ pub enum Readiness {
 pub struct Store {
     cluster: Cluster,
     services: Services,
+    encryption: encryption::Status,
     stop: CancellationToken,
 }
 
@@ -127,8 +131,20 @@ impl Store {
         Self::start_at(levels, config, directory, endpoint, channels).await
     }
 
-    /// The same with these feature levels.
-    #[postino_boxed::boxed]
+    /// As [`Self::start`], with options. A missing or wrong key changes no file.
+    pub async fn start_with(
+        config: StoreConfig,
+        directory: &Path,
+        endpoint: String,
+        channels: Channels,
+        options: StartOptions,
+    ) -> Result<Self, StartError> {
+        Db::check_key(&directory.join(DATABASE), options.keyring.as_ref())?;
+        let levels = Levels::of_this_process();
+        Ok(Self::assemble(levels, config, directory, endpoint, channels, options).await?)
+    }
+
+    /// As [`Self::start`], with these feature levels.
     pub(crate) async fn start_at(
         levels: Levels,
         config: StoreConfig,
@@ -136,11 +152,26 @@ impl Store {
         endpoint: String,
         channels: Channels,
     ) -> Result<Self, StoreError> {
+        Db::check_key(&directory.join(DATABASE), None).map_err(DbError::from)?;
+        let options = StartOptions::default();
+        Self::assemble(levels, config, directory, endpoint, channels, options).await
+    }
+
+    /// The caller has checked the key, so that a damaged database is not replaced under a wrong one.
+    #[postino_boxed::boxed]
+    async fn assemble(
+        levels: Levels,
+        config: StoreConfig,
+        directory: &Path,
+        endpoint: String,
+        channels: Channels,
+        options: StartOptions,
+    ) -> Result<Self, StoreError> {
         config.check()?;
         let config = Arc::new(config);
         let channels = channels.of_one_cluster();
         let others = cluster::others(&config.join, &endpoint);
-        let db = open(&config, directory, &channels, &endpoint, &others).await?;
+        let db = open(&config, directory, &channels, &endpoint, &others, &options).await?;
         let notifier = Arc::new(Notifier::default());
         let rate = config.raft.snapshot_rate.get();
         let applier = Applier::new(db.clone(), Arc::clone(&notifier), levels, rate);
@@ -184,9 +215,26 @@ impl Store {
                 () = cluster::seek(&seeker, &endpoint, &others) => {}
             }
         });
-        let shards = Shards::new(db, cluster.clone(), channels, config.forward_patience.get());
+        let reserve = config.database.reserve.get();
+        let shards = Shards::new(
+            db.clone(),
+            cluster.clone(),
+            channels,
+            config.forward_patience.get(),
+        );
         let services = Services::new(config, shards, notifier, checksummer);
         services.search.start_sweeping();
+        let encryption = options.keyring.map(|keyring| {
+            let search = services.search.clone();
+            Converter {
+                db,
+                search,
+                keyring,
+                rate,
+                reserve,
+            }
+            .start(&stop)
+        });
         let (reader, stopped) = (services.reader.clone(), stop.clone());
         tokio::spawn(async move { stopped.run_until_cancelled(reader.track_age()).await });
         tokio::spawn(look_after(
@@ -197,6 +245,7 @@ impl Store {
         Ok(Self {
             cluster,
             services,
+            encryption: encryption.unwrap_or_default(),
             stop,
         })
     }
@@ -385,6 +434,7 @@ impl Store {
     /// Writes the store's metrics.
     pub fn write_metrics(&self, exposition: &mut Exposition) {
         metrics::write(&self.services, exposition);
+        self.encryption.write_metrics(exposition);
     }
 
     /// Gives every lead to other nodes, and from now on gives away those that come: before the
@@ -431,13 +481,18 @@ async fn open(
     channels: &Channels,
     endpoint: &str,
     others: &[String],
+    options: &StartOptions,
 ) -> Result<Db, StoreError> {
-    let path = directory.join("db");
+    let path = directory.join(DATABASE);
     let settings = config.database.settings();
+    let open = || match &options.keyring {
+        Some(keyring) => Db::open_encrypted(&path, &settings, keyring),
+        None => Db::open(&path, &settings),
+    };
     let known = damage::known(&path).map_err(DbError::from)?;
     let what = match known {
         Some(what) => what,
-        None => match Db::open(&path, &settings) {
+        None => match open() {
             Err(error) if error.is_damage() => error.to_string(),
             opened => return Ok(opened?),
         },
@@ -457,7 +512,7 @@ async fn open(
         });
     }
     damage::set_aside(directory, &path).map_err(DbError::from)?;
-    Ok(Db::open(&path, &settings)?)
+    Ok(open()?)
 }
 
 /// Ends the process when the disk is found to be damaged, so that nothing of it is served; the next

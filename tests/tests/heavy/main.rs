@@ -4,6 +4,7 @@ mod backup;
 mod cluster;
 mod crash;
 mod directory;
+mod encryption;
 mod faults;
 mod growth;
 mod large;

@@ -6,6 +6,7 @@
 mod cipher;
 mod config;
 mod keyring;
+mod text;
 
 pub use cipher::{Cipher, DataKey, TAG};
 pub use config::EncryptionConfig;

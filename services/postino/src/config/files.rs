@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail, ensure};
 use postino_config::SecretRef;
 use postino_net::TlsAcceptor;
+use postino_store::Keyring;
 use postino_tls::{MutualTls, Parties, files};
 
 use super::Config;
 
 /// Directories that appear only when the server starts: the systemd unit creates the first, Compose
 /// mounts the second, and the Helm chart the others. Settings are checked before that, or elsewhere.
-const PROVIDED_AT_START: [&str; 8] = [
+const PROVIDED_AT_START: [&str; 9] = [
     "/var/lib/postino/certificates",
     "/etc/postino/certificates",
     "/etc/postino/grpc",
@@ -20,6 +21,7 @@ const PROVIDED_AT_START: [&str; 8] = [
     "/etc/postino/smart-host",
     "/etc/postino/outbound-ca",
     "/etc/postino/rspamd",
+    "/etc/postino/encryption",
 ];
 
 /// Opens every file that `config` names, and returns those skipped because their directory is one of
@@ -78,6 +80,12 @@ pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
     if let Some(SecretRef::File(path)) = &config.access.training.password {
         report.file("access.training.password", Some(path), text);
     }
+    let key = config.encryption.key_file.as_path();
+    let key = Some(key).filter(|path| !path.as_os_str().is_empty());
+    report.file("encryption.key_file", key, master_key);
+    for key in &config.encryption.previous_key_files {
+        report.file("encryption.previous_key_files", Some(key), master_key);
+    }
     if !report.faults.is_empty() {
         bail!("{}", report.faults.join("\n"));
     }
@@ -118,6 +126,11 @@ fn ca(path: &Path) -> Result<()> {
     Ok(())
 }
 
+fn master_key(path: &Path) -> Result<()> {
+    Keyring::load(path, &[])?;
+    Ok(())
+}
+
 fn text(path: &Path) -> Result<()> {
     let text = std::fs::read_to_string(path).map_err(|error| files::access(path, error))?;
     let is_empty = text.trim_end_matches(['\r', '\n']).is_empty();
@@ -150,6 +163,7 @@ mod tests {
             "object_storage.url=s3://mail object_storage.access_key_id_file=FILE \
              object_storage.secret_access_key_file=FILE",
         ),
+        ("encryption.key_file", "encryption.key_file=FILE"),
         ("acme.ca_file", "acme.ca_file=FILE"),
         ("web_egress.ca_file", "web_egress.ca_file=FILE"),
         ("outbound.ca_file", "outbound.ca_file=FILE"),

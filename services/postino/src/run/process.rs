@@ -9,6 +9,7 @@ use postino_admin::ports::{Ports, PortsFile};
 use postino_client::credential::Authenticator;
 use postino_client::{Channels, DirectoryCache, RoutingClient, StoreClient};
 use postino_net::{HttpService, Listeners, Readiness, TlsAcceptor, bind_grpc, serve_http};
+use postino_store::Keyring;
 use postino_telemetry::{Guard, Registry, Role};
 use postino_tls::{MutualTls, Party};
 use postino_types::Domain;
@@ -29,6 +30,8 @@ pub(crate) struct Process {
     pub(crate) roles: Vec<Role>,
     pub(crate) hostname: Domain,
     pub(crate) data: DataDirectory,
+    /// The master keys; `None` without encryption at rest.
+    pub(crate) keyring: Option<Keyring>,
     pub(crate) listeners: Listeners,
     /// Where this process's gRPC answers, a URL.
     pub(crate) endpoint: Option<String>,
@@ -78,6 +81,11 @@ impl Process {
         if let Some(tls) = &grpc_tls {
             tls.check(roles.iter().copied().map(Party::from).collect())?;
         }
+        // Roles without a store may share its settings, and lack its key.
+        let keyring = match roles.contains(&Role::Store) || config.encryption.key_file.exists() {
+            true => config.encryption.keyring().context("encryption")?,
+            false => None,
+        };
         let data = DataDirectory::open(config.directory())
             .with_context(|| format!("{}", config.directory().display()))?;
         PortsFile::forget(data.path())?;
@@ -125,6 +133,7 @@ impl Process {
             roles,
             hostname,
             data,
+            keyring,
             listeners,
             endpoint,
             grpc_tls,
@@ -179,7 +188,8 @@ impl Process {
         }
         let timeout = self.config.net.handshake_timeout.get();
         let hostname = self.hostname.to_string();
-        let made = TlsAcceptor::load(&self.config.tls, self.data.path(), &hostname, timeout)?;
+        let (data, keyring) = (self.data.path(), self.keyring.as_ref());
+        let made = TlsAcceptor::load_with(&self.config.tls, data, &hostname, timeout, keyring)?;
         Ok(self.tls.get_or_init(|| made).clone())
     }
 

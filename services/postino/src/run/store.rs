@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use postino_store::{Readiness, Store};
+use postino_store::{Readiness, StartOptions, Store};
 
 use crate::demo;
 
@@ -32,7 +32,9 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     let channels = process.channels.clone();
     let max_message = channels.max_message();
     let directory = process.data.path().join("store");
-    let store = Store::start(config, &directory, endpoint, channels).await?;
+    let mut options = StartOptions::default();
+    options.keyring = process.keyring.clone();
+    let store = Store::start_with(config, &directory, endpoint, channels, options).await?;
     store.configure_reads(&process.config.store_reads);
     store.balance_with(process.config.balancer.clone());
     store

@@ -121,7 +121,8 @@ pub(super) fn links(process: &Process) -> Links {
 
 fn follow(process: &mut Process) -> Result<()> {
     let (store, readiness) = (process.store.clone(), process.readiness.clone());
-    let follower = Follower::new(store, process.tls()?, process.data.path(), readiness);
+    let (data, keyring) = (process.data.path(), process.keyring.clone());
+    let follower = Follower::with_keyring(store, process.tls()?, data, readiness, keyring);
     let following = follower.run(process.config.tls.reload.get());
     until_stopped(process, "acme certificate", following);
     Ok(())

@@ -447,7 +447,8 @@ pub struct RaftConfig {
     /// behind, writes are refused temporarily.
     pub unapplied_size: ByteSize,
     /// Bytes per second that this node sends to lagging replicas, as snapshots or old entries. The
-    /// same limit applies separately to reads for replica comparison. 0: no limit.
+    /// same limit applies separately to reads for replica comparison, and to encrypting existing data.
+    /// 0: no limit.
     pub snapshot_rate: ByteSize,
     /// Maximum snapshots that this node sends concurrently. The same limit applies to receiving.
     pub snapshots_at_once: u32,

@@ -83,7 +83,7 @@ pub fn set_aside(directory: &Path, database: &Path) -> io::Result<()> {
 }
 
 /// Directories with what was put aside.
-fn all_aside(directory: &Path) -> io::Result<Vec<PathBuf>> {
+pub fn all_aside(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut all = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;

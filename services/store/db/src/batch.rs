@@ -23,6 +23,7 @@ impl WriteBatch {
     /// Sets a row.
     pub fn put(&mut self, family: Family, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
         let handle = self.db.handle(family, key.as_ref());
+        let value = self.db.seal(family, key.as_ref(), value.as_ref());
         self.rocks.put_cf(handle, key, value);
     }
 

@@ -7,6 +7,7 @@
 //! disk has little room left, less is enough, so that there is always room for merging.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rocksdb::CompactOptions;
 
@@ -28,6 +29,8 @@ pub(super) struct Deleted {
     /// RocksDB's sequence number when it was last looked whether to merge.
     looked: AtomicU64,
     merging: AtomicBool,
+    /// Held during a merge: the disk keeps room for one at a time.
+    turn: Mutex<()>,
 }
 
 /// Whether deleted bodies are to be cut out of the files.
@@ -117,6 +120,9 @@ impl Db {
     pub fn merge_deleted(&self, least: u64) -> Result<Option<u64>, DbError> {
         self.save_deleted()?;
         let inner = &self.inner;
+        let Ok(_turn) = inner.deleted.turn.try_lock() else {
+            return Ok(None);
+        };
         let now = inner.rocks.latest_sequence_number();
         let before = inner.deleted.looked.swap(now, Ordering::Relaxed);
         // A backup keeps the files that are merged, and in the new ones what was deleted since it began:
@@ -150,15 +156,7 @@ impl Db {
             }
             Verdict::Merge => {}
         }
-        let mut options = CompactOptions::default();
-        // Others go on meanwhile.
-        options.set_exclusive_manual_compaction(false);
-        inner.deleted.merging.store(true, Ordering::Relaxed);
-        let handle = self.column(column);
-        inner
-            .rocks
-            .compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
-        if !inner.deleted.merging.swap(false, Ordering::Relaxed) {
+        if !self.merge_column(column, CompactOptions::default()) {
             // It was broken off.
             return Ok(None);
         }
@@ -167,6 +165,22 @@ impl Db {
         batch.put(Family::Meta, merged_key(column), all.to_be_bytes());
         self.write(batch)?;
         Ok(Some(files.saturating_sub(self.octets_of(column)?)))
+    }
+
+    /// Waits until no other merge runs. None starts while the result is held.
+    pub(super) fn await_merge_turn(&self) -> MutexGuard<'_, ()> {
+        let turn = self.inner.deleted.turn.lock();
+        turn.unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Merges all files of a column family. Returns false if [`Db::break_off_merge`] came meanwhile.
+    pub(super) fn merge_column(&self, column: &str, mut options: CompactOptions) -> bool {
+        let (rocks, merging) = (&self.inner.rocks, &self.inner.deleted.merging);
+        // Others go on meanwhile.
+        options.set_exclusive_manual_compaction(false);
+        merging.store(true, Ordering::Relaxed);
+        rocks.compact_range_cf_opt(self.column(column), None::<&[u8]>, None::<&[u8]>, &options);
+        merging.swap(false, Ordering::Relaxed)
     }
 
     /// Breaks a merge off, if there is one: for the end of the process. Nothing may be written any

@@ -5,7 +5,7 @@ use rocksdb::{
     DBCompressionType, Options, UniversalCompactOptions,
 };
 
-use super::DbSettings;
+use super::{DbSettings, Encryption};
 
 /// The kinds of rows, each stored the way it is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -218,6 +218,14 @@ impl Family {
         options.set_block_based_table_factory(&table);
         options
     }
+
+    /// Turns compression off where sealed values fill the blocks. Small rows still gain by it.
+    pub(super) fn expect_ciphertext(self, options: &mut Options) {
+        if matches!(self, Self::Bodies | Self::Log | Self::Email) {
+            options.set_compression_type(DBCompressionType::None);
+            options.set_bottommost_compression_type(DBCompressionType::None);
+        }
+    }
 }
 
 /// Whether files are merged in the background.
@@ -230,15 +238,26 @@ pub(super) enum Merging {
 }
 
 /// What RocksDB needs to open every family.
-pub(super) fn descriptors(settings: &DbSettings, merging: Merging) -> Vec<ColumnFamilyDescriptor> {
+pub(super) fn descriptors(
+    settings: &DbSettings,
+    merging: Merging,
+    encryption: Option<&Encryption>,
+) -> Vec<ColumnFamilyDescriptor> {
     let cache = Cache::new_lru_cache(settings.block_cache);
     let mut descriptors = Vec::new();
     for family in Family::ALL {
         for column in family.columns() {
             let mut options = family.options(&cache);
             options.set_disable_auto_compactions(merging != Merging::Automatic);
+            if encryption.is_some_and(Encryption::is_complete) {
+                family.expect_ciphertext(&mut options);
+            }
             descriptors.push(ColumnFamilyDescriptor::new(column, options));
         }
+    }
+    if let Some(encryption) = encryption {
+        let options = Family::Meta.options(&cache);
+        descriptors.push(ColumnFamilyDescriptor::new(encryption.guard(), options));
     }
     descriptors
 }

@@ -257,6 +257,10 @@ impl Db {
         // It counts as inside, and no row has it: each key goes on behind its space.
         let end = range.cut_end();
         self.step(Step::Drop, |db| {
+            // Dropping the file with a sealed row would uncover its plaintext to the next compaction.
+            if db.is_converting() {
+                return Ok(());
+            }
             let rocks = &db.inner.rocks;
             let mut handles = families().flat_map(|family| db.handles(family));
             let dropped = handles

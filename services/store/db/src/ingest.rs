@@ -15,6 +15,7 @@ const FILE: u64 = 64 << 20;
 
 /// A sorted file while it is written; of bodies it is one for each of their column families.
 pub struct SortedFile<'a> {
+    db: &'a Db,
     family: Family,
     options: &'a Options,
     /// Without an extension, which is the name of the column family.
@@ -34,6 +35,7 @@ impl SortedFile<'_> {
                 place.insert(writer)
             }
         };
+        let value = self.db.seal(self.family, key.as_ref(), value.as_ref());
         Ok(writer.put(key, value)?)
     }
 
@@ -92,8 +94,12 @@ impl SortedFiles {
         fill: impl FnOnce(&mut SortedFile<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         // Blocks are cached by whoever reads the file later.
-        let options = family.options(&Cache::new_lru_cache(0));
+        let mut options = family.options(&Cache::new_lru_cache(0));
+        if self.db.is_encrypted() {
+            family.expect_ciphertext(&mut options);
+        }
         let mut file = SortedFile {
+            db: &self.db,
             family,
             options: &options,
             path: self.directory.join(self.files.len().to_string()),
@@ -119,6 +125,7 @@ impl SortedFiles {
             if !paths.is_empty() {
                 let handle = self.db.column(column);
                 let ingested = self.db.step(Step::Ingest, |db| {
+                    let _paused = db.pause_conversion();
                     let rocks = &db.inner.rocks;
                     rocks.ingest_external_file_cf_opts(handle, &options, paths)
                 });

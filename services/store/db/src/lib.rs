@@ -35,6 +35,7 @@ mod batch;
 mod bodies;
 mod budget;
 mod deleted;
+mod encryption;
 mod error;
 mod family;
 mod fault;
@@ -60,6 +61,8 @@ use tokio::sync::watch;
 pub use batch::WriteBatch;
 pub use bodies::{Bodies, BodyBatch, BodyId};
 use deleted::Deleted;
+use encryption::Encryption;
+pub use encryption::{Conversion, KeyError};
 pub use error::DbError;
 pub use family::Family;
 use family::Merging;
@@ -88,6 +91,8 @@ pub struct Db {
 
 struct Inner {
     rocks: rocksdb::DB,
+    /// `None` without a key.
+    encryption: Option<Encryption>,
     path: PathBuf,
     /// Which generation of each shard is the current one (see [`Space`]).
     generations: Generations,
@@ -125,11 +130,22 @@ impl Db {
         settings: &DbSettings,
         merging: Merging,
     ) -> Result<Self, DbError> {
-        let rocks = open_rocks(directory, settings, merging)?;
+        Self::check_key(directory, None)?;
+        Self::open_with(directory, settings, merging, None)
+    }
+
+    fn open_with(
+        directory: &Path,
+        settings: &DbSettings,
+        merging: Merging,
+        encryption: Option<Encryption>,
+    ) -> Result<Self, DbError> {
+        let rocks = open_rocks(directory, settings, merging, encryption.as_ref())?;
         let synced = Synced::check(directory, &rocks)?;
         let db = Self {
             inner: Arc::new(Inner {
                 rocks,
+                encryption,
                 path: directory.to_owned(),
                 generations: Generations::default(),
                 deleted: Deleted::default(),
@@ -158,6 +174,7 @@ impl Db {
 
     /// Writes a batch, all of it or nothing, without waiting for the disk.
     pub fn write(&self, batch: WriteBatch) -> Result<(), DbError> {
+        let _paused = self.pause_conversion();
         self.written(self.inner.rocks.write(batch.into_rocks()))
     }
 
@@ -166,6 +183,7 @@ impl Db {
     pub fn write_synced(&self, batch: WriteBatch) -> Result<(), DbError> {
         let mut synced = rocksdb::WriteOptions::default();
         synced.set_sync(true);
+        let _paused = self.pause_conversion();
         Ok(self.inner.rocks.write_opt(batch.into_rocks(), &synced)?)
     }
 
@@ -285,9 +303,10 @@ fn open_rocks(
     directory: &Path,
     settings: &DbSettings,
     merging: Merging,
+    encryption: Option<&Encryption>,
 ) -> Result<rocksdb::DB, DbError> {
     let mut options = settings.database_options();
-    let families = || family::descriptors(settings, merging);
+    let families = || family::descriptors(settings, merging, encryption);
     let damage = match rocksdb::DB::open_cf_descriptors(&options, directory, families()) {
         Err(error) if error.kind() == rocksdb::ErrorKind::Corruption => error,
         opened => return Ok(opened?),

@@ -41,7 +41,7 @@ impl Db {
         }
         options.set_iterate_upper_bound([*last, &[0_u8][..]].concat());
         options.set_max_skippable_internal_keys(SKIPPED);
-        let column = self.column(family.name());
+        let (column, opener) = (self.column(family.name()), self.opener(family));
         let mut rows = self.inner.rocks.raw_iterator_cf_opt(column, options);
         rows.seek(first);
         for key in keys {
@@ -55,7 +55,8 @@ impl Db {
             }
             match rows.item() {
                 Some((found, value)) => {
-                    values.push((found == *key).then(|| Bytes::copy_from_slice(value)));
+                    let value = (found == *key).then(|| opener.copy(key, value));
+                    values.push(value.transpose()?);
                 }
                 None => {
                     match rows.status() {
@@ -81,11 +82,13 @@ impl Db {
         keys: &[&[u8]],
     ) -> Result<Vec<Option<Bytes>>, DbError> {
         let (rocks, mut values) = (&self.inner.rocks, Vec::with_capacity(keys.len()));
+        let opener = self.opener(family);
         for same in keys.chunk_by(|one, other| family.column(one) == family.column(other)) {
             let column = self.handle(family, same[0]);
-            for row in rocks.batched_multi_get_cf_opt(column, same, false, options) {
-                let value = self.checked(row)?;
-                values.push(value.map(|value| Bytes::copy_from_slice(&value)));
+            let rows = rocks.batched_multi_get_cf_opt(column, same, false, options);
+            for (key, row) in same.iter().zip(rows) {
+                let value = self.checked(row)?.map(|value| opener.copy(key, &value));
+                values.push(value.transpose()?);
             }
         }
         Ok(values)

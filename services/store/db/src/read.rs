@@ -4,6 +4,7 @@ use bytes::Bytes;
 use rocksdb::{DBPinnableSlice, DBRawIteratorWithThreadMode, ReadOptions};
 
 use super::budget::Budget;
+use super::encryption::Opener;
 use super::{Db, DbError, Direction, Family, KeyRange};
 
 /// Reading rows, from the database as it is or from a [`Snapshot`] of it.
@@ -47,6 +48,9 @@ pub type LentRow<'a> = (&'a [u8], &'a [u8]);
 /// iterator it hands out copies.
 pub struct Scan<'a> {
     db: &'a Db,
+    opener: Opener<'a>,
+    /// The last value, if it was sealed.
+    plaintext: Vec<u8>,
     /// Of each column family; the scan merges them.
     columns: Vec<Rows<'a>>,
     /// The one whose row came last.
@@ -74,6 +78,8 @@ impl<'a> Scan<'a> {
     ) -> Self {
         Self {
             db,
+            opener: db.opener(family),
+            plaintext: Vec::new(),
             columns: db.handles(family).into_iter().map(open).collect(),
             current: 0,
             direction,
@@ -116,11 +122,13 @@ impl<'a> Scan<'a> {
         };
         self.current = column;
         self.state = State::Inside;
-        let row = self.columns[column].item();
-        if let (Some(budget), Some((_, value))) = (self.budget, row) {
-            budget.spend_octets(value.len())?;
-        }
-        Ok(row)
+        let Some((key, stored)) = self.columns[column].item() else {
+            return Ok(None);
+        };
+        spend_octets(self.budget, stored.len())?;
+        let value = self.opener.lend(key, stored, &mut self.plaintext)?;
+        spend_octets(self.budget, value.len().saturating_sub(stored.len()))?;
+        Ok(Some((key, value)))
     }
 }
 
@@ -139,6 +147,13 @@ impl Iterator for Scan<'_> {
     }
 }
 
+fn spend_octets(budget: Option<&Budget>, octets: usize) -> Result<(), DbError> {
+    match budget {
+        Some(budget) if octets > 0 => budget.spend_octets(octets),
+        _ => Ok(()),
+    }
+}
+
 fn bounded(mut options: ReadOptions, range: &KeyRange) -> ReadOptions {
     options.set_iterate_lower_bound(range.start.clone());
     if let Some(end) = &range.end {
@@ -148,7 +163,7 @@ fn bounded(mut options: ReadOptions, range: &KeyRange) -> ReadOptions {
 }
 
 /// For rows that are not to be kept in memory.
-fn once() -> ReadOptions {
+pub(super) fn once() -> ReadOptions {
     let mut options = ReadOptions::default();
     options.fill_cache(false);
     options
@@ -157,9 +172,9 @@ fn once() -> ReadOptions {
 impl Read for Db {
     fn get(&self, family: Family, key: impl AsRef<[u8]>) -> Result<Option<Bytes>, DbError> {
         let handle = self.handle(family, key.as_ref());
-        let row = self.inner.rocks.get_cf(handle, key);
-        let row = self.checked(row)?;
-        Ok(row.map(Bytes::from))
+        let opener = self.opener(family);
+        let row = self.checked(self.inner.rocks.get_pinned_cf(handle, key.as_ref()))?;
+        row.map(|row| opener.copy(key.as_ref(), &row)).transpose()
     }
 
     fn multi_get(
@@ -240,15 +255,20 @@ impl<'a> Snapshot<'a> {
     /// Copies a value out of the database.
     fn take(
         &self,
+        opener: Opener<'_>,
+        key: &[u8],
         row: Result<Option<DBPinnableSlice<'_>>, rocksdb::Error>,
     ) -> Result<Option<Bytes>, DbError> {
         let budget = self.budget.as_ref();
         let row = self.db.checked(row);
         let row = row.map_err(|error| Budget::failed(budget, error))?;
-        if let (Some(budget), Some(value)) = (budget, &row) {
-            budget.spend_octets(value.len())?;
-        }
-        Ok(row.map(|value| Bytes::copy_from_slice(&value)))
+        let Some(stored) = row else {
+            return Ok(None);
+        };
+        spend_octets(budget, stored.len())?;
+        let value = opener.copy(key, &stored)?;
+        spend_octets(budget, value.len().saturating_sub(stored.len()))?;
+        Ok(Some(value))
     }
 
     fn get_with(
@@ -260,6 +280,8 @@ impl<'a> Snapshot<'a> {
         self.spend(1)?;
         let handle = self.db.handle(family, key);
         self.take(
+            self.db.opener(family),
+            key,
             self.rocks
                 .get_pinned_cf_opt(handle, key, self.limited(options)),
         )

@@ -6,14 +6,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 
 use postino_cache::Cache;
-use postino_store_db::Space;
 use postino_store_db::identity::ClusterId;
+use postino_store_db::{Db, Space};
 use postino_types::ShardId;
 
 use super::segment::{FORMAT, Segment};
 
 /// Memory for the segments that were searched last.
 const CACHE: u64 = 64 << 20;
+
+/// The index of a node with a key lies in this subdirectory, apart from what it wrote without one.
+const ENCRYPTED: &str = "encrypted";
 
 /// A mailbox in which a UID never changes its content. A restore changes the cluster, and a snapshot
 /// changes the space.
@@ -88,6 +91,11 @@ impl Name {
     }
 }
 
+/// A sealed segment opens only under this name, so it cannot answer for another mailbox.
+fn sealed_name(source: Source, name: Name) -> String {
+    format!("search/{}/{}", source.directory(), name.file())
+}
+
 /// Octets of segment files, and of the text that they index.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Size {
@@ -98,18 +106,25 @@ pub(super) struct Size {
 /// All methods except [`Files::size`] block.
 pub(super) struct Files {
     pub(super) root: PathBuf,
+    /// Seals the files, if it has a key.
+    db: Db,
     cache: Cache<(Source, Name), Arc<Segment>>,
     sizes: Mutex<HashMap<Source, Size>>,
 }
 
 impl Files {
     /// Nothing is created until the first write.
-    pub(super) fn new(root: PathBuf) -> Self {
+    pub(super) fn new(db: Db) -> Self {
+        let mut root = db.path().with_file_name("search");
+        if db.is_encrypted() {
+            root.push(ENCRYPTED);
+        }
         let cache = Cache::builder(CACHE);
         let cache = cache
             .weigher(|segment: &Arc<Segment>| u32::try_from(segment.weight()).unwrap_or(u32::MAX));
         Self {
             root,
+            db,
             cache: cache.build(),
             sizes: Mutex::default(),
         }
@@ -136,7 +151,9 @@ impl Files {
     pub(super) fn load(&self, source: Source, name: Name) -> Option<Arc<Segment>> {
         self.cache.optionally_get_with((source, name), || {
             let path = self.path(source, name);
-            match Segment::read(&fs::read(&path).ok()?) {
+            let stored = fs::read(&path).ok()?;
+            let content = self.db.open_file(&sealed_name(source, name), stored);
+            match content.and_then(|content| Segment::read(&content)) {
                 Ok(segment) => Some(Arc::new(segment)),
                 Err(error) => {
                     // Files are not synced, so a power failure causes this.
@@ -153,7 +170,8 @@ impl Files {
         let directory = self.directory(source);
         fs::create_dir_all(&directory)?;
         let partial = directory.join("partial");
-        fs::write(&partial, content)?;
+        let stored = self.db.seal_file(&sealed_name(source, name), content);
+        fs::write(&partial, stored)?;
         fs::rename(partial, self.path(source, name))?;
         for old in self.list(source) {
             if old != name && old.first <= name.last && name.first <= old.last {
@@ -170,6 +188,19 @@ impl Files {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             outcome => outcome,
         }
+    }
+
+    /// With a key: the directories that were written without one.
+    pub(super) fn unencrypted(&self) -> io::Result<Vec<PathBuf>> {
+        let parent = self.root.parent().filter(|_| self.db.is_encrypted());
+        let mut paths = Vec::new();
+        if let Some(parent) = parent.filter(|parent| parent.exists()) {
+            for entry in fs::read_dir(parent)? {
+                paths.push(entry?.path());
+            }
+        }
+        paths.retain(|path| *path != self.root && path.is_dir());
+        Ok(paths)
     }
 
     /// Updates a mailbox's share of [`Files::size`].

@@ -52,7 +52,7 @@ impl Indexer {
     /// The index in the directory `search`, beside the database.
     pub(super) fn new(db: Db) -> Self {
         Self {
-            files: Files::new(db.path().with_file_name("search")),
+            files: Files::new(db.clone()),
             db,
             stop: CancellationToken::new(),
             turn: tokio::sync::Mutex::default(),

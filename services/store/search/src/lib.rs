@@ -69,6 +69,18 @@ impl SearchService {
         tokio::spawn(Arc::clone(&self.indexer).keep_sweeping(nodes));
     }
 
+    /// On a node with a key, deletes the index that it wrote without one. Searches build it again.
+    /// Blocks. Returns false if [`Self::shutdown`] has interrupted it.
+    pub fn delete_unencrypted(&self) -> std::io::Result<bool> {
+        for directory in self.indexer.files.unencrypted()? {
+            if self.indexer.stop.is_cancelled() {
+                return Ok(false);
+            }
+            std::fs::remove_dir_all(directory)?;
+        }
+        Ok(true)
+    }
+
     /// Stops indexing, and waits for the segment that is being written.
     pub async fn shutdown(&self) {
         self.indexer.shutdown().await;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use postino_client::StoreClient;
 use postino_net::{Readiness, TlsAcceptor};
 use postino_proto::ACME_CERTIFICATE;
+use postino_seal::Keyring;
 use postino_tls::files;
 
 use super::AcmeError;
@@ -14,6 +15,7 @@ use super::records::{self, Certificate};
 /// The least time between two reads of the store.
 pub(super) const POLL: Duration = Duration::from_millis(200);
 const PART: &str = "the ACME certificate";
+const PURPOSE: &str = "ACME certificate";
 
 /// Installs each new certificate, and keeps a copy for the next start.
 pub struct Follower {
@@ -21,6 +23,7 @@ pub struct Follower {
     tls: TlsAcceptor,
     readiness: Readiness,
     copy: PathBuf,
+    keyring: Option<Keyring>,
     installed: String,
 }
 
@@ -28,8 +31,19 @@ impl Follower {
     /// Installs the copy in `data/tls/`, so that a restart never shows the self-signed certificate. The
     /// process is not ready until the store has said whether there is a newer one.
     pub fn new(store: StoreClient, tls: TlsAcceptor, data: &Path, readiness: Readiness) -> Self {
+        Self::with_keyring(store, tls, data, readiness, None)
+    }
+
+    /// As [`Self::new`]. With a keyring, the copy is stored encrypted.
+    pub fn with_keyring(
+        store: StoreClient,
+        tls: TlsAcceptor,
+        data: &Path,
+        readiness: Readiness,
+        keyring: Option<Keyring>,
+    ) -> Self {
         let copy = data.join("tls/acme.pem");
-        let mut installed = std::fs::read_to_string(&copy).unwrap_or_default();
+        let mut installed = read_copy(&copy, keyring.as_ref());
         if !installed.is_empty()
             && let Err(error) = tls.replace(&copy, installed.as_bytes())
         {
@@ -42,6 +56,7 @@ impl Follower {
             tls,
             readiness,
             copy,
+            keyring,
             installed,
         }
     }
@@ -75,6 +90,45 @@ impl Follower {
         self.tls.replace(&self.copy, found.pem.as_bytes())?;
         self.installed = found.pem;
         tracing::info!(names = ?found.names, "ACME certificate installed");
-        Ok(files::write_private(&self.copy, &self.installed)?)
+        let seal = |keyring: &Keyring| keyring.seal_text(&self.installed, PURPOSE);
+        let sealed = self.keyring.as_ref().map(seal);
+        let file = sealed.as_ref().unwrap_or(&self.installed);
+        Ok(files::write_private(&self.copy, file)?)
+    }
+}
+
+/// The copy's PEM text, or nothing. With a keyring, the file is moved under its current master key.
+fn read_copy(copy: &Path, keyring: Option<&Keyring>) -> String {
+    let file = std::fs::read_to_string(copy).unwrap_or_default();
+    let Some(keyring) = keyring.filter(|_| !file.is_empty()) else {
+        return file;
+    };
+    // The store has the original.
+    let pem = keyring.open_text(&file, PURPOSE).unwrap_or_default();
+    if !keyring.has_sealed(&file)
+        && let Err(error) = files::write_private(copy, &keyring.seal_text(&pem, PURPOSE))
+    {
+        tracing::warn!(%error, "the copy of the ACME certificate was not encrypted");
+    }
+    pem
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_seal::DataKey;
+
+    use super::*;
+
+    #[test]
+    fn a_plain_copy_is_encrypted_when_it_is_read() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let copy = folder.path().join("acme.pem");
+        let keyring = Keyring::new(DataKey::random(), Vec::new());
+        assert_eq!(read_copy(&copy, Some(&keyring)), "");
+        std::fs::write(&copy, "PRIVATE KEY").expect("written");
+        for _ in 0..2 {
+            assert_eq!(read_copy(&copy, Some(&keyring)), "PRIVATE KEY");
+            assert!(keyring.has_sealed(&read_copy(&copy, None)));
+        }
     }
 }

@@ -2,10 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use postino_tls::files;
+use postino_seal::Keyring;
+use postino_tls::{FileError, files};
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair};
 
 use super::TlsError;
+
+const PURPOSE: &str = "self-signed certificate";
 
 /// The files of the self-signed certificate in `folder`, made if they are not there, or are for other
 /// names than `hostname` and `others`.
@@ -13,8 +16,12 @@ pub(super) fn self_signed(
     folder: &Path,
     hostname: &str,
     others: &[String],
+    keyring: Option<&Keyring>,
 ) -> Result<(PathBuf, PathBuf), TlsError> {
-    let (certificate, key) = (folder.join("cert.pem"), folder.join("key.pem"));
+    let (certificate, mut key) = (folder.join("cert.pem"), folder.join("key.pem"));
+    if let Some(keyring) = keyring {
+        key = seal_key(&key, keyring)?;
+    }
     let names = names(hostname, others);
     // Stands above the certificate, where readers pass over it (RFC 7468 section 2).
     let head = format!("{}\n", names.join(" "));
@@ -29,10 +36,42 @@ pub(super) fn self_signed(
     if certificate.exists() {
         std::fs::remove_file(&certificate).map_err(|error| files::access(&certificate, error))?;
     }
-    files::write_private(&key, &key_pem)?;
+    let sealed = keyring.map(|keyring| keyring.seal_text(&key_pem, PURPOSE));
+    files::write_private(&key, &sealed.unwrap_or(key_pem))?;
     files::write_public(&certificate, &(head + &certificate_pem))?;
     tracing::info!(certificate = %certificate.display(), hostname, "self-signed certificate made");
     Ok((certificate, key))
+}
+
+/// Moves an existing key under the current master key, and returns the path of the sealed file. A key that
+/// the keyring cannot open is deleted, so that a new certificate is made.
+fn seal_key(plain: &Path, keyring: &Keyring) -> Result<PathBuf, FileError> {
+    let sealed = plain.with_extension("sealed");
+    let found = if plain.exists() {
+        plain
+    } else {
+        sealed.as_path()
+    };
+    if !found.exists() {
+        return Ok(sealed);
+    }
+    let file = files::read(found)?;
+    let opened = open_key(found, &file, keyring);
+    match &opened {
+        Ok(_) if keyring.has_sealed(&String::from_utf8_lossy(&file)) => {}
+        Ok(key) => files::write_private(&sealed, &keyring.seal_text(key, PURPOSE))?,
+        Err(error) => tracing::warn!(%error, "the self-signed certificate is replaced"),
+    }
+    if found == plain || opened.is_err() {
+        std::fs::remove_file(found).map_err(|error| files::access(found, error))?;
+    }
+    Ok(sealed)
+}
+
+/// The key in the content of a sealed file.
+pub(super) fn open_key(path: &Path, file: &[u8], keyring: &Keyring) -> Result<String, FileError> {
+    let opened = keyring.open_text(&String::from_utf8_lossy(file), PURPOSE);
+    opened.map_err(|error| files::content(path, error))
 }
 
 /// Each name once, those of this machine last.
@@ -65,9 +104,31 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_certificate_outlives_encryption_and_rotation_of_its_key() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let master = |byte| postino_seal::DataKey::from_bytes(&[byte; 32]).expect("32 bytes");
+        let made = |keyring: Option<Keyring>| {
+            let made = self_signed(folder.path(), "mail.example.org", &[], keyring.as_ref());
+            let (certificate, key) = made.expect("made");
+            let mut file = std::fs::read_to_string(&key).expect("readable");
+            if let Some(keyring) = &keyring {
+                assert!(keyring.has_sealed(&file));
+                file = open_key(&key, file.as_bytes(), keyring).expect("opened");
+            }
+            assert_eq!(std::fs::read_dir(folder.path()).expect("listed").count(), 2);
+            (files::read(&certificate).expect("readable"), file)
+        };
+        let first = made(None);
+        assert_eq!(made(Some(Keyring::new(master(1), vec![]))), first);
+        assert_eq!(made(Some(Keyring::new(master(2), vec![master(1)]))), first);
+        assert_eq!(made(Some(Keyring::new(master(2), vec![]))), first);
+        assert_ne!(made(Some(Keyring::new(master(3), vec![]))).0, first.0);
+    }
+
+    #[test]
     fn the_key_is_private_and_both_are_kept() {
         let folder = tempfile::tempdir().expect("a folder");
-        let made = || self_signed(folder.path(), "mail.example.org", &[]).expect("made");
+        let made = || self_signed(folder.path(), "mail.example.org", &[], None).expect("made");
         let (certificate, key) = made();
         let mode = std::fs::metadata(&key).expect("there").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);

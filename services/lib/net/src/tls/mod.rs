@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use postino_config::TlsConfig;
+use postino_seal::Keyring;
 use postino_tls::{FileError, Reloaded, files};
 use rustls::ServerConfig;
 
@@ -65,16 +66,36 @@ impl TlsAcceptor {
         hostname: &str,
         timeout: Duration,
     ) -> Result<Self, TlsError> {
+        Self::load_with(config, data, hostname, timeout, None)
+    }
+
+    /// As [`Self::load`]. With a keyring, the key of the self-signed certificate is stored encrypted.
+    pub fn load_with(
+        config: &TlsConfig,
+        data: &Path,
+        hostname: &str,
+        timeout: Duration,
+        keyring: Option<&Keyring>,
+    ) -> Result<Self, TlsError> {
         let (certificate, key) = match (&config.certificate, &config.key) {
             (Some(certificate), Some(key)) => (certificate.clone(), key.clone()),
-            (None, None) => certificate::self_signed(&data.join("tls"), hostname, &config.names)?,
+            (None, None) => {
+                certificate::self_signed(&data.join("tls"), hostname, &config.names, keyring)?
+            }
             _ => {
                 let reason = "tls.certificate and tls.key must be set together";
                 return Err(TlsError::Certificate(reason.to_owned()));
             }
         };
         let paths = vec![certificate.clone(), key.clone()];
-        let make = move |texts: &Vec<Vec<u8>>| server(&certificate, &key, texts);
+        let keyring = keyring.filter(|_| config.key.is_none()).cloned();
+        let make = move |texts: &Vec<Vec<u8>>| match (&keyring, &texts[..]) {
+            (Some(keyring), [chain, sealed]) => {
+                let private = certificate::open_key(&key, sealed, keyring)?;
+                server(&certificate, &key, &[chain.clone(), private.into_bytes()])
+            }
+            _ => server(&certificate, &key, texts),
+        };
         Ok(Self {
             server: Arc::new(Reloaded::load(paths, config.reload.get(), make)?),
             replacement: Arc::default(),
