@@ -13,7 +13,7 @@ use postino_admin::administrator::AdministratorAction;
 use postino_admin::alias::AliasCommand;
 use postino_admin::archive::{ExportArgs, ImportArgs};
 use postino_admin::audit::AuditAction;
-use postino_admin::backup::{BackupAction, RestoreArgs};
+use postino_admin::backup::{BackupCommand, RestoreArgs};
 use postino_admin::bucket::BucketAction;
 use postino_admin::bucket_verify::ClusterLine;
 use postino_admin::certificates::CertificatesArgs;
@@ -146,10 +146,10 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
-    /// Create or verify a backup of all accounts, mail and queued messages.
+    /// Create, verify, list or prune backups of all accounts, mail and queued messages.
     Backup {
         #[command(subcommand)]
-        action: BackupAction,
+        action: BackupCommand,
         #[command(flatten)]
         target: Target,
     },

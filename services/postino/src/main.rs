@@ -117,9 +117,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Migrate { action, target } => {
             (target.json, admin::migrate::run(action, target).await)
         }
-        Command::Backup { action, target } => {
-            (target.json, admin::backup::run(action, target).await)
-        }
+        Command::Backup { action, target } => (target.json, action.run(target).await),
         Command::Restore(RestoreArgs {
             directory,
             nodes,

@@ -43,8 +43,9 @@ pub use store::{Readiness, Store, StoreError};
 /// Backups: all shards as files, and files as the shards of a new cluster.
 pub mod backup {
     pub use postino_store_cluster::backup::{
-        BackupError, Location, Manifest, Page, ShardFile, ShardReader, Source, Tell, Told, create,
-        restore, verify,
+        BackupError, Listed, Location, Manifest, Page, Retention, Series, ShardFile, ShardReader,
+        Source, State, Summary, Tell, Told, create, create_at, expired, list, prune, restore,
+        verify,
     };
 }
 

@@ -96,9 +96,9 @@ async fn submit(cluster: &Cluster, to: &str) -> Result<()> {
     Ok(())
 }
 
-/// The file of a backup's largest shard.
+/// The largest file of a backup.
 fn largest(backup: &Path) -> Result<PathBuf> {
-    let files = fs::read_dir(backup)?.flatten().map(|entry| entry.path());
+    let files = crate::backups::files(backup)?.into_iter();
     let length = |path: &PathBuf| fs::metadata(path).map_or(0, |file| file.len());
     files.max_by_key(length).context("an empty backup")
 }

@@ -1,6 +1,7 @@
 //! End-to-end tests that put Postino under load. Few of them run at a time.
 
 mod backup;
+mod backups;
 mod cluster;
 mod crash;
 mod directory;

@@ -18,6 +18,7 @@ use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::administrators_server::Administrators;
 use postino_proto::admin::v1::aliases_server::Aliases;
 use postino_proto::admin::v1::audit_server::Audit;
+use postino_proto::admin::v1::backup_reader_server::BackupReader;
 use postino_proto::admin::v1::backup_server::Backup;
 use postino_proto::admin::v1::bucket_server::Bucket;
 use postino_proto::admin::v1::bulk_server::Bulk;
@@ -353,6 +354,19 @@ audited! {
             list_account_scripts(ListAccountScriptsRequest) -> ScriptSet;
             get_domain_scripts(GetDomainScriptsRequest) -> DomainScripts;
             get_global_scripts(GetGlobalScriptsRequest) -> GlobalScripts;
+        }
+    }
+}
+
+audited! {
+    BackupReader by backups {
+        type ReadBodiesStream = Pages<BodiesPart>;
+        acts {}
+        polls {
+            read_bodies(ReadBodiesRequest) -> Self::ReadBodiesStream;
+        }
+        others {
+            describe(DescribeReaderRequest) -> DescribeReaderResponse;
         }
     }
 }

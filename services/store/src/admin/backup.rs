@@ -1,14 +1,14 @@
 //! `Backup`: what a backup asks of the nodes, and what a restore puts into one.
 
+mod reading;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use postino_clock::now_ms;
-use postino_proto::Fault;
 use postino_proto::admin::v1::backup_server::Backup;
 use postino_proto::admin::v1::growth_server::Growth as _;
-use postino_proto::admin::v1::read_step::Step as ReadingStep;
 use postino_proto::admin::v1::restore_step::Step as RestoringStep;
 use postino_proto::admin::v1::shard_part::Part;
 use postino_proto::admin::v1::*;
@@ -20,8 +20,8 @@ use postino_store_cluster::RestoreError;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, internal};
 use postino_store_placement as placement;
-use postino_store_raft::{self as raft, Cut, Pacer};
-use postino_store_request::pages::{self, End, Pages, Sender};
+use postino_store_raft::Pacer;
+use postino_store_request::pages::Pages;
 use postino_types::ShardId;
 use tokio::sync::mpsc;
 use tonic::{Code, Request, Response, Status, Streaming};
@@ -111,47 +111,7 @@ impl Backup for Backups {
         &self,
         request: Request<Streaming<ReadStep>>,
     ) -> Result<Response<Self::ReadStream>, Status> {
-        let mut steps = request.into_inner();
-        let Some(ReadingStep::Open(open)) = steps.message().await?.and_then(|step| step.step)
-        else {
-            return Err(Status::invalid_argument("a read starts with open"));
-        };
-        let shard = ShardId::new(open.shard);
-        let group = self.shards.led(shard)?;
-        // What was acknowledged anywhere before this call is in the cut.
-        group.read_barrier().await.map_err(Fault::from)?;
-        let cut = raft::cut(self.shards.db().clone(), shard, open.bodies_after).await;
-        let cut = cut.map_err(internal)?;
-        let cut = cut.ok_or_else(|| Status::unavailable("the shard has not started yet"))?;
-        if cut.index < open.bodies_after {
-            let ahead = format!("shard {shard} is behind the position of the earlier backup");
-            return Err(Status::failed_precondition(ahead));
-        }
-        let identity = *self.shards.node()?.identity();
-        let shard_count = match shard.is_control() {
-            true => self.mail_shards().await?,
-            false => self.shards.mail_shards()?,
-        };
-        let head = ShardHead {
-            cluster_id: identity.cluster.to_bytes(),
-            shard_count,
-            shard: shard.get(),
-            term: cut.term,
-            index: cut.index,
-            bodies_after: open.bodies_after,
-        };
-        let context = self.clone();
-        Ok(Response::new(pages::stream(move |pages| async move {
-            let lifetime = context.config.backup.lifetime.get();
-            tokio::select! {
-                ended = context.send(head, cut, steps, &pages) => ended,
-                () = pages.closed() => Err(End::Gone),
-                () = tokio::time::sleep(lifetime) => {
-                    let late = "reading the shard took too long; see store.backup.lifetime";
-                    Err(Status::deadline_exceeded(late).into())
-                }
-            }
-        })))
+        self.read_cut(request.into_inner()).await.map(Response::new)
     }
 
     async fn restore(
@@ -219,36 +179,6 @@ impl Backups {
             .collect()
             .await;
         done.into_iter().try_for_each(|one| one.map(drop))
-    }
-
-    /// The head; then, once it is asked for, the rows.
-    async fn send(
-        &self,
-        head: ShardHead,
-        cut: Cut,
-        mut steps: Streaming<ReadStep>,
-        pages: &Sender<ShardPart>,
-    ) -> Result<(), End> {
-        let part = |part| ShardPart { part: Some(part) };
-        pages.send(part(Part::Head(head))).await?;
-        let Some(ReadingStep::Go(_)) = steps.message().await?.and_then(|step| step.step) else {
-            return Ok(());
-        };
-        let mut rows = cut.read();
-        while let Some(raft_proto::SnapshotPart { part: Some(read) }) = rows.recv().await {
-            let (read, bytes) = match read {
-                SnapshotPart::Rows(rows) => {
-                    let bytes = rows.rows.iter().map(|row| row.key.len() + row.value.len());
-                    let bytes = bytes.sum();
-                    (Part::Rows(rows), bytes)
-                }
-                SnapshotPart::End(end) => (Part::End(end), 0),
-                SnapshotPart::Head(_) | SnapshotPart::Resume(_) => continue,
-            };
-            self.pacer.pass(bytes).await;
-            pages.send(part(read)).await?;
-        }
-        Ok(())
     }
 }
 

@@ -35,6 +35,7 @@ use postino_proto::admin::v1::admin_server::AdminServer;
 use postino_proto::admin::v1::administrators_server::AdministratorsServer;
 use postino_proto::admin::v1::aliases_server::AliasesServer;
 use postino_proto::admin::v1::audit_server::AuditServer;
+use postino_proto::admin::v1::backup_reader_server::BackupReaderServer;
 use postino_proto::admin::v1::backup_server::BackupServer;
 use postino_proto::admin::v1::bucket_server::BucketServer;
 use postino_proto::admin::v1::bulk_server::BulkServer;
@@ -179,7 +180,7 @@ impl AdminServices {
         add_routes!(router, audited => AcmeServer, BucketServer, BulkServer);
         add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
         add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
-        add_routes!(router, audited => GrowthServer);
+        add_routes!(router, audited => BackupReaderServer, GrowthServer);
         add_routes!(router, self.nodes.placer => BalancerServer);
         add_routes!(router, self.mail => MailboxesServer, ImportsServer);
         add_routes!(router, self.directory => DomainsServer, UsageServer, WebServer);

@@ -1,7 +1,10 @@
 //! Real stores on real ports: what is in a backup, and what becomes of it.
 
+mod reading;
+
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -25,7 +28,7 @@ use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::directory::{self, ControlRow};
 use postino_store_state::model::mailbox::{self, INBOX, MailboxRow};
 use postino_store_state::model::spool::{self, LeaseRow, ShardRow};
-use postino_store_state::model::{aliases, decode, encode};
+use postino_store_state::model::{RowKind, aliases, decode, encode};
 use postino_types::{QueueId, ShardId};
 use prost::Message;
 use tempfile::TempDir;
@@ -53,15 +56,20 @@ struct Node {
 }
 
 async fn waiting(hold_ms: u64) -> Node {
+    let backup = BackupConfig {
+        hold: Setting::millis(hold_ms),
+        ..BackupConfig::default()
+    };
+    waiting_with(backup).await
+}
+
+async fn waiting_with(backup: BackupConfig) -> Node {
     let directory = tempfile::tempdir().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
     let config = StoreConfig {
         shards: SHARDS,
-        backup: BackupConfig {
-            hold: Setting::millis(hold_ms),
-            ..BackupConfig::default()
-        },
+        backup,
         placement: PlacementConfig {
             interval: Setting::millis(50),
             ..PlacementConfig::default()
@@ -330,6 +338,7 @@ fn unchanged(
         ("spool", tag) => ![spool::LEASE, spool::UPLOAD, spool::CHUNK, spool::SHARD].contains(&tag),
         ("dedupe", tag) => ![spool::APPENDED, spool::APPENDED_AT].contains(&tag),
         ("mailbox", _) => ![account, mailbox].contains(&key[8]),
+        ("email", _) => RowKind::of(Family::Email, key) != Some(RowKind::PackPin),
         ("bodies", _) => value != "left over",
         _ => true,
     });
@@ -466,7 +475,7 @@ fn bodies(node: &Node) -> Vec<Bytes> {
 async fn incremental_backups_stand_for_themselves_and_hold_what_came_between() {
     let old = Node::leading(10_000).await;
     old.fill().await;
-    let large = "A".repeat(50_000);
+    let large: String = (0..50_000).map(|_| fastrand::alphanumeric()).collect();
     old.done(1, append("p2.large", 50_000), large.as_bytes())
         .await;
     let first = backup(&old).await;
@@ -475,8 +484,13 @@ async fn incremental_backups_stand_for_themselves_and_hold_what_came_between() {
     old.done(1, expunge(1), b"").await;
     let second = incremental(&old, &first).await;
     // Of the letter of before there is a second name, not a second copy.
-    let own = std::fs::metadata(second.path().join("shard-0001")).unwrap();
-    assert!(own.len() < 10_000, "{}", own.len());
+    let before = files(&first.path().join("chunks/0001"));
+    let length = |path: &&PathBuf| path.metadata().unwrap().len();
+    let largest = before.iter().max_by_key(length).unwrap();
+    let earlier = largest.strip_prefix(first.path()).unwrap().to_owned();
+    assert_eq!(second.path().join(&earlier).metadata().unwrap().nlink(), 2);
+    let own = read_back(second.path(), QUIET).unwrap().shards[1].bytes;
+    assert!(own < 10_000 && length(&largest) > 20_000, "{own}");
     drop(first);
     read_back(second.path(), QUIET).unwrap();
 
@@ -502,24 +516,25 @@ async fn incremental_backups_stand_for_themselves_and_hold_what_came_between() {
     assert_eq!(lengths, [50_000, 6, 5]);
 
     // A damaged file of an earlier backup, or none, is found.
-    let manifest = read_back(fourth.path(), QUIET).unwrap();
-    let earlier = manifest.shards[1].earlier[0].file.clone();
     let path = fourth.path().join(&earlier);
-    flip(&path, 30_000);
+    flip(&path, 15_000);
     let refused = read_back(fourth.path(), QUIET).unwrap_err();
-    assert!(refused.to_string().contains(&earlier), "{refused}");
+    assert!(
+        refused.to_string().contains(earlier.to_str().unwrap()),
+        "{refused}"
+    );
+    // The next backup reads those bodies again.
     std::fs::write(&path, b"short").unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    let (channels, earlier) = (channels(), Some(fourth.path()));
-    let refused = create(&channels, &old.endpoint, directory.path(), earlier, QUIET);
-    let refused = refused.await.unwrap_err();
-    assert!(refused.to_string().contains("size"), "{refused}");
-    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
+    let healed = incremental(&old, &fourth).await;
+    assert!(read_back(healed.path(), QUIET).unwrap().shards[1].bytes > 20_000);
 
     // An index of the old cluster's log says nothing in the new one.
+    let directory = tempfile::tempdir().unwrap();
+    let (channels, earlier) = (channels(), Some(fourth.path()));
     let refused = create(&channels, &new.endpoint, directory.path(), earlier, QUIET);
     let refused = refused.await.unwrap_err();
     assert!(refused.to_string().contains("of cluster"), "{refused}");
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }
 
 /// The backup service, asked step by step.
@@ -627,6 +642,22 @@ async fn a_cut_that_took_too_long_is_told_to_be_no_good() {
     assert_eq!(ended.code(), Code::FailedPrecondition, "{ended}");
 }
 
+/// The files below a directory.
+fn files(directory: &Path) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(directory)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    paths
+        .flat_map(|path| {
+            if path.is_dir() {
+                files(&path)
+            } else {
+                vec![path]
+            }
+        })
+        .collect()
+}
+
 fn flip(path: &Path, place: usize) {
     let mut bytes = std::fs::read(path).unwrap();
     bytes[place] ^= 1;
@@ -639,8 +670,8 @@ async fn every_flipped_bit_is_found_and_nothing_is_restored_of_it() {
     node.fill().await;
     let directory = backup(&node).await;
     let target = waiting(10_000).await;
-    for name in ["manifest.json", "shard-0000", "shard-0001", "shard-0002"] {
-        let path = directory.path().join(name);
+    for path in files(directory.path()) {
+        let name = path.display();
         let length = std::fs::metadata(&path).unwrap().len();
         for place in (0..usize::try_from(length).unwrap()).step_by(37) {
             flip(&path, place);
@@ -686,15 +717,28 @@ async fn an_interrupted_restore_is_repeated_and_nothing_else() {
         shard_count: SHARDS,
     });
     let mut steps = vec![step(begin)];
-    let mut file = Reader::open(&directory.path().join("shard-0000")).unwrap();
-    while let Some(part) = file.next().unwrap() {
-        steps.push(step(restore_step::Step::Part(part)));
+    let location = Location::Directory(directory.path().to_owned());
+    let source = Source::open(&location, None).await.unwrap();
+    let mut put = |part| {
+        steps.push(step(restore_step::Step::Part(ShardPart {
+            part: Some(part),
+        })))
+    };
+    let (mut shard, mut tally) = (
+        source.shard(0).unwrap(),
+        postino_store_raft::Tally::default(),
+    );
+    put(Part::Head(shard.head()));
+    while let Some(page) = shard.next().unwrap() {
+        for row in &page.rows.rows {
+            tally.count(page.family, &row.key, &row.value);
+        }
+        put(Part::Rows(page.rows));
     }
-    let mut file = Reader::open(&directory.path().join("shard-0001")).unwrap();
-    for _ in 0..2 {
-        let part = file.next().unwrap().unwrap();
-        steps.push(step(restore_step::Step::Part(part)));
-    }
+    put(Part::End(tally.end()));
+    let mut shard = source.shard(1).unwrap();
+    put(Part::Head(shard.head()));
+    put(Part::Rows(shard.next().unwrap().unwrap().rows));
     let broken = client.0.restore(tokio_stream::iter(steps)).await;
     assert!(broken.is_err(), "{broken:?}");
     let refused = new.store.cluster().init(0).await.unwrap_err();

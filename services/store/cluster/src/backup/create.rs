@@ -1,42 +1,36 @@
-//! Taking a backup: all shards are cut while local outcomes are held, then read one after another.
+//! Taking a backup: copy the bodies, cut all shards, read their state, write the manifest.
 
-use std::fs;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use postino_client::Channels;
-use postino_clock::now_ms;
-use postino_proto::admin::v1::read_step::{Go, Open, Step};
-use postino_proto::admin::v1::shard_part::Part;
-use postino_proto::admin::v1::{
-    CompleteRequest, EndHoldRequest, HoldRequest, ReadStep, ShardHead, ShardPart,
-};
-use postino_proto::{Fault, FaultKind};
-use postino_store_db::identity::{ClusterId, Identity};
-use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, timeout};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming};
+use postino_proto::admin::v1::CompleteRequest;
+use postino_proto::admin::v1::backup_client::BackupClient;
+use postino_seal::Keyring;
+use tokio::time::{Instant, sleep};
+use tonic::{Code, Status};
 
+use super::cut::{self, Cut, Cuts};
+use super::destination::{Destination, Draft, Plan, Written};
 use super::earlier::Earlier;
-use super::file::Writer;
-use super::manifest::{self, Manifest, ShardFile};
-use super::{ANSWER, BackupError, Tell, Told, asked, client, identity_of, size};
+use super::nodes::{Nodes, on_any};
+use super::pins::{Moment, pin};
+use super::storage::Storage;
+use super::transfer::Transfer;
+use super::{BackupError, Location, Manifest, Source, Tell, Told, asked, blocking};
 
-/// How often a cut is tried that did not come about: a lead may have moved meanwhile.
+/// How many cuts may be lost while they are read.
 const CUTS: u32 = 5;
-/// The pause between two.
+/// How often in a row a cut may fail. The pauses add up to 100 s, in which a store can restart.
+const ATTEMPTS: u32 = 23;
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long nothing may come from a shard that is read.
-const SILENCE: Duration = Duration::from_secs(120);
-/// Shards opened at once.
-const OPENED_AT_ONCE: usize = 16;
+/// If the bodies took this long, those that came meanwhile are copied before the cut too.
+const CATCH_UP: Duration = Duration::from_secs(60);
 
-/// Takes a backup of the cluster of the store node at `endpoint` into `directory`, which must be
-/// empty or not be there. With `earlier`, the directory of a backup of the same cluster, only bodies
-/// that came since are read, and the earlier files are linked or copied. What it has written when it
-/// ends is on disk for good.
+/// As [`create_at`], for a plain backup in a directory.
 #[postino_boxed::boxed]
 pub async fn create(
     channels: &Channels,
@@ -45,312 +39,287 @@ pub async fn create(
     earlier: Option<&Path>,
     tell: &Tell,
 ) -> Result<Manifest, BackupError> {
-    let earlier = earlier.map(Earlier::read).transpose()?;
-    make_empty(directory)?;
-    let taken = take(channels, endpoint, directory, earlier.as_ref(), tell).await;
-    if taken.is_err() {
-        empty(directory);
-    }
-    taken
+    let destination = Location::Directory(directory.to_owned());
+    let earlier = earlier.map(|path| Location::Directory(path.to_owned()));
+    let backup = create_at(
+        channels,
+        endpoint,
+        &destination,
+        earlier.as_ref(),
+        None,
+        tell,
+    )
+    .await?;
+    Ok(backup.manifest().clone())
 }
 
-/// The same, in a directory that is this backup's alone.
-async fn take(
+/// Takes a backup of the cluster of the store at `endpoint`. The destination must be empty, missing, or
+/// hold an unfinished backup, which is then resumed. A failure deletes nothing.
+///
+/// With `earlier`, a backup of the same cluster, unchanged chunks are reused. With `keys`, the backup is
+/// encrypted.
+#[postino_boxed::boxed]
+pub async fn create_at(
     channels: &Channels,
     endpoint: &str,
-    directory: &Path,
-    earlier: Option<&Earlier>,
+    destination: &Location,
+    earlier: Option<&Location>,
+    keys: Option<Keyring>,
     tell: &Tell,
-) -> Result<Manifest, BackupError> {
-    let identity = identity_of(channels, endpoint).await?;
-    let nothing = || format!("{endpoint} belongs to no cluster: nothing to back up");
-    let identity = identity.ok_or_else(|| BackupError::Refused(nothing()))?;
+) -> Result<Source, BackupError> {
+    let storage = Storage::open(destination)?;
+    let unfinished = storage.clone();
+    let draft = blocking(move || Draft::read(&unfinished)).await?;
+    let others = draft.map(|draft| draft.endpoints).unwrap_or_default();
+    let mut nodes = Nodes::connect(channels, endpoint, &others, keys.is_some()).await?;
+    let mut plan = Plan {
+        storage,
+        earlier: None,
+        keys,
+        is_series: false,
+    };
     if let Some(earlier) = earlier {
-        earlier.check(&identity)?;
+        plan.earlier = open_earlier(Storage::open(earlier)?, &nodes, &plan, tell).await?;
     }
-    let cluster = Running {
-        channels: channels.clone(),
-        endpoint,
-        identity: &identity,
-        earlier,
-    };
-    let (cuts, taken_ms) = cluster.cut_all(tell).await?;
-    tell(Told::Line(&format!(
-        "{} shards are snapshotted",
-        cuts.len()
-    )));
-    tell(Told::Begin(0));
-    let files = write_all(cuts, directory, earlier, tell).await?;
-    let manifest = Manifest::new(identity.cluster.to_string(), taken_ms, files);
-    manifest.write(directory)?;
-    if let Err(status) = complete(channels, endpoint, &manifest).await {
-        // The backup is good all the same.
-        let why = status.message();
-        tell(Told::Line(&format!(
-            "the backup could not be recorded in the cluster, which may warn that the last one is \
-             old: {why}"
-        )));
-    }
-    Ok(manifest)
+    take(&mut nodes, plan, tell).await
 }
 
-/// Has the cluster know of a backup that is on disk.
-async fn complete(channels: &Channels, endpoint: &str, manifest: &Manifest) -> Result<(), Status> {
-    let shards = manifest.shards.iter();
-    let files = shards.flat_map(|file| std::iter::once(file).chain(&file.earlier));
-    let request = CompleteRequest {
-        taken_ms: manifest.taken_ms,
-        bytes: files.map(|file| file.bytes).sum(),
-    };
-    let mut node = client(channels, endpoint)?;
-    node.complete(asked(request)).await?;
-    Ok(())
-}
-
-/// Reads the shards, one after another.
-async fn write_all(
-    cuts: Vec<Cut>,
-    directory: &Path,
-    earlier: Option<&Earlier>,
+/// `None`, with a notice, if the backup has to be a full one.
+pub(super) async fn open_earlier(
+    storage: Storage,
+    nodes: &Nodes,
+    plan: &Plan,
     tell: &Tell,
-) -> Result<Vec<ShardFile>, BackupError> {
-    let mut files = Vec::with_capacity(cuts.len());
-    for cut in cuts {
-        let mut file = cut.write(directory, tell).await?;
-        // A node of an earlier build leaves nothing out.
-        if let Some(earlier) = earlier.filter(|_| file.bodies_after > 0) {
-            let taken = || earlier.take(file.shard, directory);
-            file.earlier = tokio::task::block_in_place(taken)?;
-        }
+) -> Result<Option<Earlier>, BackupError> {
+    let (cluster, keys) = (nodes.cluster.to_string(), plan.keys.clone());
+    let earlier = blocking(move || Earlier::open(storage, &cluster, keys.as_ref())).await?;
+    let notice = |why| tell(Told::Line(&format!("taking a full backup: {why}")));
+    Ok(earlier.map_err(notice).ok())
+}
+
+#[postino_boxed::boxed]
+pub(super) async fn take(
+    nodes: &mut Nodes,
+    plan: Plan,
+    tell: &Tell,
+) -> Result<Source, BackupError> {
+    let (cluster, endpoints, keys) = (
+        nodes.cluster.to_string(),
+        nodes.endpoints(),
+        plan.keys.clone(),
+    );
+    let destination =
+        Arc::new(blocking(move || Destination::begin(plan, &cluster, endpoints)).await?);
+    if destination.is_resumed {
+        let location = destination.storage.location();
         tell(Told::Line(&format!(
-            "shard {}: {} rows, {} bytes",
-            file.shard, file.rows, file.bytes
+            "resuming the unfinished backup in {location}"
         )));
-        files.push(file);
     }
-    Ok(files)
-}
-
-/// Removes what a backup has written so far: the directory was empty, and it is of no use.
-fn empty(directory: &Path) {
-    let files = fs::read_dir(directory).into_iter().flatten().flatten();
-    for file in files {
-        let _ = fs::remove_file(file.path());
-    }
-}
-
-/// Makes a directory, or takes an empty one, for one backup alone.
-fn make_empty(directory: &Path) -> Result<(), BackupError> {
-    let io = || BackupError::io(directory);
-    fs::create_dir_all(directory).map_err(io())?;
-    let not_empty = || {
-        BackupError::Refused(format!(
-            "{} is not empty; use an empty or new directory",
-            directory.display()
+    tell(Told::Begin(0));
+    let mut run = Run {
+        destination: Arc::clone(&destination),
+        transfers: Vec::new(),
+        tell,
+    };
+    let (taken_ms, shards) = run.until_written(nodes).await.inspect_err(|_| {
+        tell(Told::Line(
+            "the backup is unfinished; run the same command again to resume it",
+        ));
+    })?;
+    let finish = move || {
+        destination.finish(taken_ms, &shards)?;
+        let tidied = destination.tidy(taken_ms, &shards);
+        Ok((
+            Source::read(destination.storage.clone(), keys.as_ref())?,
+            tidied,
         ))
     };
-    // The directory itself must not get lost either.
-    if let Some(parent) = directory.canonicalize().map_err(io())?.parent() {
-        manifest::sync(parent)?;
+    let (backup, tidied) = blocking(finish).await?;
+    // The backup is good despite these two.
+    if let Err(error) = tidied {
+        tell(Told::Line(&format!("a temporary file is left: {error}")));
     }
-    if fs::read_dir(directory).map_err(io())?.next().is_some() {
-        return Err(not_empty());
+    if let Err(status) = complete(nodes, &backup).await {
+        tell(Told::Line(&format!(
+            "the backup could not be recorded in the cluster, which may warn that the last one is \
+             old: {}",
+            status.message()
+        )));
     }
-    // Another backup may have found it empty, too: whoever fails would remove what the other wrote.
-    manifest::begin(directory).map_err(|error| match error.kind() {
-        std::io::ErrorKind::AlreadyExists => not_empty(),
-        _ => io()(error),
-    })
+    Ok(backup)
 }
 
-/// A shard that was cut, and waits to be read.
-struct Cut {
-    head: ShardHead,
-    steps: mpsc::Sender<ReadStep>,
-    parts: Streaming<ShardPart>,
-    /// Which the parts come on: stays open for as long.
-    _connection: Channels,
+/// Tells the cluster of a finished backup.
+async fn complete(nodes: &Nodes, backup: &Source) -> Result<(), Status> {
+    let manifest = backup.manifest();
+    let call = |channel| {
+        let request = asked(CompleteRequest {
+            taken_ms: manifest.taken_ms,
+            bytes: manifest.total().1 + manifest.earlier_bytes(),
+        });
+        async move { BackupClient::new(channel).complete(request).await.map(drop) }.boxed()
+    };
+    on_any(&nodes.channels, &nodes.endpoints(), &call).await
 }
 
-/// The cluster that a backup is taken of.
-struct Running<'a> {
-    channels: Channels,
-    endpoint: &'a str,
-    identity: &'a Identity,
-    earlier: Option<&'a Earlier>,
+struct Run<'a> {
+    destination: Arc<Destination>,
+    /// From shard 0 on.
+    transfers: Vec<Transfer>,
+    tell: &'a Tell,
 }
 
-impl Running<'_> {
-    /// Cuts all shards; tries again if that does not come about.
-    async fn cut_all(&self, tell: &Tell) -> Result<(Vec<Cut>, u64), BackupError> {
-        let mut tries = 0;
+impl Run<'_> {
+    /// Repeats the cut until one is read completely. Returns its time and its shards.
+    async fn until_written(
+        &mut self,
+        nodes: &mut Nodes,
+    ) -> Result<(u64, Vec<Written>), BackupError> {
+        let (mut lost, mut attempts) = (0, 0);
         loop {
-            tries += 1;
-            match self.cut_once().await {
-                Ok(cuts) => return Ok(cuts),
-                Err(status) if tries < CUTS => {
-                    tell(Told::Line(&format!(
-                        "the shards could not be snapshotted ({}), retrying",
-                        status.message()
-                    )));
-                    sleep(PAUSE * tries).await;
-                }
-                Err(status) => {
-                    return Err(BackupError::node("the shards could not be snapshotted")(
-                        status,
-                    ));
-                }
+            let error = match self.cut(nodes).await {
+                Ok((cuts, is_pinned)) => match self.read_all(nodes, cuts.shards).await {
+                    Ok(shards) if !is_pinned && shards.iter().any(|shard| shard.has_packs) => {
+                        return Err(BackupError::Refused(
+                            "the cluster has bodies in a bucket, and no store could pin them"
+                                .into(),
+                        ));
+                    }
+                    Ok(shards) => return Ok((cuts.taken_ms, shards)),
+                    Err(error) => {
+                        (lost, attempts) = (lost + 1, 0);
+                        error
+                    }
+                },
+                Err(error) => error,
+            };
+            attempts += 1;
+            if !is_temporary(&error) || lost >= CUTS || attempts >= ATTEMPTS {
+                return Err(error);
             }
+            (self.tell)(Told::Line(&format!("{error}; retrying with new snapshots")));
+            sleep(PAUSE * attempts.min(5)).await;
+            nodes.survey().await?;
         }
     }
 
-    async fn cut_once(&self) -> Result<(Vec<Cut>, u64), Status> {
-        let name = ClusterId::random().map_err(|error| Status::internal(error.to_string()))?;
-        let mut node = client(&self.channels, self.endpoint)?;
-        let hold = HoldRequest {
-            cut: name.to_string(),
-        };
-        let held = node.hold(asked(hold)).await;
-        let cuts = match held {
-            Ok(_) => self.open_all().await,
-            Err(status) => Err(status),
-        };
-        let taken_ms = now_ms();
-        // Also after a failure, so that nothing is held for longer than it must be.
-        let end = EndHoldRequest {
-            cut: name.to_string(),
-        };
-        let ended = node.end_hold(asked(end)).await;
-        let cuts = cuts?;
-        ended?;
-        Ok((cuts, taken_ms))
+    /// Copies the bodies, and cuts the shards. Also returns whether the packs are pinned.
+    #[postino_boxed::boxed]
+    async fn cut(&mut self, nodes: &mut Nodes) -> Result<(Cuts, bool), BackupError> {
+        let began = Instant::now();
+        let mut bodies_after = self.copy_bodies(nodes).await?;
+        if began.elapsed() >= CATCH_UP {
+            bodies_after = self.copy_bodies(nodes).await?;
+        }
+        let is_open = self.pin(nodes, Moment::BeforeCut).await?;
+        let cuts = cut::take(nodes, &bodies_after).await;
+        let cuts = cuts.map_err(BackupError::node("the shards could not be snapshotted"))?;
+        let is_closed = self.pin(nodes, Moment::AfterCut).await?;
+        (self.tell)(Told::Line(&format!(
+            "{} shards are snapshotted",
+            cuts.shards.len()
+        )));
+        Ok((cuts, is_open && is_closed))
     }
 
-    /// The control group first: an account that it says is there is then there on its shard, since no
-    /// account goes during the hold.
-    async fn open_all(&self) -> Result<Vec<Cut>, Status> {
-        let mut cuts = vec![self.open(0).await?];
-        // No shards are added during the hold.
-        let shard_count = cuts[0].head.shard_count;
-        let mail = (1..=shard_count).map(|shard| self.open(shard));
-        let mail: Vec<Cut> = stream::iter(mail)
-            .buffered(OPENED_AT_ONCE)
+    async fn pin(&self, nodes: &Nodes, moment: Moment) -> Result<bool, BackupError> {
+        // The pin is shared with a run that has taken over.
+        let destination = Arc::clone(&self.destination);
+        blocking(move || destination.check_owner()).await?;
+        pin(nodes, &self.destination, moment).await
+    }
+
+    async fn open_transfers(&mut self, nodes: &Nodes, count: usize) -> Result<(), BackupError> {
+        let number = |count| u32::try_from(count).unwrap_or(u32::MAX);
+        let open = |shard| Transfer::open(Arc::clone(&self.destination), shard, self.tell).boxed();
+        let opening: Vec<_> = (number(self.transfers.len())..number(count))
+            .map(open)
+            .collect();
+        let opened: Vec<_> = stream::iter(opening)
+            .buffered(at_once(nodes))
             .try_collect()
             .await?;
-        cuts.extend(mail);
-        for cut in &mut cuts {
-            // A node may not know yet that the last added shards are in use.
-            cut.head.shard_count = shard_count;
-        }
-        let of_this = |cut: &Cut| cut.head.cluster_id == self.identity.cluster.to_bytes();
-        match cuts.iter().all(of_this) {
-            true => Ok(cuts),
-            false => Err(Status::aborted("a node belongs to another cluster")),
-        }
+        self.transfers.extend(opened);
+        Ok(())
     }
 
-    /// Opens the cut of a shard, wherever that is led.
-    async fn open(&self, shard: u32) -> Result<Cut, Status> {
-        let deadline = Instant::now() + ANSWER;
-        let mut at = self.endpoint.to_owned();
-        let open = Open {
-            shard,
-            bodies_after: self.earlier.map_or(0, |earlier| earlier.index(shard)),
-        };
-        loop {
-            let opened = timeout(ANSWER, open_at(&self.channels, &at, open)).await;
-            let late = || Status::deadline_exceeded(format!("shard {shard} does not answer"));
-            let status = match opened.unwrap_or_else(|_| Err(late())) {
-                Ok(cut) => return Ok(cut),
-                Err(status) => status,
+    /// Returns, by shard, the log entry up to which the bodies are written.
+    async fn copy_bodies(&mut self, nodes: &mut Nodes) -> Result<Vec<u64>, BackupError> {
+        self.open_transfers(nodes, nodes.shard_count() as usize + 1)
+            .await?;
+        let (tell, count, done) = (self.tell, self.transfers.len(), &AtomicU32::new(0));
+        let mut copies = Vec::new();
+        for (shard, transfer) in self.transfers.iter().enumerate() {
+            let nodes = &*nodes;
+            let copy = async move {
+                let upto = transfer.copy_bodies(nodes, tell).await?;
+                let done = done.fetch_add(1, Ordering::Relaxed) + 1;
+                tell(Told::Line(&format!(
+                    "shard {shard}: has the bodies up to log entry {upto} ({done} of {count})"
+                )));
+                Ok::<_, BackupError>((shard, upto))
             };
-            if Instant::now() >= deadline {
-                return Err(status);
-            }
-            match Fault::of(&status) {
-                Some(Fault {
-                    kind: FaultKind::NotLeader,
-                    leader,
-                    ..
-                }) => {
-                    if leader.is_none() {
-                        sleep(Duration::from_millis(100)).await;
-                    }
-                    at = leader.unwrap_or_else(|| self.endpoint.to_owned());
-                }
-                _ => return Err(status),
-            }
+            copies.push(copy.boxed());
         }
+        let copies = stream::iter(copies).buffer_unordered(at_once(nodes));
+        let mut copied: Vec<_> = copies.try_collect().await?;
+        copied.sort_unstable();
+        // Nodes and leaders may have changed meanwhile.
+        nodes.survey().await?;
+        Ok(copied.into_iter().map(|(_, upto)| upto).collect())
+    }
+
+    /// Reads the cuts. After a failure, the running shards end first, so that every writer is idle.
+    #[postino_boxed::boxed]
+    async fn read_all(
+        &mut self,
+        nodes: &Nodes,
+        shards: Vec<Vec<Cut>>,
+    ) -> Result<Vec<Written>, BackupError> {
+        let count = shards.len();
+        self.open_transfers(nodes, count).await?;
+        let (tell, has_failed, done) = (self.tell, &AtomicBool::new(false), &AtomicU32::new(0));
+        let mut reads = Vec::new();
+        for (shard, (transfer, cuts)) in self.transfers.iter().zip(shards).enumerate() {
+            let read = async move {
+                if has_failed.load(Ordering::Relaxed) {
+                    return (shard, None);
+                }
+                let read = transfer.read(cuts, tell).await;
+                match &read {
+                    Ok(Written { entry, .. }) => {
+                        let done = done.fetch_add(1, Ordering::Relaxed) + 1;
+                        tell(Told::Line(&format!(
+                            "shard {shard}: {} rows, {} bytes ({done} of {count})",
+                            entry.list.rows, entry.written
+                        )));
+                    }
+                    Err(_) => has_failed.store(true, Ordering::Relaxed),
+                }
+                (shard, Some(read))
+            };
+            reads.push(read.boxed());
+        }
+        let mut reads: Vec<_> = stream::iter(reads)
+            .buffer_unordered(at_once(nodes))
+            .collect()
+            .await;
+        reads.sort_by_key(|(shard, _)| *shard);
+        reads.into_iter().filter_map(|(_, read)| read).collect()
     }
 }
 
-async fn open_at(channels: &Channels, endpoint: &str, open: Open) -> Result<Cut, Status> {
-    let (steps, asked) = mpsc::channel(2);
-    let step = ReadStep {
-        step: Some(Step::Open(open)),
-    };
-    let gone = |_| Status::cancelled("no node accepted the request");
-    steps.send(step).await.map_err(gone)?;
-    let mut node = client(channels, endpoint)?;
-    let mut parts = node.read(ReceiverStream::new(asked)).await?.into_inner();
-    match parts.message().await?.and_then(|part| part.part) {
-        Some(Part::Head(head)) if head.shard == open.shard => Ok(Cut {
-            head,
-            steps,
-            parts,
-            _connection: channels.clone(),
-        }),
-        _ => Err(Status::internal("a shard arrived without its header")),
-    }
+/// How many shards are read at once. Each takes about 30 MiB of memory.
+fn at_once(nodes: &Nodes) -> usize {
+    (2 * nodes.endpoints().len()).clamp(8, 32)
 }
 
-impl Cut {
-    /// Reads the shard into its file.
-    async fn write(mut self, directory: &Path, tell: &Tell) -> Result<ShardFile, BackupError> {
-        let (shard, term, index) = (self.head.shard, self.head.term, self.head.index);
-        let bodies_after = self.head.bodies_after;
-        let what = || format!("shard {shard}");
-        let name = ShardFile::name(shard);
-        let mut writer = Writer::create(directory.join(&name))?;
-        writer.write(&ShardPart {
-            part: Some(Part::Head(self.head)),
-        })?;
-        let go = ReadStep {
-            step: Some(Step::Go(Go {})),
-        };
-        // If nobody takes it, the stream says why.
-        let _ = self.steps.send(go).await;
-        let broke_off = || {
-            BackupError::node(what())(Status::aborted(
-                "the transfer was interrupted; repeat the backup",
-            ))
-        };
-        let rows = loop {
-            let part = timeout(SILENCE, self.parts.message()).await;
-            let part = part.map_err(|_| broke_off())?;
-            let part = part.map_err(BackupError::node(what()))?;
-            let part = part.ok_or_else(broke_off)?;
-            // Files are written from here: what waits meanwhile is bounded by the stream.
-            tokio::task::block_in_place(|| writer.write(&part))?;
-            match part.part {
-                Some(Part::Rows(rows)) => tell(Told::Bytes(size(&rows))),
-                Some(Part::End(end)) => break end.rows,
-                Some(Part::Head(_)) | None => return Err(broke_off()),
-            }
-        };
-        // Up to the status behind the last part: a call that is dropped before counts as called off.
-        let _ = timeout(ANSWER, self.parts.message()).await;
-        let written = tokio::task::block_in_place(|| writer.finish())?;
-        Ok(ShardFile {
-            shard,
-            file: name,
-            term,
-            index,
-            rows,
-            bytes: written.bytes,
-            blake3: written.blake3,
-            bodies_after,
-            earlier: Vec::new(),
-        })
-    }
+fn is_temporary(error: &BackupError) -> bool {
+    let lasting = [
+        Code::PermissionDenied,
+        Code::Unauthenticated,
+        Code::InvalidArgument,
+    ];
+    matches!(error, BackupError::Node { status, .. } if !lasting.contains(&status.code()))
 }

@@ -1,75 +1,98 @@
-//! The backup that an incremental one goes on from.
+//! The backup that an incremental one builds on.
 
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
 
-use postino_store_db::identity::Identity;
+use bytes::Bytes;
+use postino_seal::Keyring;
 
 use super::BackupError;
-use super::manifest::{Manifest, ShardFile};
+use super::chunked::Unlocked;
+use super::index::{Chunk, Indexed};
+use super::manifest::{CHUNKED, Manifest};
+use super::storage::Storage;
 
-/// A backup that was taken before, of which the bodies are taken over.
-pub(super) struct Earlier {
-    directory: PathBuf,
-    manifest: Manifest,
+/// An earlier backup whose chunks can be reused. Its methods block.
+#[derive(Clone)]
+pub(super) struct Earlier(pub(super) Arc<Unlocked>);
+
+/// The intact part of one shard of an earlier backup.
+#[derive(Default)]
+pub(super) struct Inheritance {
+    pub(super) chunks: HashMap<Bytes, Chunk>,
+    /// All bodies of the log entries up to `upto`.
+    pub(super) bodies: Vec<Chunk>,
+    pub(super) upto: u64,
+    /// Why a part is left out.
+    pub(super) damage: Option<BackupError>,
 }
 
 impl Earlier {
-    /// Reads what it consists of. Its files are looked at when they are taken over, and read when the
-    /// new backup is verified.
-    pub(super) fn read(directory: &Path) -> Result<Self, BackupError> {
-        Ok(Self {
-            directory: directory.to_owned(),
-            manifest: Manifest::read(directory)?,
+    /// Opens it for a backup of `cluster`. The inner error says why that must be a full one.
+    pub(super) fn open(
+        storage: Storage,
+        cluster: &str,
+        keys: Option<&Keyring>,
+    ) -> Result<Result<Self, String>, BackupError> {
+        let (manifest, location) = (Manifest::read(&storage)?, storage.location());
+        // A log index means nothing in another cluster.
+        if manifest.cluster != cluster {
+            return Err(BackupError::Refused(format!(
+                "{location} is a backup of cluster {}, but this is cluster {cluster}; take a full \
+                 backup",
+                manifest.cluster
+            )));
+        }
+        if manifest.format != CHUNKED {
+            return Ok(Err(format!(
+                "{location} has the older format {}",
+                manifest.format
+            )));
+        }
+        let backup = Unlocked::new(Indexed::read(storage, &manifest)?, keys)?;
+        Ok(match keys.is_some() && !backup.codec.is_sealed() {
+            true => Err(format!("{location} is not encrypted")),
+            false => Ok(Self(Arc::new(backup))),
         })
     }
 
-    /// Whether it is of this cluster: an index of the log says nothing in another.
-    pub(super) fn check(&self, identity: &Identity) -> Result<(), BackupError> {
-        match self.manifest.cluster == identity.cluster.to_string() {
-            true => Ok(()),
-            false => Err(BackupError::Refused(format!(
-                "{} is a backup of cluster {}, but this is cluster {}; take a full backup",
-                self.directory.display(),
-                self.manifest.cluster,
-                identity.cluster
-            ))),
-        }
-    }
-
-    /// The last log entry of a shard that it includes.
-    pub(super) fn index(&self, shard: u32) -> u64 {
-        self.shard(shard).map_or(0, |file| file.index)
-    }
-
-    fn shard(&self, shard: u32) -> Option<&ShardFile> {
-        let mut shards = self.manifest.shards.iter();
-        shards.find(|file| file.shard == shard)
-    }
-
-    /// Takes a shard's files over into another directory. Blocks.
-    pub(super) fn take(&self, shard: u32, directory: &Path) -> Result<Vec<ShardFile>, BackupError> {
-        let files = self.shard(shard).map(ShardFile::with_bodies);
-        let mut files = files.unwrap_or_default();
-        for file in &mut files {
-            let from = file.path(&self.directory);
-            file.file = ShardFile::earlier_name(shard, file.index);
-            let to = file.path(directory);
-            let length = fs::metadata(&from).map_err(BackupError::io(&from))?.len();
-            if length != file.bytes {
-                return Err(BackupError::damaged(&from, "its size differs"));
+    /// The chunks of a shard whose files exist and have the right size.
+    pub(super) fn shard(&self, shard: u32) -> Result<Inheritance, BackupError> {
+        let (backup, mut kept) = (&self.0.backup, Inheritance::default());
+        let Some(entry) = backup.index.shards.get(shard as usize) else {
+            return Ok(kept);
+        };
+        let list = match backup.list(shard) {
+            Err(damage @ BackupError::Damaged { .. }) => {
+                kept.damage = Some(damage);
+                return Ok(kept);
             }
-            link(&from, &to)?;
+            list => list?,
+        };
+        let mut homes: HashMap<&str, HashMap<String, u64>> = HashMap::new();
+        for chunk in list.state.iter().chain(&list.bodies).chain([&entry.list]) {
+            let sizes = match homes.entry(&chunk.home) {
+                Entry::Occupied(sizes) => sizes.into_mut(),
+                Entry::Vacant(sizes) => {
+                    let files = backup.home(chunk).list(&Chunk::directory(shard))?;
+                    sizes.insert(files.into_iter().collect())
+                }
+            };
+            let name = chunk.name(shard);
+            if sizes.get(&name) == Some(&chunk.size) {
+                kept.chunks.insert(chunk.id.clone(), chunk.clone());
+            } else {
+                let what = "it is missing, or its size differs";
+                kept.damage = Some(BackupError::damaged(&backup.home(chunk).path(&name), what));
+            }
         }
-        Ok(files)
+        let is_intact = |chunk: &&Chunk| kept.chunks.contains_key(&chunk.id);
+        kept.bodies = list.bodies.iter().take_while(is_intact).cloned().collect();
+        kept.upto = match kept.bodies.len() == list.bodies.len() {
+            true => entry.index,
+            false => kept.bodies.last().map_or(0, |chunk| chunk.last),
+        };
+        Ok(kept)
     }
-}
-
-/// The same file under another name; a copy of it where there can be none, as on another disk.
-fn link(from: &Path, to: &Path) -> Result<(), BackupError> {
-    if fs::hard_link(from, to).is_ok() {
-        return Ok(());
-    }
-    let copied = fs::copy(from, to).and_then(|_| File::open(to)?.sync_all());
-    copied.map_err(BackupError::io(to))
 }

@@ -1,4 +1,4 @@
-//! The file of a shard: a line that names the format, then parts, each behind its length.
+//! The file of a shard in formats 1 and 2: a line that names the format, then parts, each behind its length.
 //!
 //! | octets | what                                              |
 //! |--------|---------------------------------------------------|
@@ -7,8 +7,7 @@
 //! | …      | `postino.admin.v1.ShardPart`: head, rows …, end   |
 
 use std::fs::File;
-use std::io::{BufReader, BufWriter, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use postino_proto::admin::v1::ShardPart;
@@ -17,72 +16,17 @@ use prost::Message;
 use super::BackupError;
 
 /// What a file starts with.
-const MAGIC: &[u8] = b"postino shard 1\n";
+pub(super) const MAGIC: &[u8] = b"postino shard 1\n";
 
 /// The largest part: far above what a node sends, so that a damaged length takes no memory.
 const LARGEST: usize = 256 << 20;
 
 const BUFFER: usize = 1 << 20;
 
-/// Writes a file.
-pub(super) struct Writer {
-    path: PathBuf,
-    file: BufWriter<File>,
-    hasher: blake3::Hasher,
-    bytes: u64,
-}
-
 /// What a file has become.
 pub(super) struct Written {
     pub(super) bytes: u64,
     pub(super) blake3: String,
-}
-
-impl Writer {
-    /// Starts a file that is not there yet, which nobody else may read: mail and passwords are in it.
-    pub(super) fn create(path: PathBuf) -> Result<Self, BackupError> {
-        let mut options = File::options();
-        options.write(true).create_new(true).mode(0o600);
-        let file = options.open(&path).map_err(BackupError::io(&path))?;
-        let mut writer = Self {
-            path,
-            file: BufWriter::with_capacity(BUFFER, file),
-            hasher: blake3::Hasher::new(),
-            bytes: 0,
-        };
-        writer.put(MAGIC)?;
-        Ok(writer)
-    }
-
-    /// Adds a part.
-    pub(super) fn write(&mut self, part: &ShardPart) -> Result<(), BackupError> {
-        let part = part.encode_to_vec();
-        let length = u32::try_from(part.len()).unwrap_or(u32::MAX);
-        self.put(&length.to_be_bytes())?;
-        self.put(&part)
-    }
-
-    fn put(&mut self, bytes: &[u8]) -> Result<(), BackupError> {
-        self.hasher.update(bytes);
-        self.bytes += bytes.len() as u64;
-        self.file
-            .write_all(bytes)
-            .map_err(BackupError::io(&self.path))
-    }
-
-    /// Ends it; its content is durable when this returns.
-    pub(super) fn finish(self) -> Result<Written, BackupError> {
-        let io = BackupError::io(&self.path);
-        let file = self.file.into_inner();
-        let synced = file
-            .map_err(std::io::IntoInnerError::into_error)
-            .and_then(|file| file.sync_all());
-        synced.map_err(io)?;
-        Ok(Written {
-            bytes: self.bytes,
-            blake3: self.hasher.finalize().to_hex().to_string(),
-        })
-    }
 }
 
 /// Reads a file.

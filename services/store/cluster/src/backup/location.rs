@@ -45,6 +45,16 @@ impl fmt::Display for Location {
 mod tests {
     use super::*;
 
+    /// The command panicked once the backup was taken, and scripts took it for a failure.
+    #[test]
+    fn a_backup_may_lie_where_the_path_is_no_utf8() {
+        use std::os::unix::ffi::OsStrExt as _;
+        let path = Path::new(std::ffi::OsStr::from_bytes(b"/backup/M\xe4rz"));
+        let location = Location::parse(path).unwrap();
+        assert_eq!(location.to_string(), "/backup/M\u{fffd}rz");
+        assert_eq!(location, Location::Directory(path.to_owned()));
+    }
+
     #[test]
     fn a_mistyped_url_is_no_directory() {
         let parse = |text: &str| Location::parse(Path::new(text));

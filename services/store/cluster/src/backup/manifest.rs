@@ -1,21 +1,24 @@
 //! `manifest.json`: what a backup consists of. Written last, so a directory with one is whole.
 
-use std::fs::{self, File};
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::BackupError;
+use super::index::{Index, Indexed};
+use super::storage::Storage;
 
 /// Every shard is one file, with all bodies.
 const WHOLE: u32 = 1;
 /// A shard may be several files: bodies of earlier backups are in theirs.
 const INCREMENTAL: u32 = 2;
 
-const NAME: &str = "manifest.json";
-/// Its name until it is written.
-const DRAFT: &str = "manifest.json.new";
+/// The rows are in chunks, and an index describes the shards. The manifest has no field that older
+/// releases do not know, so that they report the format and not damage.
+pub(super) const CHUNKED: u32 = 3;
+
+pub(super) const NAME: &str = "manifest.json";
 
 /// What a backup consists of.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +34,8 @@ pub struct Manifest {
     pub taken_ms: u64,
     /// Mail shards; the control group comes on top.
     pub shard_count: u32,
-    /// A file per shard, the control group first.
+    /// A file per shard, the control group first. In format 3 it is the shard's list of chunks, with the
+    /// size of all chunks that this backup wrote; one earlier file stands for the reused ones.
     pub shards: Vec<ShardFile>,
 }
 
@@ -76,15 +80,15 @@ struct Sealed {
 }
 
 impl Manifest {
-    pub(super) fn new(cluster: String, taken_ms: u64, shards: Vec<ShardFile>) -> Self {
-        let whole = shards.iter().all(|file| file.earlier.is_empty());
+    /// The manifest of a backup with this index.
+    pub(super) fn of(index: &Index) -> Self {
         Self {
-            format: if whole { WHOLE } else { INCREMENTAL },
+            format: CHUNKED,
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            cluster,
-            taken_ms,
-            shard_count: u32::try_from(shards.len().saturating_sub(1)).unwrap_or(u32::MAX),
-            shards,
+            cluster: index.cluster.clone(),
+            taken_ms: index.taken_ms,
+            shard_count: u32::try_from(index.shards.len().saturating_sub(1)).unwrap_or(u32::MAX),
+            shards: Vec::new(),
         }
     }
 
@@ -100,41 +104,46 @@ impl Manifest {
         earlier.map(|file| file.bytes).sum()
     }
 
-    /// Writes it, all of it or nothing, and makes the directory durable with it.
-    pub(super) fn write(&self, directory: &Path) -> Result<(), BackupError> {
-        let path = directory.join(NAME);
+    /// The content of its file.
+    pub(super) fn to_file(&self) -> Bytes {
         let sealed = Sealed {
             manifest: self.clone(),
             blake3: self.sum(),
         };
         let mut text = serde_json::to_vec_pretty(&sealed).expect("plain values");
         text.push(b'\n');
-        let draft = directory.join(DRAFT);
-        let written = File::create(&draft).and_then(|mut file| {
-            file.write_all(&text)?;
-            file.sync_all()
-        });
-        written.map_err(BackupError::io(&draft))?;
-        // The files of the shards must be there before the manifest is.
-        sync(directory)?;
-        fs::rename(&draft, &path).map_err(BackupError::io(&path))?;
-        sync(directory)
+        text.into()
     }
 
-    /// Reads it, and checks that it says of itself what it is. The files are not looked at.
-    pub(super) fn read(directory: &Path) -> Result<Self, BackupError> {
-        let path = directory.join(NAME);
-        let text = fs::read(&path).map_err(|error| match error.kind() {
-            std::io::ErrorKind::NotFound => BackupError::Refused(format!(
+    /// Reads it, and checks that it says of itself what it is. The files are not looked at. Blocks.
+    pub(super) fn read(storage: &Storage) -> Result<Self, BackupError> {
+        match storage.get(NAME)? {
+            Some(text) => Self::parse(&text, &storage.path(NAME)),
+            None => Err(BackupError::Refused(format!(
                 "{} has no manifest.json: it holds no backup, or one that was not finished",
-                directory.display()
-            )),
-            _ => BackupError::io(&path)(error),
-        })?;
-        let damaged = |what: &dyn std::fmt::Display| BackupError::damaged(&path, what);
-        let sealed: Sealed = serde_json::from_slice(&text).map_err(|error| damaged(&error))?;
+                storage.location()
+            ))),
+        }
+    }
+
+    /// In format 3, reads the index and takes the shards from it. Blocks.
+    pub(super) fn with_index(
+        mut self,
+        storage: &Storage,
+    ) -> Result<(Self, Option<Indexed>), BackupError> {
+        if self.format != CHUNKED {
+            return Ok((self, None));
+        }
+        let indexed = Indexed::read(storage.clone(), &self)?;
+        self.shards = indexed.index.shard_files();
+        Ok((self, Some(indexed)))
+    }
+
+    pub(super) fn parse(text: &[u8], path: &Path) -> Result<Self, BackupError> {
+        let damaged = |what: &dyn std::fmt::Display| BackupError::damaged(path, what);
+        let sealed: Sealed = serde_json::from_slice(text).map_err(|error| damaged(&error))?;
         let manifest = sealed.manifest;
-        if ![WHOLE, INCREMENTAL].contains(&manifest.format) {
+        if ![WHOLE, INCREMENTAL, CHUNKED].contains(&manifest.format) {
             return Err(BackupError::Refused(format!(
                 "{} has format {}, which this version cannot read; it was written by version {}",
                 path.display(),
@@ -146,7 +155,7 @@ impl Manifest {
             return Err(damaged(&"its checksum differs"));
         }
         let shards = manifest.shards.iter().map(|file| file.shard);
-        if !shards.eq(0..=manifest.shard_count) {
+        if manifest.format != CHUNKED && !shards.eq(0..=manifest.shard_count) {
             return Err(damaged(&"a shard is missing"));
         }
         if let Some(file) = manifest.shards.iter().find(|file| !file.has_all_bodies()) {
@@ -163,27 +172,6 @@ impl Manifest {
 }
 
 impl ShardFile {
-    /// The name of a shard's file.
-    pub(super) fn name(shard: u32) -> String {
-        format!("shard-{shard:04}")
-    }
-
-    /// The name of a file of an earlier backup of a shard, in the directory of a later one.
-    pub(super) fn earlier_name(shard: u32, index: u64) -> String {
-        format!("shard-{shard:04}-{index}")
-    }
-
-    /// What the next incremental backup needs of this one: all files with bodies, those of the first
-    /// entries first.
-    pub(super) fn with_bodies(&self) -> Vec<Self> {
-        let own = Self {
-            earlier: Vec::new(),
-            ..self.clone()
-        };
-        let all = self.earlier.iter().cloned().chain([own]);
-        all.filter(|file| file.bodies_after < file.index).collect()
-    }
-
     /// Whether its bodies and those of the earlier files are all, without a gap.
     fn has_all_bodies(&self) -> bool {
         let mut reached = 0;
@@ -201,15 +189,4 @@ impl ShardFile {
     pub(super) fn path(&self, directory: &Path) -> PathBuf {
         directory.join(&self.file)
     }
-}
-
-/// Marks a directory as that of a backup which is being taken; an error if it is one already.
-pub(super) fn begin(directory: &Path) -> std::io::Result<()> {
-    File::create_new(directory.join(DRAFT)).map(drop)
-}
-
-/// Makes the names in a directory durable.
-pub(super) fn sync(directory: &Path) -> Result<(), BackupError> {
-    let synced = File::open(directory).and_then(|directory| directory.sync_all());
-    synced.map_err(BackupError::io(directory))
 }

@@ -1,44 +1,69 @@
 //! Backups: all shards as files, and files as the shards of a new cluster.
 //!
-//! A backup is a directory: a file per shard with all its rows at one log index (`file`), and a
-//! manifest, written last, that says what each file must be (`manifest`). [`create`] cuts the shards
-//! of a running cluster and reads them; how the cuts fit together is in `apply/hold.rs`. [`verify`]
-//! reads everything back, and looks for each body that a row refers to (`references`). [`restore`]
-//! streams the files to an empty node, which makes them its shards (`renew` says what changes on the
-//! way), becomes the first node of a new cluster, and takes others in as any node does.
+//! A backup is a directory or a prefix in a bucket. Its rows are in immutable chunks that are named by
+//! their content (`index`, `codec`), so a later backup or a resumed run writes only the changed ones.
+//! The manifest is written last. Formats 1 and 2, with one file per shard (`file`, `rows`), are only read.
 //!
-//! Bodies never change, and the log entry that brought one names it for ever. So an incremental backup
-//! leaves out those of entries that an earlier backup of the cluster includes, and has the earlier
-//! files itself, as links where the file system can: each directory stands for itself (`rows`).
+//! | operation | modules |
+//! |---|---|
+//! | [`create_at`] | `create` drives; `nodes`, `cut`, `transfer` and `pins` call the stores; `writer`, `chunks` and `destination` write |
+//! | [`Source`] | `source`, `chunked`; `verify` and `references` check that every body is there |
+//! | [`list`], [`prune()`], [`Series`] | `catalog`, `retention`, `prune`, `series` |
+//! | [`restore()`] | `restore`; `renew` says which rows change |
+//!
+//! How the cuts of the shards fit together is in `apply/hold.rs`.
 //!
 //! The number of shards comes from the backup: queue-ids name the shard of their letter, the
 //! directory that of an account. The number of nodes is free, since shards move between nodes.
 
+mod boundary;
+mod catalog;
+mod chunked;
+mod chunks;
+mod codec;
 mod create;
+mod cut;
+mod destination;
 mod earlier;
 mod error;
 mod file;
+mod index;
 mod location;
 mod manifest;
+mod nodes;
+mod pins;
+mod prune;
 mod reading;
 mod references;
 mod renew;
 mod restore;
+mod retention;
 mod rows;
+mod series;
 mod source;
+mod storage;
+mod summary;
+mod transfer;
 mod verify;
+mod writer;
 
-pub use create::create;
+pub use catalog::{Listed, State, list};
+pub use create::{create, create_at};
 pub use error::BackupError;
 pub use file::Reader;
 pub use location::Location;
 pub use manifest::{Manifest, ShardFile};
+pub use prune::{expired, prune};
 pub(crate) use renew::Renewal;
 pub use restore::restore;
+pub use retention::Retention;
 pub use rows::Page;
+pub use series::Series;
 pub use source::{ShardReader, Source};
+pub use summary::Summary;
 pub use verify::{read_back, verify};
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use postino_client::{Channel, Channels};
@@ -72,6 +97,42 @@ fn size(rows: &SnapshotRows) -> u64 {
     let rows = rows.rows.iter();
     rows.map(|row| row.key.len() as u64 + row.value.len() as u64)
         .sum()
+}
+
+/// Runs work that blocks.
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
+) -> Result<T, BackupError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(BackupError::broken)?
+}
+
+/// Calls `work` with each number below `count`, on several threads, until it fails. Blocks.
+fn in_parallel(
+    count: usize,
+    work: &(dyn Fn(usize) -> Result<(), BackupError> + Sync),
+) -> Result<(), BackupError> {
+    const THREADS: usize = 8;
+    let next = AtomicUsize::new(0);
+    let worker = || {
+        let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        let done = numbers
+            .take_while(|number| *number < count)
+            .try_for_each(work);
+        done.inspect_err(|_| next.store(count, Ordering::Relaxed))
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..THREADS.min(count))
+            .map(|_| scope.spawn(worker))
+            .collect();
+        let mut outcomes = threads.into_iter().map(|thread| thread.join());
+        outcomes.try_for_each(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
+}
+
+/// 32 random hexadecimal digits.
+fn random_id() -> String {
+    format!("{:032x}", u128::from_be_bytes(postino_seal::random()))
 }
 
 /// The backup service of the node at `endpoint`.

@@ -48,6 +48,16 @@ impl References {
         Self::window((0, 0), AT_ONCE)
     }
 
+    /// The first window of the bodies after a log entry.
+    pub(super) fn after(index: u64) -> Self {
+        Self::window((index.saturating_add(1), 0), AT_ONCE)
+    }
+
+    /// The first and the last log entry that the window touches.
+    pub(super) fn entries(&self) -> (u64, u64) {
+        (self.from.0, self.below.map_or(u64::MAX, |below| below.0))
+    }
+
     fn window(from: Place, limit: usize) -> Self {
         Self {
             limit,

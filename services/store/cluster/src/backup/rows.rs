@@ -1,4 +1,4 @@
-//! The rows of a shard: as one file has them, and as the files of an incremental backup have them
+//! The rows of a shard in formats 1 and 2: as one file has them, and as the files of an incremental backup have them
 //! together.
 //!
 //! A file is right only as a whole: what it gave is what was written once it says that there is no
@@ -68,9 +68,7 @@ impl FileRows {
         }
         match self.reader.next()?.and_then(|part| part.part) {
             Some(Part::Rows(rows)) => {
-                let unknown = || format!("it has rows of a family {:?}", rows.family);
-                let family = Family::by_name(&rows.family).filter(|family| is_sent(*family));
-                let family = family.ok_or_else(|| self.reader.damaged(unknown()))?;
+                let family = family_of(&rows).map_err(|what| self.reader.damaged(what))?;
                 for row in &rows.rows {
                     let next = self.order.next(family, &row.key);
                     next.map_err(|what| self.reader.damaged(what))?;
@@ -122,15 +120,21 @@ fn is_head_of(head: &ShardHead, manifest: &Manifest, file: &ShardFile) -> bool {
             .is_ok_and(|id| id.to_string() == manifest.cluster)
 }
 
+/// The family of some rows, if a backup may hold it.
+pub(super) fn family_of(rows: &SnapshotRows) -> Result<Family, String> {
+    let family = Family::by_name(&rows.family).filter(|family| is_sent(*family));
+    family.ok_or_else(|| format!("it has rows of a family {:?}", rows.family))
+}
+
 /// Rows come family by family, in ascending order of keys.
 #[derive(Default)]
-struct Order {
+pub(super) struct Order {
     families: Vec<Family>,
     last: Option<Bytes>,
 }
 
 impl Order {
-    fn next(&mut self, family: Family, key: &Bytes) -> Result<(), String> {
+    pub(super) fn next(&mut self, family: Family, key: &Bytes) -> Result<(), String> {
         if self.families.last() != Some(&family) {
             // Bodies come last, after all that refers to them.
             if self.families.contains(&family) || self.families.contains(&Family::Bodies) {

@@ -1,36 +1,62 @@
 //! Reading a finished backup of any format.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use postino_proto::admin::v1::ShardHead;
 use postino_seal::Keyring;
 use postino_store_db::{BodyId, Family};
 
+use super::chunked::{ChunkRows, Scope, Unlocked};
+use super::index::{Chunk, Indexed};
 use super::manifest::{Manifest, ShardFile};
 use super::references::{self, References};
 use super::rows::{Page, ShardRows};
-use super::{BackupError, Location, Tell};
+use super::storage::Storage;
+use super::verify::{Depth, read_all};
+use super::{BackupError, Location, Summary, Tell, blocking};
 
 /// A finished backup. Clones share it.
 #[derive(Clone)]
 pub struct Source {
-    directory: PathBuf,
+    storage: Storage,
     manifest: Arc<Manifest>,
+    /// `None` in formats 1 and 2.
+    chunked: Option<Arc<Unlocked>>,
 }
 
 impl Source {
     /// Reads the manifest. An encrypted backup needs `keys`.
     #[postino_boxed::boxed]
     pub async fn open(location: &Location, keys: Option<Keyring>) -> Result<Self, BackupError> {
-        let (Location::Directory(directory), _) = (location, keys) else {
-            return Err(BackupError::Refused(format!("{location} is no directory")));
-        };
+        let storage = Storage::open(location)?;
+        blocking(move || Self::read(storage, keys.as_ref())).await
+    }
+
+    /// The same. Blocks.
+    pub(super) fn read(storage: Storage, keys: Option<&Keyring>) -> Result<Self, BackupError> {
+        let (manifest, indexed) = Manifest::read(&storage)?.with_index(&storage)?;
+        let chunked = indexed.map(|backup| Unlocked::new(backup, keys).map(Arc::new));
         Ok(Self {
-            manifest: Arc::new(Manifest::read(directory)?),
-            directory: directory.clone(),
+            storage,
+            manifest: Arc::new(manifest),
+            chunked: chunked.transpose()?,
         })
+    }
+
+    /// Its manifest.
+    pub fn manifest(&self) -> &Manifest {
+        &self.manifest
+    }
+
+    /// Its figures.
+    pub fn summary(&self) -> Summary {
+        let index = self.indexed().map(|backup| &backup.index);
+        Summary::new(self.storage.location(), &self.manifest, index)
+    }
+
+    pub(super) fn indexed(&self) -> Option<&Indexed> {
+        self.chunked.as_ref().map(|source| &source.backup)
     }
 
     /// The number of mail shards. Shard 0 comes on top.
@@ -50,6 +76,10 @@ impl Source {
 
     /// About how many bytes of keys and values a shard has, at most; 0 for an unknown shard.
     pub fn shard_bytes(&self, shard: u32) -> u64 {
+        if let Some(backup) = self.indexed() {
+            let entry = backup.index.shards.get(shard as usize);
+            return entry.map_or(0, |entry| entry.list.bytes);
+        }
         let bytes =
             |file: &ShardFile| file.bytes + file.earlier.iter().map(|file| file.bytes).sum::<u64>();
         self.manifest.shards.get(shard as usize).map_or(0, bytes)
@@ -58,7 +88,8 @@ impl Source {
     /// Reads the whole backup: all checksums, and that every body that a row refers to is there.
     #[postino_boxed::boxed]
     pub async fn verify(&self, tell: &'static Tell) -> Result<(), BackupError> {
-        super::verify(&self.directory, tell).await.map(drop)
+        let source = self.clone();
+        blocking(move || read_all(&source, Depth::All, tell)).await
     }
 
     /// A shard in snapshot order: the state families, then the bodies that a restore needs. Blocks.
@@ -78,14 +109,73 @@ impl Source {
     }
 
     fn reader(&self, shard: u32, select: Select) -> Result<ShardReader, BackupError> {
-        let file = self.manifest.shards.get(shard as usize);
-        let unknown = || BackupError::Refused(format!("the backup has no shard {shard}"));
-        let rows = ShardRows::open(&self.directory, &self.manifest, file.ok_or_else(unknown)?)?;
+        let rows = match &select {
+            Select::All(_) => self.rows(shard, Scope::All),
+            Select::State => self.rows(shard, Scope::State),
+            Select::Bodies(ids) => {
+                let has_one = |chunk: &Chunk| {
+                    let next = ids.range(BodyId::new(chunk.first, 0)..).next();
+                    next.is_some_and(|id| id.index <= chunk.last)
+                };
+                self.rows(shard, Scope::Bodies(&has_one))
+            }
+        };
         Ok(ShardReader {
             source: self.clone(),
-            rows,
+            rows: rows?,
             select,
         })
+    }
+
+    /// The rows as they are stored. Formats 1 and 2 give all, whatever the scope is.
+    pub(super) fn rows(&self, shard: u32, scope: Scope<'_>) -> Result<Rows, BackupError> {
+        let Some(file) = self.manifest.shards.get(shard as usize) else {
+            return Err(BackupError::Refused(format!(
+                "the backup has no shard {shard}"
+            )));
+        };
+        Ok(match (&self.chunked, &self.storage) {
+            (Some(source), _) => Rows::Chunks(Box::new(ChunkRows::open(source, shard, scope)?)),
+            (None, Storage::Directory(path)) => {
+                Rows::Files(Box::new(ShardRows::open(path, &self.manifest, file)?))
+            }
+            (None, bucket) => {
+                return Err(BackupError::Refused(format!(
+                    "{} has format {}, which is read only from a directory; download it first",
+                    bucket.location(),
+                    self.manifest.format
+                )));
+            }
+        })
+    }
+}
+
+/// The stored rows of one shard.
+pub(super) enum Rows {
+    Files(Box<ShardRows>),
+    Chunks(Box<ChunkRows>),
+}
+
+impl Rows {
+    fn head(&self) -> ShardHead {
+        match self {
+            Self::Files(rows) => rows.head(),
+            Self::Chunks(rows) => rows.head(),
+        }
+    }
+
+    pub(super) fn next(&mut self) -> Result<Option<Page>, BackupError> {
+        match self {
+            Self::Files(rows) => rows.next(),
+            Self::Chunks(rows) => rows.next(),
+        }
+    }
+
+    pub(super) fn damaged(&self, what: impl std::fmt::Display) -> BackupError {
+        match self {
+            Self::Files(rows) => rows.damaged(what),
+            Self::Chunks(rows) => rows.damaged(what),
+        }
     }
 }
 
@@ -99,7 +189,7 @@ enum Select {
 /// Rows of one shard. They are known to be intact only when [`Self::next`] has returned `None`.
 pub struct ShardReader {
     source: Source,
-    rows: ShardRows,
+    rows: Rows,
     select: Select,
 }
 

@@ -1,13 +1,16 @@
-//! The formats of a backup's files.
+//! Formats 1 and 2, which earlier releases wrote.
 
-use std::os::unix::fs::PermissionsExt;
+mod chunks;
+mod fixture;
+mod older;
+mod pruning;
 
 use bytes::Bytes;
-use postino_clock::now_ms;
 use postino_proto::admin::v1::shard_part::Part;
 use postino_proto::admin::v1::{ShardHead, ShardPart};
 
-use super::file::{Reader, Writer};
+use super::file::Reader;
+use super::storage::Storage;
 use super::{Manifest, ShardFile};
 
 #[test]
@@ -39,33 +42,30 @@ fn files_are_golden() {
             digest: Bytes::from_static(b"d"),
         })),
     };
-    let mut writer = Writer::create(path.clone()).unwrap();
-    for part in [&head, &rows, &end] {
-        writer.write(part).unwrap();
-    }
-    let written = writer.finish().unwrap();
     let golden = b"postino shard 1\n\
         \0\0\0\x0d\x0a\x0b\x0a\x01c\x10\x02\x18\x01\x20\x04\x28\x05\
         \0\0\0\x11\x12\x0f\x0a\x05spool\x12\x06\x0a\x01k\x12\x01v\
         \0\0\0\x07\x1a\x05\x08\x01\x12\x01d";
-    assert_eq!(std::fs::read(&path).unwrap(), golden);
-    assert_eq!(written.bytes, golden.len() as u64);
-    let permissions = std::fs::metadata(&path).unwrap().permissions();
-    assert_eq!(permissions.mode() & 0o077, 0);
+    assert_eq!(
+        older::file(&[head.clone(), rows.clone(), end.clone()]),
+        golden
+    );
+    std::fs::write(&path, golden).unwrap();
     let mut reader = Reader::open(&path).unwrap();
     for part in [head, rows, end] {
         assert_eq!(reader.next().unwrap(), Some(part));
     }
     assert_eq!(reader.next().unwrap(), None);
-    assert_eq!(reader.read().blake3, written.blake3);
+    assert_eq!(reader.read().blake3, blake3::hash(golden).to_string());
 }
 
 #[test]
 fn the_manifest_is_golden() {
     let directory = tempfile::tempdir().unwrap();
+    let storage = Storage::Directory(directory.path().to_owned());
     let file = |shard| ShardFile {
         shard,
-        file: ShardFile::name(shard),
+        file: format!("shard-{shard:04}"),
         term: 1,
         index: 2,
         rows: 3,
@@ -76,14 +76,14 @@ fn the_manifest_is_golden() {
     };
     let manifest = Manifest {
         version: "1.2.3".into(),
-        ..Manifest::new("c".into(), now_ms(), vec![file(0), file(1)])
+        ..older::manifest("c", 4, vec![file(0), file(1)])
     };
     let golden = Manifest {
         taken_ms: 5,
         ..manifest
     };
-    golden.write(directory.path()).unwrap();
-    assert_eq!(Manifest::read(directory.path()).unwrap(), golden);
+    storage.put("manifest.json", golden.to_file()).unwrap();
+    assert_eq!(Manifest::read(&storage).unwrap(), golden);
     let text = std::fs::read_to_string(directory.path().join("manifest.json")).unwrap();
     let compact: String = text.split_whitespace().collect();
     let expected = "{\"manifest\":{\"format\":1,\"version\":\"1.2.3\",\"cluster\":\"c\",\
@@ -99,7 +99,7 @@ fn the_manifest_is_golden() {
         index: 7,
         bodies_after: 2,
         earlier: vec![ShardFile {
-            file: ShardFile::earlier_name(1, 2),
+            file: "shard-0001-2".into(),
             ..file(1)
         }],
         ..file(1)
@@ -107,10 +107,10 @@ fn the_manifest_is_golden() {
     let golden = Manifest {
         version: "1.2.3".into(),
         taken_ms: 5,
-        ..Manifest::new("c".into(), 5, vec![file(0), later.clone()])
+        ..older::manifest("c", 5, vec![file(0), later.clone()])
     };
-    golden.write(directory.path()).unwrap();
-    assert_eq!(Manifest::read(directory.path()).unwrap(), golden);
+    storage.put("manifest.json", golden.to_file()).unwrap();
+    assert_eq!(Manifest::read(&storage).unwrap(), golden);
     let text = std::fs::read_to_string(directory.path().join("manifest.json")).unwrap();
     let compact: String = text.split_whitespace().collect();
     let expected = "{\"shard\":1,\"file\":\"shard-0001\",\"term\":1,\"index\":7,\"rows\":3,\"bytes\":4,\
@@ -128,9 +128,9 @@ fn the_manifest_is_golden() {
         bodies_after: 3,
         ..later
     };
-    let gap = Manifest::new("c".into(), 5, vec![file(0), gap]);
-    gap.write(directory.path()).unwrap();
-    let refused = Manifest::read(directory.path()).unwrap_err();
+    let gap = older::manifest("c", 5, vec![file(0), gap]);
+    storage.put("manifest.json", gap.to_file()).unwrap();
+    let refused = Manifest::read(&storage).unwrap_err();
     assert!(
         refused.to_string().contains("are inconsistent"),
         "{refused}"

@@ -1,57 +1,81 @@
 //! Reading a backup back: nothing is missing, nothing has changed.
 
 use std::path::Path;
-use std::sync::Arc;
 
-use super::manifest::{Manifest, ShardFile};
+use super::chunked::Scope;
+use super::index::Chunk;
+use super::manifest::Manifest;
 use super::references::References;
-use super::rows::ShardRows;
-use super::{BackupError, Tell, Told, size};
+use super::storage::Storage;
+use super::{BackupError, Source, Tell, Told, blocking, in_parallel, size};
 
-/// Reads the backup in `directory`: the sums and counts of all files, and that every body that a row
-/// refers to is there.
+/// How much of a backup is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Depth {
+    All,
+    /// All but the bodies that earlier backups hold for it.
+    Written,
+}
+
+/// Reads the plain backup in `directory`: the checksums of all files, and that every body that a row
+/// refers to is there. [`Source::verify`] does the same for any backup.
 #[postino_boxed::boxed]
 pub async fn verify(directory: &Path, tell: &'static Tell) -> Result<Manifest, BackupError> {
     let directory = directory.to_owned();
-    let read = tokio::task::spawn_blocking(move || read_back(&directory, tell));
-    read.await.map_err(BackupError::broken)?
+    blocking(move || read_back(&directory, tell)).await
 }
 
 /// The same. Blocks.
 pub fn read_back(directory: &Path, tell: &Tell) -> Result<Manifest, BackupError> {
-    let manifest = Arc::new(Manifest::read(directory)?);
-    tell(Told::Begin(manifest.total().1 + manifest.earlier_bytes()));
-    for file in &manifest.shards {
-        let mut window = References::new();
-        pass(directory, &manifest, file, &mut window, tell)?;
-        while let Some(next) = window.following() {
-            window = next;
-            // Bytes that were counted before.
-            pass(directory, &manifest, file, &mut window, &|_| {})?;
-        }
+    let source = Source::read(Storage::Directory(directory.to_owned()), None)?;
+    read_all(&source, Depth::All, tell)?;
+    Ok(source.manifest().clone())
+}
+
+/// Reads the shards in parallel. Blocks.
+pub(super) fn read_all(source: &Source, depth: Depth, tell: &Tell) -> Result<(), BackupError> {
+    let shards = &source.manifest().shards;
+    let bytes = shards.iter().map(|file| source.shard_bytes(file.shard));
+    tell(Told::Begin(bytes.sum()));
+    in_parallel(shards.len(), &|at| {
+        let file = &shards[at];
+        read_shard(source, file.shard, depth, tell)?;
         tell(Told::Line(&format!(
             "shard {}: {} rows, {} bytes verified",
             file.shard, file.rows, file.bytes
         )));
-    }
-    Ok(Arc::unwrap_or_clone(manifest))
+        Ok(())
+    })
 }
 
-/// Goes through a shard once, and looks at the references of one window.
-fn pass(
-    directory: &Path,
-    manifest: &Arc<Manifest>,
-    file: &ShardFile,
-    window: &mut References,
-    tell: &Tell,
-) -> Result<(), BackupError> {
-    let mut shard = ShardRows::open(directory, manifest, file)?;
-    while let Some(page) = shard.next()? {
-        tell(Told::Bytes(size(&page.rows)));
-        for row in &page.rows.rows {
-            let noted = window.row(page.family, &row.key, &row.value);
-            noted.map_err(|what| shard.damaged(what))?;
+fn read_shard(source: &Source, shard: u32, depth: Depth, tell: &Tell) -> Result<(), BackupError> {
+    let mut after = 0;
+    if let Some(backup) = source.indexed().filter(|_| depth == Depth::Written) {
+        let bodies = backup.list(shard)?.bodies;
+        for chunk in bodies.iter().take_while(|chunk| !backup.holds(chunk)) {
+            tell(Told::Bytes(chunk.bytes));
+            after = chunk.last;
         }
     }
-    window.end().map_err(|what| shard.damaged(what))
+    let (mut next, mut first_pass) = (Some(References::after(after)), tell);
+    while let Some(mut window) = next {
+        let read = |scope: Scope<'_>, window: &mut References, tell: &Tell| {
+            let mut rows = source.rows(shard, scope)?;
+            while let Some(page) = rows.next()? {
+                tell(Told::Bytes(size(&page.rows)));
+                window.page(&page).map_err(|what| rows.damaged(what))?;
+            }
+            Ok::<_, BackupError>(rows)
+        };
+        let mut rows = read(Scope::State, &mut window, first_pass)?;
+        // The older formats have delivered their bodies with the state.
+        if source.indexed().is_some() {
+            let (first, last) = window.entries();
+            let overlaps = |chunk: &Chunk| chunk.last >= first && chunk.first <= last;
+            rows = read(Scope::Bodies(&overlaps), &mut window, tell)?;
+        }
+        window.end().map_err(|what| rows.damaged(what))?;
+        (next, first_pass) = (window.following(), &|_: Told<'_>| {});
+    }
+    Ok(())
 }

@@ -78,6 +78,8 @@ arguments! {
     ReadEventsRequest { after, since_ms };
     HoldRequest { cut };
     CompleteRequest { taken_ms, bytes };
+    // Left out, so that all calls of a backup share one record.
+    ReadBodiesRequest {} secret { shard, after, seals };
     NewPassword { address, revoke_app_passwords } secret { password };
     // The action is the method's name.
     ChangeQueueRequest { queue_ids, sender, domain, bounce } secret { action, after };

@@ -1,0 +1,181 @@
+//! The subcommands of `postino backup`.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+use jiff::Timestamp;
+use postino_config::Duration;
+use postino_store::backup::{self, Location, Retention, Series, Source};
+
+use super::{BackupAction, KeyArgs, PROGRESS, TELL, report};
+use crate::AdminError;
+use crate::target::Target;
+
+/// The subcommands of `postino backup`.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+pub enum BackupCommand {
+    /// Take a backup of a running cluster, or resume an interrupted one.
+    Create(CreateArgs),
+    /// Check that a backup is complete and unmodified. Needs no running system.
+    #[non_exhaustive]
+    Verify {
+        /// The backup: a directory or s3://BUCKET/PREFIX.
+        backup: PathBuf,
+        /// The keys of an encrypted backup.
+        #[command(flatten)]
+        keys: KeyArgs,
+    },
+    /// List the backups below a directory or prefix. Needs no running system and no key.
+    #[non_exhaustive]
+    List {
+        /// A directory or s3://BUCKET/PREFIX.
+        root: PathBuf,
+    },
+    /// Delete old backups. The newest complete one always stays.
+    #[non_exhaustive]
+    Prune {
+        /// A directory or s3://BUCKET/PREFIX.
+        root: PathBuf,
+        /// The retention rule.
+        #[command(flatten)]
+        keep: KeepArgs,
+        /// Only show what would be deleted.
+        #[arg(long)]
+        dry_run: bool,
+    },
+}
+
+/// The arguments of `postino backup create`.
+#[derive(Debug, Default, Args)]
+pub struct CreateArgs {
+    /// A directory or s3://BUCKET/PREFIX. It must be empty, missing, or hold an unfinished backup.
+    /// With --series, the backups are created below it.
+    destination: PathBuf,
+    /// An earlier backup of the same cluster. Only what has changed since is written.
+    #[arg(long, value_name = "EARLIER", conflicts_with = "series")]
+    incremental: Option<PathBuf>,
+    /// Take the next backup of a series, named by its UTC time. Verify it, then prune if a rule is given.
+    #[arg(long)]
+    series: bool,
+    /// With --series: every Nth backup is a full one; 0: only the first [default: 7].
+    #[arg(long, value_name = "N")]
+    full_every: Option<u32>,
+    #[command(flatten)]
+    keep: KeepArgs,
+    #[command(flatten)]
+    keys: KeyArgs,
+}
+
+/// A retention rule. A backup stays if either flag keeps it.
+#[derive(Debug, Default, Args)]
+pub struct KeepArgs {
+    /// Keep the newest N complete backups.
+    #[arg(long, value_name = "N")]
+    keep: Option<u32>,
+    /// Keep the backups that are at most this old, such as 30d.
+    #[arg(long, value_name = "DURATION")]
+    keep_for: Option<Duration>,
+}
+
+impl KeepArgs {
+    fn rule(&self) -> Retention {
+        Retention::new(self.keep, self.keep_for.map(Duration::get))
+    }
+}
+
+impl From<BackupAction> for BackupCommand {
+    fn from(action: BackupAction) -> Self {
+        match action {
+            BackupAction::Create {
+                directory,
+                incremental,
+            } => Self::Create(CreateArgs {
+                destination: directory,
+                incremental,
+                ..CreateArgs::default()
+            }),
+            BackupAction::Verify { directory } => Self::Verify {
+                backup: directory,
+                keys: KeyArgs::default(),
+            },
+        }
+    }
+}
+
+impl BackupCommand {
+    /// Runs the command.
+    #[postino_boxed::boxed]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        let done = match self {
+            Self::Create(arguments) => create(arguments, &target).await,
+            Self::Verify { backup, keys } => verify(&backup, &keys, &target).await,
+            Self::List { root } => list(&root, &target).await,
+            Self::Prune {
+                root,
+                keep,
+                dry_run: true,
+            } => preview(&root, keep.rule(), &target).await,
+            Self::Prune { root, keep, .. } => prune(&root, keep.rule(), &target).await,
+        };
+        PROGRESS.end();
+        done
+    }
+}
+
+async fn create(arguments: CreateArgs, target: &Target) -> Result<(), AdminError> {
+    let retention = arguments.keep.rule();
+    if !arguments.series && (retention.is_set() || arguments.full_every.is_some()) {
+        let why = "--keep, --keep-for and --full-every need --series";
+        return Err(AdminError::Input(why.to_owned()));
+    }
+    let destination = Location::parse(&arguments.destination)?;
+    let earlier = arguments
+        .incremental
+        .as_deref()
+        .map(Location::parse)
+        .transpose()?;
+    let keys = arguments.keys.keyring()?;
+    let (endpoint, channels) = (target.endpoint()?, target.channels()?);
+    if !arguments.series {
+        let earlier = earlier.as_ref();
+        let backup =
+            backup::create_at(&channels, &endpoint, &destination, earlier, keys, TELL).await?;
+        report::backup(target, "holds a backup", &backup.summary(), None);
+        return Ok(());
+    }
+    let mut series = Series::new(destination);
+    series.full_every = arguments.full_every.unwrap_or(Series::FULL_EVERY);
+    (series.retention, series.keys) = (retention, keys);
+    let name = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
+    let (summary, pruned) = series.next(&channels, &endpoint, &name, TELL).await?;
+    report::backup(target, "holds a verified backup", &summary, Some(&pruned));
+    Ok(())
+}
+
+async fn verify(backup: &Path, keys: &KeyArgs, target: &Target) -> Result<(), AdminError> {
+    let source = Source::open(&Location::parse(backup)?, keys.keyring()?).await?;
+    source.verify(TELL).await?;
+    report::backup(target, "holds a complete backup", &source.summary(), None);
+    Ok(())
+}
+
+async fn list(root: &Path, target: &Target) -> Result<(), AdminError> {
+    report::list(target, &backup::list(&Location::parse(root)?).await?);
+    Ok(())
+}
+
+async fn preview(root: &Path, rule: Retention, target: &Target) -> Result<(), AdminError> {
+    let expired = backup::expired(&Location::parse(root)?, rule).await?;
+    report::pruned(target, &expired, report::Prune::DryRun);
+    Ok(())
+}
+
+async fn prune(root: &Path, rule: Retention, target: &Target) -> Result<(), AdminError> {
+    let root = Location::parse(root)?;
+    // A cluster is needed only to release pins, and `prune` fails if one stays.
+    let endpoints: Vec<String> = target.endpoint().into_iter().collect();
+    let pruned = backup::prune(&target.channels()?, &endpoints, &root, rule, TELL).await?;
+    report::pruned(target, &pruned, report::Prune::Done);
+    Ok(())
+}

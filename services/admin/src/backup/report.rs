@@ -1,0 +1,103 @@
+//! The output of `postino backup`.
+
+use postino_store::backup::{Listed, Summary};
+use serde_json::{Value, json};
+
+use super::PROGRESS;
+use crate::output;
+use crate::target::Target;
+
+/// Whether a prune has deleted anything.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Prune {
+    Done,
+    DryRun,
+}
+
+/// Prints a finished backup and, for a series, the backups that were pruned.
+pub(super) fn backup(target: &Target, what: &str, summary: &Summary, pruned: Option<&[String]>) {
+    PROGRESS.end();
+    let mut sentence = format!(
+        "{} {what} of cluster {}: {} mail shards, {} rows, {} bytes",
+        summary.location, summary.cluster, summary.shard_count, summary.rows, summary.bytes
+    );
+    if summary.earlier_bytes > 0 {
+        sentence += &format!(", and {} bytes of earlier backups", summary.earlier_bytes);
+    }
+    if summary.bucket_bytes > 0 {
+        sentence += &format!(
+            "; it needs {} bytes in the cluster's bucket",
+            summary.bucket_bytes
+        );
+    }
+    if summary.is_encrypted {
+        sentence += "; it is encrypted";
+    }
+    let mut result = figures(summary);
+    if let Some(pruned) = pruned {
+        result["pruned"] = json!(pruned);
+    }
+    output::done(target.json, &sentence, &result);
+}
+
+fn figures(summary: &Summary) -> Value {
+    json!({
+        // As text: a path need not be UTF-8.
+        "directory": summary.location.to_string(),
+        "id": summary.id,
+        "format": summary.format,
+        "cluster": summary.cluster,
+        "taken_ms": summary.taken_ms,
+        "mail_shards": summary.shard_count,
+        "encrypted": summary.is_encrypted,
+        "incremental": summary.is_incremental,
+        "rows": summary.rows,
+        "bytes": summary.bytes,
+        "earlier_bytes": summary.earlier_bytes,
+        "bucket_bytes": summary.bucket_bytes,
+    })
+}
+
+pub(super) fn list(target: &Target, backups: &[Listed]) {
+    PROGRESS.end();
+    let row = |backup: &Listed| {
+        let mut row = backup.summary.as_ref().map_or_else(|| json!({}), figures);
+        row["name"] = json!(backup.name);
+        row["state"] = json!(backup.state);
+        row["id"] = json!(backup.id);
+        row["time"] = json!(output::time(backup.time_ms));
+        row["problem"] = json!(backup.problem);
+        row
+    };
+    let columns = [
+        "name",
+        "state",
+        "time",
+        "incremental",
+        "encrypted",
+        "bytes",
+        "bucket_bytes",
+        "id",
+    ];
+    output::rows(
+        target.json,
+        &columns,
+        &backups.iter().map(row).collect::<Vec<_>>(),
+    );
+    let problems: Vec<String> = backups.iter().filter_map(|it| it.problem.clone()).collect();
+    output::warnings(&problems);
+}
+
+pub(super) fn pruned(target: &Target, names: &[String], prune: Prune) {
+    PROGRESS.end();
+    let verb = match prune {
+        Prune::Done => "deleted",
+        Prune::DryRun => "would delete",
+    };
+    let sentence = match names.is_empty() {
+        true => "no backup has expired".to_owned(),
+        false => format!("{verb} {}", output::harmless(&names.join(", "))),
+    };
+    let result = json!({ "pruned": names, "dry_run": prune == Prune::DryRun });
+    output::done(target.json, &sentence, &result);
+}

@@ -1,0 +1,185 @@
+//! Writing the chunks of one shard, each only if no earlier run or backup has it. Everything here blocks.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use postino_proto::raft::v1::SnapshotRows;
+use prost::Message;
+
+use super::codec::Codec;
+use super::destination::{Destination, PROGRESS};
+use super::earlier::Inheritance;
+use super::index::{Chunk, ChunkList, ShardEntry, parse};
+use super::{BackupError, size};
+
+/// The bodies that are written: the content of a shard's file in [`PROGRESS`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Progress {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) bodies: Vec<Chunk>,
+    /// They cover the log entries up to this one.
+    #[prost(uint64, tag = "2")]
+    pub(super) upto: u64,
+}
+
+pub(super) struct Chunks {
+    destination: Arc<Destination>,
+    shard: u32,
+    /// The destination's own files, with their sizes.
+    present: HashMap<String, u64>,
+    inherited: HashMap<Bytes, Chunk>,
+}
+
+impl Chunks {
+    /// Also returns the bodies that need not be read, and the damage in the earlier backup.
+    pub(super) fn open(
+        destination: Arc<Destination>,
+        shard: u32,
+    ) -> Result<(Self, Progress, Option<BackupError>), BackupError> {
+        let inheritance = match &destination.earlier {
+            Some(earlier) => earlier.shard(shard)?,
+            None => Inheritance::default(),
+        };
+        let present = destination.storage.list(&Chunk::directory(shard))?;
+        let mut chunks = Self {
+            destination,
+            shard,
+            present: present.into_iter().collect(),
+            inherited: inheritance.chunks,
+        };
+        let progress = match chunks
+            .saved()?
+            .filter(|saved| saved.upto >= inheritance.upto)
+        {
+            Some(saved) => saved,
+            None => {
+                let adopted = inheritance
+                    .bodies
+                    .into_iter()
+                    .map(|chunk| chunks.adopt(chunk));
+                Progress {
+                    bodies: adopted.collect::<Result<_, _>>()?,
+                    upto: inheritance.upto,
+                }
+            }
+        };
+        Ok((chunks, progress, inheritance.damage))
+    }
+
+    fn progress_name(&self) -> String {
+        format!("{PROGRESS}/{:04}", self.shard)
+    }
+
+    /// The progress of an earlier run, unless it is damaged or names a lost file.
+    fn saved(&self) -> Result<Option<Progress>, BackupError> {
+        let Destination {
+            storage,
+            codec,
+            home,
+            ..
+        } = &*self.destination;
+        let name = self.progress_name();
+        let decode = |file: Bytes| codec.decode(&file, name.as_bytes()).and_then(parse).ok();
+        let is_there = |chunk: &Chunk| {
+            chunk.home != *home || self.present.get(&chunk.name(self.shard)) == Some(&chunk.size)
+        };
+        let saved: Option<Progress> = storage.get(&name)?.and_then(decode);
+        Ok(saved.filter(|saved| saved.bodies.iter().all(is_there)))
+    }
+
+    pub(super) fn save(&self, progress: &Progress) -> Result<(), BackupError> {
+        let Destination { storage, codec, .. } = &*self.destination;
+        let name = self.progress_name();
+        storage.put(
+            &name,
+            codec.encode(&progress.encode_to_vec(), name.as_bytes()),
+        )
+    }
+
+    /// Makes a chunk of the earlier backup one of this backup.
+    fn adopt(&mut self, mut chunk: Chunk) -> Result<Chunk, BackupError> {
+        let Destination {
+            storage,
+            earlier,
+            lender,
+            home,
+            ..
+        } = &*self.destination;
+        let earlier = &earlier.as_ref().expect("the chunk is from it").0.backup;
+        if let Some(lender) = lender {
+            if earlier.holds(&chunk) {
+                chunk.home.clone_from(lender);
+            }
+            return Ok(chunk);
+        }
+        let name = chunk.name(self.shard);
+        if self.present.get(&name) != Some(&chunk.size) {
+            storage.link(&earlier.home(&chunk), &name)?;
+            self.present.insert(name, chunk.size);
+        }
+        chunk.home.clone_from(home);
+        Ok(chunk)
+    }
+
+    pub(super) fn put_rows(&mut self, rows: &SnapshotRows) -> Result<Chunk, BackupError> {
+        let codec = self.destination.codec.clone();
+        Ok(Chunk {
+            rows: rows.rows.len() as u64,
+            bytes: size(rows),
+            ..self.put(&codec, &rows.encode_to_vec())?
+        })
+    }
+
+    fn put(&mut self, codec: &Codec, content: &[u8]) -> Result<Chunk, BackupError> {
+        let id = codec.id(content);
+        if let Some(chunk) = self.inherited.get(&id) {
+            return self.adopt(chunk.clone());
+        }
+        let mut chunk = Chunk {
+            id,
+            home: self.destination.home.clone(),
+            ..Chunk::default()
+        };
+        let name = chunk.name(self.shard);
+        chunk.size = match self.present.get(&name) {
+            Some(size) => *size,
+            None => {
+                let file = codec.encode(content, &chunk.id);
+                let size = file.len() as u64;
+                self.destination.storage.put(&name, file)?;
+                self.present.insert(name, size);
+                size
+            }
+        };
+        Ok(chunk)
+    }
+
+    /// Writes the list, and makes all chunks durable. Returns an entry with the list and the sizes,
+    /// and the files that the list does not name.
+    pub(super) fn finish(
+        &mut self,
+        list: &ChunkList,
+    ) -> Result<(ShardEntry, HashSet<String>), BackupError> {
+        let all = || list.state.iter().chain(&list.bodies);
+        let own = Chunk {
+            rows: all().map(|chunk| chunk.rows).sum(),
+            bytes: all().map(|chunk| chunk.bytes).sum(),
+            ..self.put(&Codec::PLAIN, &list.encode_to_vec())?
+        };
+        self.destination
+            .storage
+            .sync(&Chunk::directory(self.shard))?;
+        let mut entry = ShardEntry::default();
+        let mut garbage: HashSet<String> = self.present.keys().cloned().collect();
+        for chunk in all().chain([&own]) {
+            garbage.remove(&chunk.name(self.shard));
+            match self.inherited.contains_key(&chunk.id) || chunk.home != self.destination.home {
+                true => entry.reused += chunk.size,
+                false => entry.written += chunk.size,
+            }
+        }
+        entry.list = own;
+        Ok((entry, garbage))
+    }
+}

@@ -1,0 +1,54 @@
+//! The pins that keep a backup's packs in the cluster's bucket.
+
+use futures::FutureExt as _;
+use postino_client::Channels;
+use postino_proto::admin::v1::bucket_client::BucketClient;
+use postino_proto::admin::v1::{PinRequest, UnpinRequest};
+use tonic::Status;
+
+use super::destination::Destination;
+use super::nodes::{Nodes, is_unknown_method, on_any};
+use super::{BackupError, asked};
+
+/// When a pin is set.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Moment {
+    BeforeCut,
+    AfterCut,
+}
+
+/// Returns false if no store knows pins.
+pub(super) async fn pin(
+    nodes: &Nodes,
+    destination: &Destination,
+    moment: Moment,
+) -> Result<bool, BackupError> {
+    let call = |channel| {
+        let request = asked(PinRequest {
+            backup: destination.draft.id.clone(),
+            location: destination.storage.location().to_string(),
+            closed: moment == Moment::AfterCut,
+        });
+        async move { BucketClient::new(channel).pin(request).await.map(drop) }.boxed()
+    };
+    match on_any(&nodes.channels, &nodes.endpoints(), &call).await {
+        Ok(()) => Ok(true),
+        Err(status) if is_unknown_method(&status) => Ok(false),
+        Err(status) => Err(BackupError::node(
+            "the bucket's objects could not be pinned",
+        )(status)),
+    }
+}
+
+pub(super) async fn unpin(
+    channels: &Channels,
+    endpoints: &[String],
+    backup: &str,
+) -> Result<(), Status> {
+    let call = |channel| {
+        let backup = backup.to_owned();
+        let request = asked(UnpinRequest { backup });
+        async move { BucketClient::new(channel).unpin(request).await.map(drop) }.boxed()
+    };
+    on_any(channels, endpoints, &call).await
+}

@@ -1,0 +1,235 @@
+//! Deleting backups. A later prune continues after a crash at any step.
+//!
+//! 1. A tombstone is written, and the manifest is deleted.
+//! 2. The root is read again. Files that no remaining backup needs are deleted.
+//! 3. The pin is released.
+//! 4. The tombstone goes with the last file.
+
+use std::collections::HashSet;
+
+use postino_client::Channels;
+use postino_clock::now_ms;
+
+use super::catalog::{self, DAMAGED, DELETED, Listed, OLD_DRAFT, State, Tombstone};
+use super::destination::{DRAFT, PROGRESS};
+use super::index::{CHUNKS, INDEX};
+use super::nodes::is_unknown_method;
+use super::retention::{Locks, Retention};
+use super::storage::{LOCK, PARTIAL, Storage};
+use super::{BackupError, Location, Tell, Told, blocking, in_parallel, manifest, pins};
+
+/// The names of the backups that [`prune`] would delete.
+#[postino_boxed::boxed]
+pub async fn expired(root: &Location, rule: Retention) -> Result<Vec<String>, BackupError> {
+    let root = Storage::open(root)?;
+    let all = blocking(move || select(&root, rule)).await?;
+    Ok(all.into_iter().map(|backup| backup.name).collect())
+}
+
+fn select(root: &Storage, rule: Retention) -> Result<Vec<Listed>, BackupError> {
+    let locks = if root.is_bucket() {
+        Locks::Missing
+    } else {
+        Locks::Available
+    };
+    let all = catalog::survey(root)?;
+    Ok(rule
+        .expired(&all, locks, now_ms())
+        .into_iter()
+        .cloned()
+        .collect())
+}
+
+/// Deletes the backups below `root` that the rule does not keep, and returns their names. Their pins are
+/// released at one of `endpoints`, which may be empty if the cluster has no bodies in a bucket.
+#[postino_boxed::boxed]
+pub async fn prune(
+    channels: &Channels,
+    endpoints: &[String],
+    root: &Location,
+    rule: Retention,
+    tell: &Tell,
+) -> Result<Vec<String>, BackupError> {
+    let root = Storage::open(root)?;
+    let storage = root.clone();
+    let deleted = blocking(move || bury_expired(&storage, rule)).await?;
+    for name in &deleted {
+        tell(Told::Line(&format!("deleting {name}")));
+    }
+    let storage = root.clone();
+    let mut failure = None;
+    for (name, mut tombstone, is_swept) in blocking(move || sweep_all(&storage)).await? {
+        let was_pinned = !tombstone.pin.is_empty();
+        if was_pinned {
+            match pins::unpin(channels, endpoints, &tombstone.pin).await {
+                Err(status) if tombstone.may_hold_packs && !is_unknown_method(&status) => {
+                    let what = format!(
+                        "{name} is deleted, but its pin is not released; repeat the prune with a \
+                         running cluster"
+                    );
+                    failure = Some(BackupError::node(what)(status));
+                    continue;
+                }
+                _ => tombstone = Tombstone::default(),
+            }
+        }
+        let storage = root.child(&name);
+        let close = move || match is_swept {
+            true => storage.delete(DELETED).map(|()| storage.remove_if_empty()),
+            false if was_pinned => write_tombstone(&storage, &tombstone),
+            false => Ok(()),
+        };
+        blocking(close).await?;
+    }
+    failure.map_or(Ok(deleted), Err)
+}
+
+fn write_tombstone(storage: &Storage, tombstone: &Tombstone) -> Result<(), BackupError> {
+    let text = serde_json::to_vec(tombstone).expect("plain values");
+    storage.put(DELETED, text.into())?;
+    storage.sync("")
+}
+
+fn bury_expired(root: &Storage, rule: Retention) -> Result<Vec<String>, BackupError> {
+    let mut deleted = Vec::new();
+    let mut expired = select(root, rule)?;
+    // The unfinished ones first: one that turns out to be running keeps its bases.
+    expired.sort_by_key(|backup| backup.state != State::Unfinished);
+    let mut bases = Vec::new();
+    for backup in expired {
+        let storage = root.child(&backup.name);
+        if bases.contains(&backup.name) {
+            continue;
+        }
+        let lock = backup.draft.as_ref().map(|_| storage.lock()).transpose()?;
+        if let (Some(None), Some(draft)) = (&lock, backup.draft) {
+            bases.extend(draft.bases);
+            continue;
+        }
+        if backup.state == State::Unfinished && storage.get(manifest::NAME)?.is_some() {
+            continue;
+        }
+        let tombstone = Tombstone {
+            pin: backup.id.unwrap_or_default(),
+            may_hold_packs: backup
+                .summary
+                .is_none_or(|summary| summary.bucket_bytes > 0),
+        };
+        if let Err(error) = write_tombstone(&storage, &tombstone) {
+            // A full disk must not prevent the prune that would free it.
+            if !is_disk_full(&error) {
+                return Err(error);
+            }
+            storage.delete(manifest::NAME)?;
+            sweep(&storage, &|_| false)?;
+            write_tombstone(&storage, &tombstone)?;
+        }
+        storage.delete(manifest::NAME)?;
+        storage.sync("")?;
+        deleted.push(backup.name);
+    }
+    Ok(deleted)
+}
+
+fn is_disk_full(error: &BackupError) -> bool {
+    use std::io::ErrorKind::{QuotaExceeded, StorageFull};
+    matches!(error, BackupError::Io { source, .. } if matches!(source.kind(), StorageFull | QuotaExceeded))
+}
+
+/// Deletes the files of all deleted backups. Returns each of these, and whether only its tombstone is left.
+fn sweep_all(root: &Storage) -> Result<Vec<(String, Tombstone, bool)>, BackupError> {
+    let all = catalog::survey(root)?;
+    let deleted = all.iter().filter(|backup| backup.state == State::Deleted);
+    let deleted: HashSet<&str> = deleted.map(|backup| backup.name.as_str()).collect();
+    if deleted.is_empty() {
+        return Ok(Vec::new());
+    }
+    let needed = needed(root, &all, &deleted)?;
+    let mut swept = Vec::new();
+    for backup in &all {
+        let (name, Some(tombstone)) = (&backup.name, &backup.tombstone) else {
+            continue;
+        };
+        let is_needed = |file: &str| match &needed {
+            Some(needed) => needed.contains(&format!("{name}/{file}")),
+            None => file.starts_with(CHUNKS),
+        };
+        swept.push((
+            name.clone(),
+            tombstone.clone(),
+            sweep(&root.child(name), &is_needed)?,
+        ));
+    }
+    Ok(swept)
+}
+
+/// The chunks in deleted backups that the others need, relative to the root. `None` while that is not
+/// known, because an unfinished backup builds on a deleted one.
+fn needed(
+    root: &Storage,
+    all: &[Listed],
+    deleted: &HashSet<&str>,
+) -> Result<Option<HashSet<String>>, BackupError> {
+    let (mut needed, mut lists) = (HashSet::new(), HashSet::new());
+    for backup in all {
+        let mut bases = backup.draft.iter().flat_map(|draft| &draft.bases);
+        if bases.any(|base| deleted.contains(base.as_str())) {
+            return Ok(None);
+        }
+        if let Some(problem) = backup.problem.as_ref().filter(|_| root.is_bucket())
+            && !root.child(&backup.name).is_empty_but(&[manifest::NAME])?
+        {
+            return Err(BackupError::Refused(format!(
+                "no objects are deleted while it is unknown which ones {} needs; repair or remove \
+                 it: {problem}",
+                backup.name
+            )));
+        }
+        let Some(indexed) = backup
+            .indexed
+            .as_ref()
+            .filter(|it| !it.index.home.is_empty())
+        else {
+            continue;
+        };
+        for (shard, entry) in (0..).zip(&indexed.index.shards) {
+            // Backups share a list while the shard does not change.
+            let is_new = indexed.holds(&entry.list) || lists.insert((shard, entry.list.id.clone()));
+            let list = match is_new.then(|| indexed.list(shard)).transpose() {
+                Err(BackupError::Damaged { .. }) if backup.state == State::Damaged => None,
+                list => list?,
+            };
+            let chunks = list
+                .iter()
+                .flat_map(|list| list.state.iter().chain(&list.bodies));
+            for chunk in chunks.chain([&entry.list]) {
+                if deleted.contains(chunk.home.as_str()) {
+                    needed.insert(format!("{}/{}", chunk.home, chunk.name(shard)));
+                }
+            }
+        }
+    }
+    Ok(Some(needed))
+}
+
+/// Deletes a backup's files, except its tombstone and those that are needed. Returns whether none is needed.
+fn sweep(storage: &Storage, is_needed: &dyn Fn(&str) -> bool) -> Result<bool, BackupError> {
+    storage.delete(manifest::NAME)?;
+    let files = storage.list("")?.into_iter().map(|(name, _)| name);
+    let files = files.filter(|name| name != DELETED && is_backup_file(name));
+    let (kept, unneeded): (Vec<_>, Vec<_>) = files.partition(|name| is_needed(name));
+    in_parallel(unneeded.len(), &|at| storage.delete(&unneeded[at]))?;
+    Ok(kept.is_empty())
+}
+
+/// Whether a backup of any format writes a file of this name.
+fn is_backup_file(name: &str) -> bool {
+    let name = name.strip_suffix(PARTIAL).unwrap_or(name);
+    let is_numbered = |prefix: &&str| {
+        let is_digit = |it: char| it.is_ascii_hexdigit() || it == '-' || it == '/';
+        name.strip_prefix(*prefix)
+            .is_some_and(|rest| !rest.is_empty() && rest.chars().all(is_digit))
+    };
+    [manifest::NAME, OLD_DRAFT, DRAFT, DELETED, DAMAGED, LOCK].contains(&name)
+        || [CHUNKS, PROGRESS, INDEX, "shard-"].iter().any(is_numbered)
+}

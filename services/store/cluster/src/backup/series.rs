@@ -1,0 +1,139 @@
+//! A series of backups below one root: each run takes the next one, checks it, and prunes.
+
+use bytes::Bytes;
+use postino_client::Channels;
+use postino_seal::Keyring;
+
+use super::catalog::{self, DAMAGED, Listed, State};
+use super::create::{open_earlier, take};
+use super::destination::Plan;
+use super::nodes::Nodes;
+use super::storage::Storage;
+use super::verify::{self, Depth};
+use super::{BackupError, Location, Retention, Summary, Tell, Told, blocking, prune};
+
+/// The settings of a series.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Series {
+    /// The directory or prefix that holds the backups.
+    pub root: Location,
+    /// Every so many backups, one is full; 0: only the first.
+    pub full_every: u32,
+    /// Without a limit, nothing is pruned.
+    pub retention: Retention,
+    /// The master keys of an encrypted series.
+    pub keys: Option<Keyring>,
+}
+
+impl Series {
+    /// The default of `full_every`.
+    pub const FULL_EVERY: u32 = 7;
+
+    /// A plain series that keeps all its backups.
+    pub fn new(root: Location) -> Self {
+        Self {
+            root,
+            full_every: Self::FULL_EVERY,
+            retention: Retention::default(),
+            keys: None,
+        }
+    }
+
+    /// Resumes the unfinished backup, or takes a new one called `name`. Returns its summary, and the
+    /// names of the backups that were pruned.
+    #[postino_boxed::boxed]
+    pub async fn next(
+        &self,
+        channels: &Channels,
+        endpoint: &str,
+        name: &str,
+        tell: &'static Tell,
+    ) -> Result<(Summary, Vec<String>), BackupError> {
+        let root = Storage::open(&self.root)?;
+        let storage = root.clone();
+        let all = blocking(move || storage.make().and_then(|()| catalog::survey(&storage))).await?;
+        let unfinished = all
+            .iter()
+            .rev()
+            .take_while(|backup| backup.state != State::Complete);
+        let mut unfinished =
+            unfinished.filter_map(|backup| Some((&backup.name, backup.draft.as_ref()?)));
+        let unfinished = unfinished.find(|(_, draft)| draft.is_series);
+        let others = unfinished.map_or(&[][..], |(_, draft)| &draft.endpoints);
+        let mut nodes = Nodes::connect(channels, endpoint, others, self.keys.is_some()).await?;
+        let cluster = nodes.cluster.to_string();
+        let resumed = unfinished
+            .filter(|(_, draft)| draft.codec(&root, &cluster, self.keys.as_ref()).is_ok());
+        let (name, base) = match resumed {
+            Some((name, draft)) => (name.clone(), draft.bases.last()),
+            None => (unused(name, &all), self.base(&all)),
+        };
+        let mut plan = Plan {
+            storage: root.child(&name),
+            earlier: None,
+            keys: self.keys.clone(),
+            is_series: true,
+        };
+        if let Some(base) = base {
+            match open_earlier(root.child(base), &nodes, &plan, tell).await {
+                Ok(earlier) => plan.earlier = earlier,
+                Err(error @ BackupError::Io { .. }) => return Err(error),
+                Err(error) => tell(Told::Line(&format!("{base} cannot be the base: {error}"))),
+            }
+        }
+        let backup = take(&mut nodes, plan, tell).await?;
+        let (checked, storage) = (backup.clone(), root.child(&name));
+        blocking(move || {
+            // A bucket checks its own disks, and charges for reads.
+            let depth = if storage.is_bucket() {
+                Depth::Written
+            } else {
+                Depth::All
+            };
+            let checked = verify::read_all(&checked, depth, tell);
+            if let Err(damage @ BackupError::Damaged { .. }) = &checked {
+                storage.put(DAMAGED, Bytes::from(format!("{damage}\n")))?;
+                tell(Told::Line(
+                    "the next backup of the series will be a full one",
+                ));
+            }
+            checked
+        })
+        .await?;
+        let pruned = match self.retention.is_set() {
+            true => {
+                prune(
+                    channels,
+                    &nodes.endpoints(),
+                    &self.root,
+                    self.retention,
+                    tell,
+                )
+                .await?
+            }
+            false => Vec::new(),
+        };
+        Ok((backup.summary(), pruned))
+    }
+
+    /// The newest backup, unless it is damaged or a full one is due.
+    fn base<'a>(&self, all: &'a [Listed]) -> Option<&'a String> {
+        let newest = all.iter().rfind(|backup| backup.summary.is_some())?;
+        let increments = newest.indexed.as_ref().map_or(0, |it| it.index.increments);
+        let is_due = self.full_every > 0 && increments >= self.full_every - 1;
+        (newest.state == State::Complete && !is_due).then_some(&newest.name)
+    }
+}
+
+/// `name`, with a number if a backup has it already.
+fn unused(name: &str, all: &[Listed]) -> String {
+    let mut unused = name.to_owned();
+    for number in 2.. {
+        if all.iter().all(|backup| backup.name != unused) {
+            break;
+        }
+        unused = format!("{name}.{number}");
+    }
+    unused
+}

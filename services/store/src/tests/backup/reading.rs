@@ -1,0 +1,165 @@
+//! What a store serves to backups: lifetimes, packs, and stores of the last release.
+
+use postino_proto::store::v1::commit_pack_command::{Body, body};
+use postino_store_db::BodyId;
+use postino_store_state::model::{email, packs};
+use tonic::codegen::http;
+
+use super::*;
+
+fn pins(node: &Node) -> Vec<PackPin> {
+    let (view, space) = node.db().view(ShardId::new(1)).unwrap();
+    packs::pins(&view, space).unwrap()
+}
+
+/// Moves the only body of shard 1 to a pack of 77 bytes.
+async fn pack(node: &Node) {
+    let pack = Some(Pack {
+        size: 77,
+        ..Pack::default()
+    });
+    let begin = Kind::BeginPack(BeginPackCommand { pack });
+    let end = tokio::time::Instant::now() + DEADLINE;
+    while let Err(status) = node.command(1, begin.clone(), b"").await {
+        assert!(tokio::time::Instant::now() < end, "{status}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    let rows = node.rows(1);
+    let key = |name: &str| {
+        rows.keys()
+            .find(|(family, _)| *family == name)
+            .unwrap()
+            .1
+            .clone()
+    };
+    let (id, email) = (BodyId::of_key(&key("bodies")).unwrap(), key("email"));
+    assert_eq!(email[0], email::EMAIL);
+    let place = PackedBody {
+        size: 77,
+        length: 5,
+        ..PackedBody::default()
+    };
+    let body = Body {
+        index: id.index,
+        number: id.number,
+        place: Some(place),
+        source: Some(body::Source::Email(u64::from_be_bytes(
+            email[1..].try_into().unwrap(),
+        ))),
+    };
+    let commit = CommitPackCommand {
+        pack: 1,
+        bodies: vec![body],
+        close: true,
+    };
+    node.done(1, Kind::CommitPack(commit), b"").await;
+    assert!(bodies(node).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_pins_its_packs_until_it_is_pruned() {
+    let node = Node::leading(10_000).await;
+    node.fill().await;
+    let (root, channels) = (tempfile::tempdir().unwrap(), channels());
+    let mut series = Series::new(Location::Directory(root.path().to_owned()));
+    series.retention = Retention::new(Some(1), None);
+    let next = async || {
+        series
+            .next(&channels, &node.endpoint, "b", QUIET)
+            .await
+            .unwrap()
+    };
+    assert_eq!(next().await.0.bucket_bytes, 0);
+
+    pack(&node).await;
+    for _ in 0..2 {
+        let (summary, pruned) = next().await;
+        assert_eq!((summary.bucket_bytes, pruned.len()), (77, 1));
+        let pins = pins(&node);
+        assert!(pins.len() == 1 && pins[0].upto > 0, "{pins:?}");
+        assert_eq!(Some(&pins[0].backup), summary.id.as_ref());
+        // An earlier chunk still has the body, but a restore must not get it.
+        let source = Source::open(&summary.location, None).await.unwrap();
+        let mut shard = source.shard(1).unwrap();
+        while let Some(page) = shard.next().unwrap() {
+            assert_ne!(page.family, Family::Bodies);
+        }
+    }
+
+    let open = Step::Open(Open {
+        shard: 1,
+        bodies_after: 0,
+    });
+    let steps = tokio_stream::iter([ReadStep { step: Some(open) }]);
+    let refused = Asked::at(&node).await.0.read(steps).await.unwrap_err();
+    assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_without_the_new_services_is_backed_up() {
+    let node = Node::leading(10_000).await;
+    node.fill().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    let hide =
+        tower::util::MapRequestLayer::new(|mut request: http::Request<tonic::body::Body>| {
+            let is_new = |service| request.uri().path().contains(service);
+            if is_new(".BackupReader/") || is_new(".Bucket/") {
+                *request.uri_mut() = http::Uri::from_static("/unknown/Method");
+            }
+            request
+        });
+    let routes = node.store.routes(&AuthConfig::default(), 16 << 20);
+    let server = Server::builder().layer(hide).add_routes(routes);
+    tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
+
+    let (root, channels) = (tempfile::tempdir().unwrap(), channels());
+    let series = Series::new(Location::Directory(root.path().to_owned()));
+    series.next(&channels, &endpoint, "a", QUIET).await.unwrap();
+    node.done(1, append("p3.second", 6), b"second").await;
+    let (summary, _) = series.next(&channels, &endpoint, "b", QUIET).await.unwrap();
+    assert!(summary.is_incremental);
+    let new = waiting(10_000).await;
+    let members = [new.endpoint.clone()];
+    restore(&channels, &root.path().join("b"), &members, QUIET)
+        .await
+        .unwrap();
+    new.leads().await;
+    assert_eq!(bodies(&new), ["first", "second"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lifetime_of_a_shard_starts_when_it_is_read() {
+    let backup = BackupConfig {
+        lifetime: Setting::secs(2),
+        ..BackupConfig::default()
+    };
+    let node = waiting_with(backup).await;
+    node.store.cluster().init(0).await.unwrap();
+    node.leads().await;
+    node.fill().await;
+    // More than flow control lets a store send ahead.
+    for number in 0..12 {
+        node.done(
+            1,
+            append(&format!("p{number}.large"), 1 << 20),
+            &vec![number; 1 << 20],
+        )
+        .await;
+    }
+    let mut asked = Asked::at(&node).await;
+    let waits = asked.open(2).await;
+    let mut slow = Asked::at(&node).await.open(1).await;
+    let step = Some(Step::Go(Go {}));
+    slow.steps.send(ReadStep { step }).await.unwrap();
+    let late = loop {
+        // A slow client.
+        tokio::time::sleep(Duration::from_millis(400)).await;
+        match slow.parts.message().await {
+            Ok(part) => assert!(part.is_some(), "the shard was read in time"),
+            Err(status) => break status,
+        }
+    };
+    assert!(late.message().contains("store.backup.lifetime"), "{late}");
+    assert!(!waits.keys(Family::Spool).await.is_empty());
+}
