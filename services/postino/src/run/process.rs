@@ -74,6 +74,11 @@ impl Process {
     pub(crate) async fn prepare(mut config: Config, roles: Vec<Role>) -> Result<Self> {
         let mut telemetry = config.telemetry.clone();
         telemetry.log = postino_store::raft::quiet_log_filter(&telemetry.log);
+        // object_store logs every retry at this level. The store logs an outage once.
+        let is_info = telemetry.log.split(',').any(|it| it.trim() == "info");
+        if is_info && !telemetry.log.contains("object_store") {
+            telemetry.log.push_str(",object_store=warn");
+        }
         let telemetry = postino_telemetry::init(&roles, &telemetry)?;
         descriptors::raise_limit();
         let hostname = config.name()?;
