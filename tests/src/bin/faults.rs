@@ -36,6 +36,9 @@ struct Cli {
     /// Letters a second; left out, 250, or as many as make 200,000 in all if that is less.
     #[arg(long)]
     rate: Option<u32>,
+    /// Move bodies to a bucket that has faults too, and take backups. Needs SeaweedFS.
+    #[arg(long)]
+    bucket: bool,
     /// Keep the history and all logs in this folder, also of a run that holds.
     #[arg(long, value_name = "FOLDER")]
     keep: Option<PathBuf>,
@@ -67,6 +70,7 @@ impl Cli {
             rate: self.rate.unwrap_or_else(|| room::rate(length)).max(1),
             keep: self.keep.clone().unwrap_or_else(keep),
             always: self.keep.is_some(),
+            bucket: self.bucket,
         }
     }
 }
@@ -159,6 +163,20 @@ async fn inside(cli: &Cli, seed: u64, name: &str) -> Result<ExitCode> {
         letters.longest_gap
     );
     print(&report.proof);
+    if let Some(bucket) = &report.bucket {
+        println!(
+            "bucket: {} requests, {} with a fault; {} objects written and {} deleted; {} messages read \
+             and {} expunged; {} backups, {} messages restored from one; empty in the end",
+            bucket.requests.0,
+            bucket.requests.1,
+            bucket.objects.0,
+            bucket.objects.1,
+            bucket.read,
+            bucket.expunged,
+            bucket.backups,
+            bucket.restored
+        );
+    }
     Ok(ExitCode::SUCCESS)
 }
 

@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 use tokio::time::sleep;
 
+use super::bucket::Storage;
 use super::clock::Clocks;
 use super::disk::Disk;
 use super::network::Network;
@@ -35,6 +36,7 @@ const OTHERS: [&str; 4] = ["queue-1", "ingress-1", "access-1", "routing-1"];
 /// The cluster, and what faults are made with. Fields are dropped in this order.
 pub struct Arena {
     pub(super) cluster: Cluster,
+    pub(super) storage: Option<Storage>,
     pub(super) disk: Disk,
     pub(super) proxy: Proxy,
     pub(super) clocks: Clocks,
@@ -58,7 +60,13 @@ impl Arena {
         let find = move |store: usize| admin(&path.join(format!("store-{store}")));
         let proxy = Proxy::start(plan.seed, plan.stores, network.hub_address(), find).await?;
         network.divert()?;
-        let cluster = Cluster::builder()
+        let storage = match plan.bucket {
+            true => Some(Storage::start(network.hub_address()).await?),
+            false => None,
+        };
+        let cluster = storage
+            .iter()
+            .fold(Cluster::builder(), |builder, it| it.configure(builder))
             .stores(plan.stores)
             .directory(directory)
             .hosts(&hosts(plan.stores, &network, &clocks)?)
@@ -82,6 +90,7 @@ impl Arena {
             .await?;
         let arena = Self {
             cluster,
+            storage,
             disk,
             proxy,
             clocks,

@@ -15,9 +15,12 @@
 //! - the flag of each message behaves as one register would, whichever store is asked: it is linearizable
 //!   ([`register`]);
 //! - the replicas of a shard hold the same at the same place of its log, at any time
-//!   ([`crate::replicas`]).
+//!   ([`crate::replicas`]);
+//! - with a [`bucket`], no object that a replica or a backup needs is deleted, and all others are.
 
 pub mod arena;
+pub mod bucket;
+mod churn;
 pub mod clock;
 mod compare;
 pub mod disk;
@@ -86,6 +89,8 @@ pub struct Plan {
     pub keep: PathBuf,
     /// Whether those of a run that did not are kept as well.
     pub always: bool,
+    /// Whether bodies move to a bucket, which has faults too.
+    pub bucket: bool,
 }
 
 /// What came of it.
@@ -109,6 +114,8 @@ pub struct Report {
     pub recovery: Duration,
     /// What the history proves.
     pub proof: Proof,
+    /// What happened to the bucket, if there was one.
+    pub bucket: Option<bucket::Outcome>,
 }
 
 impl Report {
@@ -156,6 +163,9 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     let people = People::of(plan.length);
     people.settle_in(cluster).await?;
     scripts::prepare(cluster).await?;
+    if plan.bucket {
+        churn::Churn::prepare(cluster).await?;
+    }
     let imap = cluster.imap()?;
     let stores = (1..=plan.stores).map(|n| cluster.address(&format!("store-{n}"), "admin"));
     let sessions = Sessions::fill(imap, stores.collect::<Result<_>>()?).await?;
@@ -172,8 +182,10 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
 
     let steps = schedule::plan(plan.seed, plan.length, plan.stores, &plan.kinds);
     let suffering = arena.suffer(plan.seed, &steps, stop);
-    let (suffered, moves, replicas, comparisons, ()) = tokio::join!(
+    let storing = async { Some(arena.storage.as_ref()?.work(plan, cluster, stop).await) };
+    let (suffered, stored, moves, replicas, comparisons, ()) = tokio::join!(
         suffering,
+        storing,
         arena.wander(plan.seed, &people, stop),
         arena.roam(plan.seed, stop),
         arena.compare(stop),
@@ -204,6 +216,10 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     history.flags = sessions.registers();
     let (faults, recovery) = checked?;
     let proof = history.check()?;
+    let bucket = match arena.storage.as_ref().zip(stored) {
+        Some((storage, work)) => Some(storage.check(plan, cluster, work?).await?),
+        None => None,
+    };
     arena.said_nothing_bad()?;
     let unused = arena.proxy.unused();
     ensure!(unused.is_empty(), "no store went these ways: {unused:?}");
@@ -217,6 +233,7 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
         letters: letters?,
         recovery,
         proof,
+        bucket,
     };
     report.check(plan.length)?;
     Ok(report)
@@ -288,6 +305,7 @@ mod tests {
                 compared: (1, 1),
                 replicas: None,
             },
+            bucket: None,
         }
     }
 

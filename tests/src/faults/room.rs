@@ -84,6 +84,7 @@ mod tests {
             rate: rate(length),
             keep: "/".into(),
             always: false,
+            bucket: false,
         }
     }
 
