@@ -7,6 +7,7 @@
 #        bench.sh scale [--svg FILE] [SERIES…]         3 to 9 stores, 1 to 4 ingress processes: see bench/scale.py
 #        bench.sh directory [--accounts N]             1,000 accounts beside many: see bench/directory.py
 #        bench.sh encryption [--messages N]            three stores with and without a key: see bench/encryption.py
+#        bench.sh bucket [--messages N]                bodies in object storage: see bench/bucket.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
 #        bench.sh imap [--messages N] [PART…]          IMAP beside Dovecot: see bench/imap.py
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
@@ -23,7 +24,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(mail|cluster|scale|directory|encryption|imap|sieve|web)$ ]]; then
+if [[ ${1:-} =~ ^(mail|cluster|scale|directory|encryption|bucket|imap|sieve|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi
