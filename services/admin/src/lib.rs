@@ -39,6 +39,7 @@ mod queue_control;
 mod queue_survey;
 mod removal;
 pub mod reports;
+pub mod restore;
 pub mod setup;
 pub mod sieve;
 pub mod target;

@@ -13,7 +13,7 @@ use postino_admin::administrator::AdministratorAction;
 use postino_admin::alias::AliasCommand;
 use postino_admin::archive::{ExportArgs, ImportArgs};
 use postino_admin::audit::AuditAction;
-use postino_admin::backup::{BackupCommand, RestoreArgs};
+use postino_admin::backup::BackupCommand;
 use postino_admin::bucket::BucketAction;
 use postino_admin::bucket_verify::ClusterLine;
 use postino_admin::certificates::CertificatesArgs;
@@ -23,6 +23,7 @@ use postino_admin::migrate::MigrateAction;
 use postino_admin::provision::ApplyArgs;
 use postino_admin::queue::QueueAction;
 use postino_admin::reports::ReportsArgs;
+use postino_admin::restore::RestoreCommand;
 use postino_admin::setup::SetupArgs;
 use postino_admin::sieve::SieveAction;
 use postino_admin::target::Target;
@@ -153,9 +154,9 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
-    /// Create a new cluster from a backup, on a store that is in no cluster. Messages for other
-    /// servers are held until "queue release".
-    Restore(RestoreArgs),
+    /// Create a new cluster from a backup, or restore one account into the running cluster. A new
+    /// cluster holds messages for other servers until "queue release".
+    Restore(RestoreCommand),
     /// Show the audit log of admin actions.
     Audit {
         #[command(subcommand)]

@@ -12,7 +12,6 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use postino_admin::archive::ExportArgs;
-use postino_admin::backup::RestoreArgs;
 use postino_admin::trace::TraceArgs;
 use postino_admin::{self as admin, output};
 
@@ -118,15 +117,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             (target.json, admin::migrate::run(action, target).await)
         }
         Command::Backup { action, target } => (target.json, action.run(target).await),
-        Command::Restore(RestoreArgs {
-            directory,
-            nodes,
-            target,
-        }) => {
-            let json = target.json;
-            let restored = admin::backup::restore(&directory, nodes, target).await;
-            (json, restored)
-        }
+        Command::Restore(command) => (command.is_json(), command.run().await),
         Command::Upgrade { action, target } => {
             (target.json, admin::upgrade::run(action, target).await)
         }

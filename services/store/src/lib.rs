@@ -14,6 +14,7 @@ mod admin;
 mod census;
 mod encryption;
 mod exported;
+mod extract;
 mod lead;
 mod metrics;
 mod quota_warning;
@@ -42,6 +43,9 @@ pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.
 pub mod backup {
+    pub use crate::extract::{Content, Contents, SavedAccount, SavedMailbox};
+    pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
+
     pub use postino_store_cluster::backup::{
         BackupError, Listed, Location, Manifest, Page, Retention, Series, ShardFile, ShardReader,
         Source, State, Summary, Tell, Told, create, create_at, expired, list, prune, restore,

@@ -12,6 +12,8 @@ mod large;
 mod mail_path;
 mod moves;
 mod recovery;
+mod restore;
+mod restore_account;
 mod sendmail;
 mod servers;
 mod shards;

@@ -607,6 +607,11 @@ const TABLE: &[Row] = &[
         &[ADMIN],
     ),
     (
+        "postino.admin.v1.Restores",
+        &["Inspect", "Begin", "Load", "Start", "RestoreAccount"],
+        &[ADMIN],
+    ),
+    (
         "postino.admin.v1.Mailboxes",
         &[
             "Lookup",

@@ -89,7 +89,7 @@ async fn has_risen(channels: &Channels, endpoint: &str) -> Result<bool, Status> 
 
 /// Waits until every node leads as many shards as the others, for a while: a cluster serves before
 /// that, but whoever measures it wants to find it settled.
-async fn spread_leads(channels: &Channels, endpoint: &str, nodes: usize) {
+pub(crate) async fn spread_leads(channels: &Channels, endpoint: &str, nodes: usize) {
     settle(Duration::from_millis(200), async || {
         is_even(channels, endpoint, nodes).await
     })

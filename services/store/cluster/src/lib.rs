@@ -141,6 +141,7 @@ struct Inner {
     node: watch::Sender<Option<RaftNode>>,
     /// One change of identity, and one admission, at a time.
     changing: Arc<Mutex<()>>,
+    loads: restore::Loads,
     gate: OnceLock<Gate>,
 }
 
@@ -161,6 +162,7 @@ impl Cluster {
                 count,
                 node: watch::Sender::new(None),
                 changing: Arc::default(),
+                loads: restore::Loads::default(),
                 gate: OnceLock::new(),
             }),
         };

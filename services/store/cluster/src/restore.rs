@@ -1,14 +1,19 @@
 //! Making a cluster that begins with the state of a backup.
 //!
-//! No group runs while its rows come, and nothing but the identity, written last, makes the node
-//! one of a cluster. Until then a row says that a restore is under way; a node that finds it and has
-//! no identity was interrupted, and takes nothing but another restore.
+//! No group runs while the rows come, and only the identity, written last, makes the node a member. A
+//! node that has begun a restore and has no identity accepts nothing but a restore (`progress`).
+//!
+//! `planned` loads only this node's replicas. The rest of this file serves the older `Backup/Restore`,
+//! which puts all shards on one node.
+
+mod planned;
+mod progress;
 
 use std::sync::Arc;
 
 use postino_proto::raft::v1::SnapshotPart;
 use postino_store_db::identity::{ClusterId, Identity, IdentityError};
-use postino_store_db::{Db, DbError, Family, Read};
+use postino_store_db::{Db, DbError};
 use postino_store_raft::{Machine, NodeAddress, Seed, SnapshotError, seed};
 use postino_types::ShardId;
 use tokio::sync::{OwnedMutexGuard, mpsc};
@@ -16,7 +21,8 @@ use tokio::sync::{OwnedMutexGuard, mpsc};
 use super::{Cluster, ClusterError, FIRST_NODE};
 use crate::backup::Renewal;
 
-const UNDER_WAY: &[u8] = b"restoring";
+pub(crate) use planned::Loads;
+pub(crate) use progress::is_under_way;
 
 /// Why a node cannot be restored.
 #[derive(Debug, thiserror::Error)]
@@ -54,11 +60,6 @@ pub struct Restoring {
     identity: Identity,
 }
 
-/// Whether a restore was interrupted on a node that has no identity.
-pub(super) fn is_under_way(db: &Db) -> Result<bool, DbError> {
-    Ok(Read::get(db, Family::Meta, UNDER_WAY)?.is_some())
-}
-
 impl Cluster {
     /// Starts to take a backup in, on a node that belongs to no cluster.
     #[postino_boxed::boxed]
@@ -73,20 +74,28 @@ impl Cluster {
         if let Some(known) = Identity::load(&parts.db, &parts.directory)? {
             return Err(IdentityError::Exists(known.cluster).into());
         }
-        let mut batch = parts.db.batch();
-        batch.put(Family::Meta, UNDER_WAY, b"");
-        parts.db.write(batch)?;
-        parts.db.sync_wal()?;
-        // What an interrupted restore left.
-        parts.db.clear_sorted_files()?;
-        let db = parts.db.clone();
-        let swept = tokio::task::spawn_blocking(move || db.sweep()).await;
-        swept.map_err(|error| RestoreError::Rows(error.to_string()))??;
+        self.loads_end().await;
+        let changing = Arc::new(changing);
+        let (db, held) = (parts.db.clone(), Arc::clone(&changing));
+        let begun = tokio::task::spawn_blocking(move || {
+            let _held = held;
+            progress::begin(&db)
+        });
+        let begun = begun.await;
+        begun.map_err(|error| RestoreError::Rows(error.to_string()))??;
         Ok(Restoring {
             cluster: self.clone(),
-            changing: Arc::new(changing),
+            changing,
             identity,
         })
+    }
+
+    /// Stores the identity of a node whose shards are loaded, and starts it. The caller holds `changing`.
+    async fn become_restored(&self, identity: Identity) -> Result<(), ClusterError> {
+        let parts = &self.inner.parts;
+        identity.store(&parts.db, &parts.directory)?;
+        progress::end(&parts.db).map_err(IdentityError::from)?;
+        self.start(identity).await
     }
 }
 
@@ -128,12 +137,7 @@ impl Restoring {
     }
 
     async fn found(self) -> Result<Identity, RestoreError> {
-        let parts = &self.cluster.inner.parts;
-        self.identity.store(&parts.db, &parts.directory)?;
-        let mut batch = parts.db.batch();
-        batch.delete(Family::Meta, UNDER_WAY);
-        parts.db.write(batch)?;
-        self.cluster.start(self.identity).await?;
+        self.cluster.become_restored(self.identity).await?;
         Ok(self.identity)
     }
 }

@@ -32,9 +32,14 @@ pub fn others(nodes: &[String], own: &str) -> Vec<String> {
     all.filter(|node| node != own).collect()
 }
 
-/// Asks other nodes to take in the one at `endpoint`, until it belongs to a cluster.
+/// Asks other nodes to take in the one at `endpoint`, until it belongs to a cluster. A node that a restore
+/// has loaded follows the other nodes of that restore instead.
 #[postino_boxed::boxed]
 pub async fn seek(cluster: &Cluster, endpoint: &str, others: &[String]) {
+    tokio::join!(join(cluster, endpoint, others), cluster.follow_restore());
+}
+
+async fn join(cluster: &Cluster, endpoint: &str, others: &[String]) {
     while cluster.node().is_none() && !others.is_empty() {
         // A backup is taken in: that makes a cluster of its own.
         let others = if cluster.is_restoring() { &[] } else { others };

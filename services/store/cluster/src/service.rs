@@ -40,6 +40,11 @@ impl ClusterApi for Cluster {
         if self.node().is_none() && self.is_admitting() {
             return Err(ClusterError::Busy.into());
         }
+        if self.node().is_none()
+            && let Some(obstacle) = self.restore_obstacle()
+        {
+            return Err(obstacle.into());
+        }
         self.describe().await.map(Response::new)
     }
 

@@ -73,7 +73,10 @@ pub use node::RaftNode;
 pub use release::Place;
 pub use rows::body_key;
 pub use settings::RaftSettings;
-pub use snapshot::{Cut, Seed, SnapshotError, Tally, applied_index, cut, hash_row, is_sent, seed};
+pub use snapshot::{
+    Cut, Seed, SnapshotError, Tally, applied_index, cut, hash_row, is_sent, seed, seed_among,
+    unseed,
+};
 pub use status::{GroupStatus, Leadership, MemberProgress};
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ use postino_proto::admin::v1::forwards_server::Forwards;
 use postino_proto::admin::v1::growth_server::Growth;
 use postino_proto::admin::v1::nodes_server::Nodes;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
+use postino_proto::admin::v1::restores_server::Restores;
 use postino_proto::admin::v1::sieve_server::Sieve;
 use postino_proto::admin::v1::tracking_server::Tracking;
 use postino_proto::admin::v1::*;
@@ -78,6 +79,10 @@ impl Audited {
 
     fn nodes(&self) -> &super::NodeAdmin {
         &self.0.nodes
+    }
+
+    fn restores(&self) -> &super::RestoreAdmin {
+        &self.0.restores
     }
 
     fn identity(&self) -> &super::IdentityService {
@@ -397,6 +402,22 @@ audited! {
         polls {}
         others {
             get_status(StatusRequest) -> StatusResponse;
+        }
+    }
+}
+
+audited! {
+    Restores by restores {
+        acts {
+            begin(BeginRestoreRequest) -> BeginRestoreResponse;
+            start(StartRestoredRequest) -> StartRestoredResponse;
+            restore_account(RestoreAccountRequest) -> RestoreAccountResponse;
+        }
+        polls {
+            load(Streaming<LoadStep>) -> LoadResponse;
+        }
+        others {
+            inspect(InspectNodeRequest) -> RestoreTarget;
         }
     }
 }

@@ -17,6 +17,7 @@ mod queue_control;
 mod queue_survey;
 mod removal;
 mod reports;
+mod restores;
 mod service;
 mod suspensions;
 mod trace;
@@ -48,6 +49,7 @@ use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
 use postino_proto::admin::v1::queue_control_server::QueueControlServer;
 use postino_proto::admin::v1::reports_server::ReportsServer;
+use postino_proto::admin::v1::restores_server::RestoresServer;
 use postino_proto::admin::v1::sieve_server::SieveServer;
 use postino_proto::admin::v1::tracking_server::TrackingServer;
 use postino_proto::admin::v1::usage_server::UsageServer;
@@ -78,6 +80,7 @@ use checksums::Comparer;
 use dkim::DkimAdmin;
 use nodes::NodeAdmin;
 use reports::ReportAdmin;
+use restores::RestoreAdmin;
 use service::DirectoryAdmin;
 use tracking::TrackingAdmin;
 
@@ -93,6 +96,7 @@ pub(crate) struct AdminServices {
     packs: Packs,
     reports: ReportAdmin,
     tracking: TrackingAdmin,
+    restores: RestoreAdmin,
     nodes: NodeAdmin,
     backups: Backups,
     identity: IdentityService,
@@ -138,6 +142,10 @@ impl AdminServices {
                 audit: audit.clone(),
                 work: parts.work,
             },
+            restores: RestoreAdmin {
+                config: Arc::clone(&config),
+                cluster: shards.cluster().clone(),
+            },
             dkim: DkimAdmin {
                 shards: shards.clone(),
             },
@@ -180,7 +188,7 @@ impl AdminServices {
         add_routes!(router, audited => AcmeServer, BucketServer, BulkServer);
         add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
         add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
-        add_routes!(router, audited => BackupReaderServer, GrowthServer);
+        add_routes!(router, audited => BackupReaderServer, GrowthServer, RestoresServer);
         add_routes!(router, self.nodes.placer => BalancerServer);
         add_routes!(router, self.mail => MailboxesServer, ImportsServer);
         add_routes!(router, self.directory => DomainsServer, UsageServer, WebServer);

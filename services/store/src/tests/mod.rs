@@ -4,4 +4,5 @@ mod backup;
 mod body;
 mod checksum;
 mod records;
+mod restore;
 mod shards;

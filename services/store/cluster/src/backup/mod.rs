@@ -55,7 +55,7 @@ pub use location::Location;
 pub use manifest::{Manifest, ShardFile};
 pub use prune::{expired, prune};
 pub(crate) use renew::Renewal;
-pub use restore::restore;
+pub use restore::{Restored, Skip, restore, restore_from};
 pub use retention::Retention;
 pub use rows::Page;
 pub use series::Series;

@@ -1,22 +1,50 @@
-//! Restoring: an empty node becomes the first one of a new cluster that has the backup's state.
+//! Restoring: empty nodes become a new cluster that has the backup's state.
+//!
+//! The steps are: inspect the nodes (`nodes`), make a plan or resume theirs (`plan`, `placing`), begin it on
+//! every node, send each shard to its replicas (`sending`), and start the nodes. The nodes keep the plan and
+//! their progress, so the client has no state. Stores of earlier releases get the backup through the first
+//! node (`first_node`).
+
+mod first_node;
+mod nodes;
+mod placing;
+mod plan;
+mod sending;
 
 use std::path::Path;
 
+use futures::future::join_all;
 use postino_client::Channels;
+use postino_proto::admin::v1::RestorePlan;
 use postino_store_db::identity::ClusterId;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 
-use super::verify::verify;
-use super::{BackupError, Location, Source, Tell, Told, client, identity_of, reading};
-use crate::form;
+use super::{BackupError, Location, Source, Tell, Told};
+use crate::form::{await_levels, spread_leads};
+use nodes::Node;
+use plan::Next;
 
-/// Steps read ahead.
-const AHEAD: usize = 2;
+/// The checks that a restore skips; by default, none.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Skip {
+    /// The pass over the whole backup before anything is written. Checksums are still compared.
+    pub verification: bool,
+    /// The check of free space, which counts shards uncompressed.
+    pub space_check: bool,
+}
 
-/// Verifies the backup in `directory`, and makes a new cluster of the nodes at `members` that begins
-/// with it; the first one, which must belong to no cluster, takes the state in, and the others get
-/// it as any node does. Returns the new cluster's id, in hexadecimal digits.
+/// A cluster that was restored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Restored {
+    /// Its id, in hexadecimal digits.
+    pub cluster: String,
+    /// Whether it refers to bodies in object storage.
+    pub has_packs: bool,
+}
+
+/// Verifies the unencrypted backup in `directory`, and makes a new cluster of the nodes at `members` that
+/// begins with it. Returns the new cluster's id, in hexadecimal digits.
 #[postino_boxed::boxed(local)]
 pub async fn restore(
     channels: &Channels,
@@ -24,61 +52,76 @@ pub async fn restore(
     members: &[String],
     tell: &'static Tell,
 ) -> Result<String, BackupError> {
-    let Some((first, others)) = members.split_first() else {
-        return Err(BackupError::Refused("no node was given".to_owned()));
-    };
-    // Before anything is read: this is known at once.
-    check_empty(channels, first).await?;
-    verify(directory, tell).await?;
-    let id = send(channels, directory, first, tell).await?;
-    tell(Told::Line(&format!(
-        "{first} is the first node of cluster {id}"
-    )));
-    if !others.is_empty() {
-        let formed = form(channels, members, 0).await;
-        // To try the restore again would be refused.
-        formed.map_err(|status| {
-            BackupError::Refused(format!(
-                "the first node is restored, but another node could not be added ({}); add it with \
-                 postino cluster init",
-                status.message()
-            ))
-        })?;
-    } else {
-        // A backup of an earlier release has a lower feature level.
-        crate::form::await_levels(channels, first).await;
-    }
-    Ok(id)
-}
-
-async fn check_empty(channels: &Channels, endpoint: &str) -> Result<(), BackupError> {
-    match identity_of(channels, endpoint).await? {
-        None => Ok(()),
-        Some(identity) => Err(BackupError::Refused(format!(
-            "{endpoint} belongs to cluster {} already; restore into a store that was started on an \
-             empty data directory and is in no cluster (postino serve --roles store …)",
-            identity.cluster
-        ))),
-    }
-}
-
-async fn send(
-    channels: &Channels,
-    directory: &Path,
-    endpoint: &str,
-    tell: &'static Tell,
-) -> Result<String, BackupError> {
-    let node = client(channels, endpoint);
-    let mut node = node.map_err(BackupError::node(endpoint))?;
-    let (steps, sent) = mpsc::channel(AHEAD);
     let source = Source::open(&Location::Directory(directory.to_owned()), None).await?;
-    let reading = move || reading::send_all(&source, &steps, tell);
-    let reading = tokio::task::spawn_blocking(reading);
-    let answer = node.restore(ReceiverStream::new(sent)).await;
-    // If the files could not be read, the node only knows that the stream ended.
-    reading.await.map_err(BackupError::broken)??;
-    let answer = answer.map_err(BackupError::node(endpoint))?;
-    let id = ClusterId::from_bytes(&answer.into_inner().cluster_id);
-    let id = id.map_err(|error| BackupError::Refused(format!("{endpoint}: {error}")))?;
-    Ok(id.to_string())
+    let restored = restore_from(channels, &source, members, Skip::default(), tell).await?;
+    Ok(restored.cluster)
+}
+
+/// Makes a new cluster of the nodes at `members`, which must belong to none. Each node receives only its
+/// own shards. A second call resumes an interrupted one.
+#[postino_boxed::boxed(local)]
+pub async fn restore_from(
+    channels: &Channels,
+    source: &Source,
+    members: &[String],
+    skip: Skip,
+    tell: &'static Tell,
+) -> Result<Restored, BackupError> {
+    if members.is_empty() {
+        return Err(BackupError::Refused("no node was given".to_owned()));
+    }
+    let Some(nodes) = nodes::inspect(channels, members).await? else {
+        return first_node::restore(channels, source, members, skip, tell).await;
+    };
+    let mut targets: Vec<_> = nodes.iter().map(|node| node.target.clone()).collect();
+    for target in targets.iter_mut().filter(|_| skip.space_check) {
+        // Larger disks are still preferred.
+        target.capacity = target.capacity.saturating_add(u64::MAX / 2);
+    }
+    let plan = match plan::next(&plan::Backup::of(source), &targets)? {
+        Next::Begin(plan) => {
+            if !skip.verification {
+                source.verify(tell).await?;
+            }
+            sending::load(source, &plan, &nodes, tell).await?;
+            plan
+        }
+        Next::Resume(plan) => {
+            tell(Told::Line("resuming the interrupted restore"));
+            sending::load(source, &plan, &nodes, tell).await?;
+            plan
+        }
+        Next::Start(plan) => plan,
+    };
+    let restored = start(&plan, &nodes).await?;
+    let first = &nodes[0].address;
+    if nodes.len() > 1 {
+        spread_leads(channels, first, nodes.len()).await;
+    }
+    // A backup of an earlier release has a lower feature level.
+    await_levels(channels, first).await;
+    Ok(restored)
+}
+
+async fn start(plan: &RestorePlan, nodes: &[Node]) -> Result<Restored, BackupError> {
+    let started = join_all(nodes.iter().map(|node| node.start(plan))).await;
+    let started: Vec<bool> = started.into_iter().collect::<Result<_, _>>()?;
+    Ok(Restored {
+        cluster: cluster_id(&plan.cluster_id)?,
+        has_packs: started.contains(&true),
+    })
+}
+
+fn cluster_id(bytes: &[u8]) -> Result<String, BackupError> {
+    let id = ClusterId::from_bytes(bytes).map(|id| id.to_string());
+    id.map_err(|error| BackupError::Refused(error.to_string()))
+}
+
+/// The refusal of a node that is in a cluster.
+fn not_empty(endpoint: &str, cluster: &str) -> BackupError {
+    BackupError::Refused(format!(
+        "{endpoint} belongs to cluster {cluster} already; restore into a store that was started on an \
+         empty data directory and is in no cluster (postino serve --roles store …), or restore one \
+         account with --account"
+    ))
 }

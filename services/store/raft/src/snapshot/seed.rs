@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::BasicNode;
 use postino_proto::raft::v1 as proto;
-use postino_store_db::{Db, Family};
+use postino_store_db::{Db, DbError, Family, Read};
 use postino_types::ShardId;
 use tokio::sync::mpsc;
 
@@ -23,16 +23,29 @@ pub struct Seed {
     pub term: u64,
     /// The log index of that entry.
     pub index: u64,
-    /// Its only member: this node.
+    /// This node.
     pub member: NodeAddress,
 }
 
-/// Makes rows the state of a shard of which no group runs yet; `renew` says what becomes of each.
-/// Durable when this returns; before, the shard is what it was. Blocks.
+/// Makes rows the state of a shard of which no group runs yet, with this node as its only member; `renew`
+/// says what becomes of each. Durable when this returns; before, the shard is what it was. Blocks.
 pub fn seed(
     db: &Db,
     machine: &dyn Machine,
     seed: &Seed,
+    parts: mpsc::Receiver<proto::SnapshotPart>,
+    renew: &mut Renew<'_>,
+) -> Result<(), SnapshotError> {
+    let voters = std::slice::from_ref(&seed.member);
+    seed_among(db, machine, seed, voters, parts, renew)
+}
+
+/// As [`seed`], for one of several replicas. All `voters` must get the same rows and the same list.
+pub fn seed_among(
+    db: &Db,
+    machine: &dyn Machine,
+    seed: &Seed,
+    voters: &[NodeAddress],
     parts: mpsc::Receiver<proto::SnapshotPart>,
     renew: &mut Renew<'_>,
 ) -> Result<(), SnapshotError> {
@@ -51,15 +64,27 @@ pub fn seed(
         rows::encode(&vote),
     );
     db.write(batch)?;
-    ingested.flip(&meta(seed)?)?;
+    ingested.flip(&meta(seed, voters)?)?;
     Ok(db.sync_wal()?)
 }
 
-fn meta(seed: &Seed) -> Result<Meta, SnapshotError> {
+/// Undoes [`seed`] on a node that has never run a group. The next sweep frees the rows. Blocks.
+pub fn unseed(db: &Db, shard: ShardId) -> Result<(), DbError> {
+    // The vote is written before the rows become current.
+    if db.get(Family::Raft, rows::vote_key(shard))?.is_none() {
+        return Ok(());
+    }
+    let mut batch = db.batch();
+    batch.delete(Family::Raft, rows::vote_key(shard));
+    db.new_generation(shard)?.flip(batch)?;
+    db.sync_wal()
+}
+
+fn meta(seed: &Seed, voters: &[NodeAddress]) -> Result<Meta, SnapshotError> {
     let last = LogId::new(CommittedLeaderId::new(seed.term), seed.index);
-    let id = seed.member.id.get();
-    let voters = vec![BTreeSet::from([id])];
-    let nodes = BTreeMap::from([(id, BasicNode::new(&seed.member.endpoint))]);
+    let member = |node: &NodeAddress| (node.id.get(), BasicNode::new(&node.endpoint));
+    let nodes: BTreeMap<_, _> = voters.iter().map(member).collect();
+    let voters: Vec<BTreeSet<u64>> = vec![nodes.keys().copied().collect()];
     let membership =
         Membership::new(voters, nodes).map_err(|_| codec::CodecError::Invalid("the membership"))?;
     Ok(Meta {

@@ -90,6 +90,10 @@ arguments! {
     RepairReplicaRequest { shard, node };
     RebalanceRequest {};
     AddShardsRequest { count };
+    RestoreAccountRequest { backup, address, to, mailbox, into };
+    // No secrets, but not readable.
+    BeginRestoreRequest { node } secret { plan };
+    StartRestoredRequest {} secret { cluster_id };
     InitRequest { shard_count };
     AddMemberRequest { endpoint };
 }

@@ -1,0 +1,129 @@
+//! Creates a removed account again, as the backup has it.
+
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{
+    AddAccountRequest, ChangeAccountScriptsRequest, SetDisabledRequest, SetForwardRequest,
+    SetQuotaRequest,
+};
+use postino_proto::store::v1::lookup_response::Entry;
+use postino_proto::store::v1::script_change::Change;
+use postino_proto::store::v1::{Credential, LookupRequest};
+use postino_store::backup::SavedAccount;
+use postino_types::EmailAddress;
+
+use crate::archive::account::MailAccount;
+use crate::next_step::{ADDRESSES, DOMAINS};
+use crate::sieve::{AccountScripts, copy};
+use crate::target::{ANSWER, Target, patiently};
+use crate::{AdminError, is_new};
+
+const NOT_RESTORED: &str = "not restored: app passwords, tokens, sessions, admin rights, JMAP \
+    identities, web mail settings, snooze times and IMAP metadata";
+const NO_TOTP: &str = "TOTP was on and is now off: the password alone opens the account until its \
+    user sets TOTP up again";
+
+/// What the live directory has under an address.
+pub(super) async fn look_up(
+    target: &Target,
+    address: &EmailAddress,
+) -> Result<Option<Entry>, AdminError> {
+    let (mail, address) = (target.mailboxes()?, address.folded());
+    let found = patiently(ANSWER, LookupRequest { address }, async |request| {
+        mail.clone().lookup(request).await
+    });
+    Ok(found.await?.entry)
+}
+
+/// Whether an interrupted restore has created the live account: it is another account with the same
+/// salted hash, and has never held a message.
+pub(super) async fn is_unfinished(
+    target: &Target,
+    saved: &SavedAccount,
+    live: &Entry,
+) -> Result<bool, AdminError> {
+    if !matches!(live, Entry::Account(live) if live.account != saved.id) {
+        return Ok(false);
+    }
+    let account = MailAccount::find(target, &saved.address).await?;
+    if account.mailboxes().await?.iter().any(|it| it.uid_next > 1) {
+        return Ok(false);
+    }
+    let live = target.admin()?.password_hash(&saved.address).await?;
+    Ok(live.password_hash == saved.credential.password_hash)
+}
+
+/// Can be repeated. Returns warnings for the operator.
+pub(super) async fn create(
+    target: &Target,
+    saved: &SavedAccount,
+) -> Result<Vec<String>, AdminError> {
+    let (admin, address) = (target.admin()?, || saved.address.clone());
+    let added = admin.add_account(AddAccountRequest {
+        address: address(),
+        credential: Some(Credential {
+            app_passwords: Vec::new(),
+            web: None,
+            ..saved.credential.clone()
+        }),
+    });
+    is_new(added.await).map_err(|error| error.or_see(DOMAINS, ADDRESSES))?;
+    let mut warnings = vec![NOT_RESTORED.to_owned()];
+    if saved.credential.web.iter().any(|web| web.totp.is_some()) {
+        warnings.push(NO_TOTP.to_owned());
+    }
+    if saved.disabled {
+        let (address, disabled) = (address(), true);
+        let request = SetDisabledRequest { address, disabled };
+        admin.set_disabled(request).await?;
+        warnings.push("the account is disabled, as in the backup".to_owned());
+    }
+    let quota = SetQuotaRequest {
+        address: address(),
+        octets: saved.quota_octets,
+        messages: saved.quota_messages,
+    };
+    admin.set_quota(quota).await?;
+    if let Some(forward) = &saved.forward {
+        let request = SetForwardRequest {
+            address: address(),
+            targets: forward.targets.clone(),
+            no_copy: forward.no_copy,
+        };
+        match admin.set_forward(request).await {
+            Err(error) if error.is_temporary() => return Err(error.into()),
+            Err(error) => warnings.push(format!("forwarding is not restored: {error}")),
+            Ok(_) => {}
+        }
+    }
+    warnings.extend(scripts(&admin, saved).await?);
+    Ok(warnings)
+}
+
+/// Restores the Sieve scripts and the vacation response. Returns warnings.
+async fn scripts(admin: &AdminClient, saved: &SavedAccount) -> Result<Vec<String>, AdminError> {
+    let (set, mut warnings) = (&saved.scripts, Vec::new());
+    if let Some(vacation) = &set.vacation {
+        let request = ChangeAccountScriptsRequest {
+            address: saved.address.clone(),
+            changes: vec![Change::Vacation(vacation.clone()).into()],
+            if_version: None,
+        };
+        let refusal = admin.change_account_scripts(request).await?.refusal;
+        warnings.extend(refusal.map(|_| "the vacation response was refused".to_owned()));
+    }
+    let scripts = set.scripts.iter().map(|script| {
+        let source = saved.sources.get(&script.id).map(|source| source.to_vec());
+        let source = source.ok_or_else(|| "it is missing in the backup".to_owned());
+        (script.name.clone(), source)
+    });
+    let found = copy::Found {
+        scripts: scripts.collect(),
+        active: set.active_script().map(|script| script.name.clone()),
+    };
+    if !found.is_empty() {
+        let reports = copy::import(&AccountScripts::new(admin, &saved.address), found).await?;
+        let causes = reports.into_iter().filter_map(|report| report.cause);
+        warnings.extend(causes.map(|cause| format!("Sieve script {cause}")));
+    }
+    Ok(warnings)
+}

@@ -1,0 +1,154 @@
+//! What `postino restore --account` prints.
+
+use std::collections::BTreeMap;
+
+use postino_types::{EmailAddress, MailboxName};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::archive::sink::Report;
+use crate::{AdminError, output};
+
+/// Failed messages that are named.
+const LISTED: usize = 20;
+const QUOTA: &str =
+    "raise the quota with postino account quota ADDRESS SIZE, then repeat the command";
+const AGAIN: &str = "remove the cause and repeat the command: it adds only the missing messages";
+
+#[derive(Default, Serialize)]
+pub(super) struct Row {
+    mailbox: String,
+    pub(super) restored: u64,
+    pub(super) octets: u64,
+    /// Messages that the mailbox still has.
+    pub(super) present: u64,
+    failed: u64,
+}
+
+#[derive(Serialize)]
+struct Failure {
+    message: String,
+    reason: String,
+}
+
+#[derive(Default)]
+pub(super) struct Summary {
+    address: String,
+    taken_ms: u64,
+    dry_run: bool,
+    /// Whether the account was created again, or would be.
+    pub(super) created: bool,
+    pub(super) warnings: Vec<String>,
+    rows: BTreeMap<MailboxName, Row>,
+    failures: Vec<Failure>,
+    is_over_quota: bool,
+}
+
+impl Summary {
+    pub(super) fn new(address: &EmailAddress, taken_ms: u64, dry_run: bool) -> Self {
+        Self {
+            address: address.to_string(),
+            taken_ms,
+            dry_run,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn row(&mut self, mailbox: &MailboxName) -> &mut Row {
+        self.rows.entry(mailbox.clone()).or_insert_with(|| Row {
+            mailbox: mailbox.to_string(),
+            ..Row::default()
+        })
+    }
+
+    pub(super) fn stored(&mut self, mailbox: &MailboxName, report: Report) {
+        let row = self.row(mailbox);
+        (row.restored, row.octets, row.present) = (report.stored, report.octets, report.known);
+        for refused in report.refused {
+            self.is_over_quota |= refused.reason.contains("over quota");
+            self.fail(mailbox, refused.label, refused.reason);
+        }
+    }
+
+    pub(super) fn fail(&mut self, mailbox: &MailboxName, message: String, reason: String) {
+        self.row(mailbox).failed += 1;
+        if self.failures.len() < LISTED {
+            self.failures.push(Failure { message, reason });
+        }
+    }
+
+    /// Prints the summary, also after an error. Fails then, or if a message was left out.
+    pub(super) fn print(
+        self,
+        outcome: Result<(), AdminError>,
+        json: bool,
+    ) -> Result<(), AdminError> {
+        let error = outcome.err().or_else(|| self.incomplete());
+        if error.is_some() {
+            output::bad_news();
+        }
+        let next = error.as_ref().map(AdminError::next_step);
+        let next = next.map(|next| next.unwrap_or_else(|| AGAIN.to_owned()));
+        let rows: Vec<&Row> = self.rows.values().collect();
+        if !json && !rows.is_empty() {
+            output::rows(false, &["mailbox", "restored", "present", "failed"], &rows);
+            let failures = self.failures.iter();
+            let failures = failures.map(|it| format!("{}: {}", it.message, it.reason));
+            output::warnings(&failures.collect::<Vec<_>>());
+        }
+        output::warnings(&self.warnings);
+        let result = json!({
+            "address": self.address,
+            "taken_ms": self.taken_ms,
+            "dry_run": self.dry_run,
+            "created": self.created,
+            "restored": self.sum(|row| row.restored),
+            "octets": self.sum(|row| row.octets),
+            "present": self.sum(|row| row.present),
+            "failed": self.sum(|row| row.failed),
+            "mailboxes": rows,
+            "failures": self.failures,
+            "warnings": self.warnings,
+            "error": error.as_ref().map(AdminError::to_string),
+            "next": next,
+        });
+        output::done(json, &self.sentence(), &result);
+        let Some(error) = error else {
+            return Ok(());
+        };
+        output::refused(false, &error, next.as_deref());
+        Err(AdminError::Shown)
+    }
+
+    fn sum(&self, of: fn(&Row) -> u64) -> u64 {
+        self.rows.values().map(of).sum()
+    }
+
+    fn sentence(&self) -> String {
+        let verb = match (self.dry_run, self.created) {
+            (true, true) => "would create the account and restore",
+            (true, false) => "would restore",
+            (false, true) => "created the account with its old password, and restored",
+            (false, false) => "restored",
+        };
+        format!(
+            "{}: {verb} {} from the backup of {}; {} still present",
+            self.address,
+            output::counted(self.sum(|row| row.restored), "message", "messages"),
+            output::time(self.taken_ms),
+            self.sum(|row| row.present),
+        )
+    }
+
+    fn incomplete(&self) -> Option<AdminError> {
+        let failed = Some(self.sum(|row| row.failed)).filter(|failed| *failed > 0)?;
+        let what = output::counted(failed, "message", "messages");
+        let (why, next) = match self.is_over_quota {
+            true => (": the account is over quota", QUOTA),
+            false => ("", AGAIN),
+        };
+        let error = AdminError::Input(format!("{what} could not be restored{why}"));
+        let error = Box::new(error);
+        Some(AdminError::Known { error, next })
+    }
+}

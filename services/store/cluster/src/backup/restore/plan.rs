@@ -1,0 +1,205 @@
+//! Decides what a restore does with nodes in the state in which it finds them.
+
+use std::collections::BTreeSet;
+
+use postino_proto::admin::v1::{RestorePlan, RestoreTarget, restore_plan};
+use postino_store_db::identity::ClusterId;
+
+use super::placing::{NoRoom, place};
+use super::{cluster_id, not_empty};
+use crate::FIRST_NODE;
+use crate::backup::{BackupError, Source};
+
+/// What a plan needs to know of a backup.
+pub(super) struct Backup {
+    name: String,
+    /// Bytes of each shard, from 0.
+    sizes: Vec<u64>,
+}
+
+impl Backup {
+    pub(super) fn of(source: &Source) -> Self {
+        let shards = 0..=source.shard_count();
+        Self {
+            name: format!("{}/{}", source.cluster(), source.taken_ms()),
+            sizes: shards.map(|shard| source.shard_bytes(shard)).collect(),
+        }
+    }
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Next {
+    /// A new plan.
+    Begin(RestorePlan),
+    /// An interrupted plan, of which no node has started.
+    Resume(RestorePlan),
+    /// An interrupted plan: all nodes are loaded, and some have started.
+    Start(RestorePlan),
+}
+
+pub(super) fn next(backup: &Backup, nodes: &[RestoreTarget]) -> Result<Next, BackupError> {
+    let mut endpoints = BTreeSet::new();
+    if let Some(twice) = nodes.iter().find(|node| !endpoints.insert(&node.endpoint)) {
+        return Err(BackupError::Refused(format!(
+            "two of the nodes have the endpoint {}: name each node once, and give each its own \
+             address",
+            twice.endpoint
+        )));
+    }
+    let is_ours = |plan: &&RestorePlan| {
+        let planned: BTreeSet<_> = plan.nodes.iter().map(|node| &node.endpoint).collect();
+        plan.backup == backup.name && planned == endpoints
+    };
+    for node in nodes {
+        let Some(identity) = &node.identity else {
+            continue;
+        };
+        let plan = node.plan.as_ref().filter(is_ours);
+        return match plan.filter(|plan| plan.cluster_id == identity.cluster_id) {
+            Some(plan) => completion(plan, nodes),
+            None => Err(not_empty(
+                &node.endpoint,
+                &cluster_id(&identity.cluster_id)?,
+            )),
+        };
+    }
+    let mut begun = nodes.iter().flat_map(|node| &node.plan).filter(is_ours);
+    match begun.find(|plan| fits(plan, backup, nodes)) {
+        Some(plan) => Ok(Next::Resume(plan.clone())),
+        None => new(backup, nodes).map(Next::Begin),
+    }
+}
+
+/// A node of `plan` has started.
+fn completion(plan: &RestorePlan, nodes: &[RestoreTarget]) -> Result<Next, BackupError> {
+    let cluster = cluster_id(&plan.cluster_id)?;
+    let waiting = || nodes.iter().filter(|node| node.identity.is_none());
+    // It may have voted before it lost its data, so it must not get the same id again.
+    let lacks =
+        |node: &&RestoreTarget| node.plan.as_ref() != Some(plan) || !node.missing.is_empty();
+    match (waiting().next(), waiting().find(lacks)) {
+        (_, Some(node)) => Err(BackupError::Refused(format!(
+            "cluster {cluster} is restored already, but {} has lost its shards since: add it as a \
+             new node (postino cluster join), or empty all nodes and repeat the restore",
+            node.endpoint
+        ))),
+        (Some(_), None) => Ok(Next::Start(plan.clone())),
+        (None, None) => Err(BackupError::Refused(format!(
+            "the restore of this backup is complete: the nodes belong to cluster {cluster} already; \
+             to restore it again, start them on empty data directories"
+        ))),
+    }
+}
+
+/// Whether each node still has the space for its shards.
+fn fits(plan: &RestorePlan, backup: &Backup, nodes: &[RestoreTarget]) -> bool {
+    plan.nodes.iter().all(|planned| {
+        let shards = plan.shards.iter().zip(&backup.sizes);
+        let own = shards.filter(|(shard, _)| shard.voters.contains(&planned.id));
+        let bytes: u64 = own.map(|(_, size)| size).sum();
+        let mut nodes = nodes.iter();
+        nodes.any(|node| node.endpoint == planned.endpoint && node.capacity >= bytes)
+    })
+}
+
+fn new(backup: &Backup, nodes: &[RestoreTarget]) -> Result<RestorePlan, BackupError> {
+    let placed = place(nodes, &backup.sizes).map_err(|lack| no_room(&lack, backup, nodes))?;
+    // The first node of a cluster founds the shards that it lacks, so only a single node has its id.
+    let first = FIRST_NODE.get() + u64::from(nodes.len() > 1);
+    let node = |(id, node): (u64, &RestoreTarget)| restore_plan::Node {
+        id,
+        endpoint: node.endpoint.clone(),
+        zone: node.zone.clone(),
+    };
+    let shard = |homes: Vec<usize>| restore_plan::Shard {
+        voters: homes.into_iter().map(|it| first + it as u64).collect(),
+    };
+    let id = ClusterId::random().map_err(|error| BackupError::Refused(error.to_string()))?;
+    Ok(RestorePlan {
+        cluster_id: id.to_bytes(),
+        backup: backup.name.clone(),
+        now_ms: postino_clock::now_ms(),
+        nodes: (first..).zip(nodes).map(node).collect(),
+        shards: placed.into_iter().map(shard).collect(),
+    })
+}
+
+fn no_room(lack: &NoRoom, backup: &Backup, nodes: &[RestoreTarget]) -> BackupError {
+    let mib = |bytes: u64| bytes.div_ceil(1 << 20);
+    let free = nodes.iter();
+    let free = free.map(|node| format!("{} {} MiB", node.endpoint, node.capacity >> 20));
+    BackupError::Refused(format!(
+        "the backup does not fit, and nothing was written: all replicas need {} MiB uncompressed, and \
+         too few nodes have {} MiB left for shard {}. Beside store.database.reserve, the nodes have \
+         space for: {}. Add nodes or enlarge the disks; if the mail compresses well, try \
+         --no-space-check",
+        mib(lack.needed),
+        mib(backup.sizes[lack.shard]),
+        lack.shard,
+        free.collect::<Vec<_>>().join(", ")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::cluster::v1::Identity;
+
+    use super::*;
+
+    fn backup(name: &str) -> Backup {
+        let (name, sizes) = (name.to_owned(), vec![1, 5, 5]);
+        Backup { name, sizes }
+    }
+
+    /// Three nodes that have loaded the backup "monday".
+    fn loaded() -> (Vec<RestoreTarget>, RestorePlan) {
+        let node = |endpoint: &str| RestoreTarget {
+            endpoint: endpoint.to_owned(),
+            replicas: 1,
+            capacity: 10,
+            ..RestoreTarget::default()
+        };
+        let mut nodes: Vec<_> = ["a", "b", "c"].map(node).into();
+        let plan = new(&backup("monday"), &nodes).unwrap();
+        for node in &mut nodes {
+            node.plan = Some(plan.clone());
+        }
+        (nodes, plan)
+    }
+
+    fn refusal(name: &str, nodes: &[RestoreTarget]) -> String {
+        next(&backup(name), nodes).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn only_the_same_backup_on_the_same_nodes_is_resumed() {
+        let (mut nodes, plan) = loaded();
+        let is_new = |name, nodes: &[_]| matches!(next(&backup(name), nodes), Ok(Next::Begin(_)));
+        assert!(is_new("tuesday", &nodes) && is_new("monday", &nodes[..2]));
+        nodes[0].plan = None;
+        nodes.reverse();
+        assert_eq!(next(&backup("monday"), &nodes).unwrap(), Next::Resume(plan));
+        nodes[0].capacity = 0;
+        assert!(is_new("monday", &nodes));
+        nodes[1].capacity = 0;
+        assert!(refusal("monday", &nodes).contains("does not fit"));
+        nodes[1].endpoint = "a".to_owned();
+        assert!(refusal("monday", &nodes).contains("name each node once"));
+    }
+
+    #[test]
+    fn after_the_first_start_the_other_nodes_are_only_started() {
+        let (mut nodes, plan) = loaded();
+        let identity = Some(Identity {
+            cluster_id: plan.cluster_id.clone(),
+            ..Identity::default()
+        });
+        nodes[1].identity.clone_from(&identity);
+        assert!(refusal("tuesday", &nodes).contains("b belongs to cluster"));
+        assert_eq!(next(&backup("monday"), &nodes).unwrap(), Next::Start(plan));
+        nodes[2].plan = None;
+        assert!(refusal("monday", &nodes).contains("c has lost its shards"));
+        (nodes[0].identity, nodes[2].identity) = (identity.clone(), identity);
+        assert!(refusal("monday", &nodes).contains("is complete"));
+    }
+}

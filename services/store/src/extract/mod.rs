@@ -1,0 +1,77 @@
+//! Reads one account out of a backup, from the directory and the account's shard alone.
+//!
+//! [`SavedAccount::read`] collects the rows (`scan`). [`SavedAccount::contents`] then streams the messages
+//! in the order of their bodies, so that no more than a few bodies are in memory (`contents`).
+
+mod contents;
+mod scan;
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use postino_proto::store::v1::{Credential, Forward, MessageRow, ScriptSet};
+use postino_store_cluster::backup::{BackupError, Source};
+use postino_types::{EmailAddress, MailboxName, SpecialUse};
+
+pub use contents::{Content, Contents};
+
+/// An account as a backup has it, without the contents of its messages.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct SavedAccount {
+    /// Its id in the cluster that was backed up.
+    pub id: u64,
+    /// Its address, as it was given.
+    pub address: String,
+    /// Its password hash and its other logins.
+    pub credential: Credential,
+    /// Its quota in octets; 0: no limit.
+    pub quota_octets: u64,
+    /// Its quota in messages; 0: no limit.
+    pub quota_messages: u64,
+    /// Whether it was disabled.
+    pub disabled: bool,
+    /// Where it forwarded its mail.
+    pub forward: Option<Forward>,
+    /// Its Sieve scripts and its vacation response.
+    pub scripts: ScriptSet,
+    /// The sources of the scripts, by their ids.
+    pub sources: BTreeMap<u64, Bytes>,
+    /// The selected mailboxes, in the order of their names.
+    pub mailboxes: Vec<SavedMailbox>,
+    layout: contents::Layout,
+}
+
+/// A mailbox in a backup.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct SavedMailbox {
+    /// Its name.
+    pub name: MailboxName,
+    /// Its special use (RFC 6154).
+    pub special_use: Option<SpecialUse>,
+    /// Whether it was subscribed.
+    pub subscribed: bool,
+    /// Its messages, in the order of their UIDs.
+    pub messages: Vec<MessageRow>,
+}
+
+impl SavedAccount {
+    /// Finds an account. With `mailbox`, selects only that mailbox and those below it.
+    #[postino_boxed::boxed]
+    pub async fn read(
+        source: &Source,
+        address: &EmailAddress,
+        mailbox: Option<&MailboxName>,
+    ) -> Result<Self, BackupError> {
+        let (source, address, mailbox) = (source.clone(), address.clone(), mailbox.cloned());
+        let read = move || scan::account(&source, &address, mailbox.as_ref());
+        let read = tokio::task::spawn_blocking(read).await;
+        read.map_err(|error| BackupError::Refused(format!("reading was interrupted: {error}")))?
+    }
+}
+
+/// Rows that the checksums of the backup cover, and that make no sense.
+fn inconsistent(shard: u32, what: impl std::fmt::Display) -> BackupError {
+    BackupError::Refused(format!("shard {shard} of the backup is damaged: {what}"))
+}
