@@ -4,6 +4,7 @@ accept     10 KiB messages over 20 connections
 mixed      the IMAP commands of `load imap`
 flags, envelopes, fields, bodies, open-one, search-body
            the same rows of `bench.sh imap`, on a mailbox of text messages, after a restart of the stores
+cold       SELECT and all envelopes of that mailbox, on a restarted access process, so that a store reads every row
 disk       the table files of the stores
 
 A ratio is the speed with a key over the speed without one, as the median of alternating rounds.
@@ -81,6 +82,15 @@ class Side:
                 count += len(commands)
             return Round(count / elapsed, sum(meter.seconds().values()) * 1e6 / count)
 
+    def cold(self, commands: list[str]) -> Round:
+        self.cluster.script("stop", "access-1")
+        self.cluster.script("start", "access-1")
+        client = Client(self.imap, servers.ACCOUNTS)
+        with client.socket:
+            meter = CpuMeter(self.cluster.processes())
+            seconds = client.seconds([f"SELECT {MAILBOX}", *commands])
+            return Round(1 / seconds, sum(meter.seconds().values()) * 1e6)
+
     def table_bytes(self) -> float:
         return self.cluster.counters()["postino_store_database_files_bytes"]
 
@@ -127,6 +137,7 @@ def main() -> None:
         for row in READS:
             read = partial(Side.read, commands=workload.rows()[row], seconds=options.seconds / 5)
             compare(row, sides, read, options.rounds)
+        compare("cold", sides, partial(Side.cold, commands=workload.rows()["envelopes"]), options.rounds)
         for side in sides:
             side.restart()
         report_disk("all messages", *(side.table_bytes() for side in sides))

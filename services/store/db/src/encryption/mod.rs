@@ -16,7 +16,7 @@ use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 use bytes::Bytes;
 use postino_seal::{DataKey, Keyring};
 
-use crate::family::Merging;
+use crate::family::{self, Merging};
 use crate::{Db, DbError, DbSettings, Family, Read};
 pub use convert::Conversion;
 pub use key_file::KeyError;
@@ -225,9 +225,13 @@ impl Db {
     /// Shows the keys and values of a closed database as they are stored, which needs no key. This is what
     /// anyone can read who has the disk.
     pub fn visit_stored(directory: &Path, visit: &mut dyn FnMut(&[u8])) -> Result<(), DbError> {
-        let options = rocksdb::Options::default();
+        // With options that differ from the writer's, RocksDB crashes in a read-only open.
+        let settings = DbSettings::default();
+        let options = settings.database_options();
         let columns = rocksdb::DB::list_cf(&options, directory)?;
-        let rocks = rocksdb::DB::open_cf_for_read_only(&options, directory, &columns, false)?;
+        let families = family::descriptors(&settings, Merging::Automatic, None);
+        let rocks =
+            rocksdb::DB::open_cf_descriptors_read_only(&options, directory, families, false)?;
         for handle in columns.iter().filter_map(|name| rocks.cf_handle(name)) {
             for row in rocks.iterator_cf(handle, rocksdb::IteratorMode::Start) {
                 let (key, value) = row?;

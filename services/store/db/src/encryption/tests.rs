@@ -363,6 +363,26 @@ fn an_outdated_key_file_does_not_restart_the_conversion() {
 }
 
 #[test]
+fn an_encrypted_log_that_a_power_cut_tore_still_opens() {
+    let directory = tempdir().unwrap();
+    let db = encrypted(directory.path());
+    put(&db, b"synced", SECRET);
+    db.sync_wal().unwrap();
+    db.note_sync();
+    let is_log = |path: &std::path::PathBuf| path.extension().is_some_and(|it| it == "log");
+    let log = files(directory.path()).into_keys().rfind(is_log).unwrap();
+    let synced = fs::read(&log).unwrap().len();
+    put(&db, b"torn", &[7; 200]);
+    drop(db);
+    let mut torn = fs::read(&log).unwrap();
+    torn[synced + 100..].fill(0);
+    fs::write(log, torn).unwrap();
+    let db = encrypted(directory.path());
+    assert_eq!(db.get(Family::Bodies, b"synced").unwrap().unwrap(), SECRET);
+    assert_eq!(db.get(Family::Bodies, b"torn").unwrap(), None);
+}
+
+#[test]
 fn a_cloned_disk_repeats_no_nonce() {
     let directory = tempdir().unwrap();
     let image = encrypted(directory.path()).image_of_kill();
