@@ -20,6 +20,15 @@ backup:
   enabled: true
   persistence: {size: 400Gi}
 
+# For backups outside the cluster, add to `backup`:
+#   bucket: {url: s3://example-backups/mail, region: eu-central-1, existingSecret: mail-backup-bucket}
+
+# Encryption at rest. Create the Secret first, and keep a copy of the key: see README.md.
+# encryption: {existingSecret: mail-encryption}
+
+# For more mail than the store volumes hold:
+# objectStorage: {url: s3://example-mail/bodies, region: eu-central-1, existingSecret: mail-bucket}
+
 # With the Prometheus operator:
 # podMonitor: {enabled: true}
 # prometheusRule: {enabled: true}

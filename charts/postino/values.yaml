@@ -147,7 +147,7 @@ cluster:
   init: true
   # The timeout of that Job, and of the Job for `provision`.
   initDeadlineSeconds: 900
-  # The backup to restore at the first install: the name of its directory on the backup volume.
+  # The backup to restore at the first install: its name on the backup volume, or below backup.bucket.url.
   restore: ""
 
 # Postino's settings, by section and with units as `postino config default` prints them: "50 MiB", "5d". The chart sets
@@ -356,9 +356,52 @@ rspamd:
       size: 2Gi
       storageClassName: ""
 
+# ---- Storage ---------------------------------------------------------------------------------
+
+# Moves old message bodies from the store volumes to an S3-compatible bucket. Backups do not contain these bodies, so
+# turn on the bucket's versioning or replication.
+objectStorage:
+  # s3://BUCKET or s3://BUCKET/PREFIX. Empty: all bodies stay on the volumes.
+  url: ""
+  # https://HOST[:PORT] or http://HOST[:PORT]. Empty: Amazon S3.
+  endpoint: ""
+  # Empty: the pod's AWS_REGION, or else us-east-1.
+  region: ""
+  # The Secret with the access key, and its keys there. Only store pods mount it, and they read it at startup.
+  existingSecret: ""
+  accessKeyIdKey: AWS_ACCESS_KEY_ID
+  secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+  # In place of the Secret: a ServiceAccount for the store pods, for IRSA or EKS Pod Identity.
+  serviceAccount:
+    create: false
+    # An existing one. With `create`, the default is NAME-store.
+    name: ""
+    annotations: {}
+  # A ConfigMap with the PEM certificate of the server's private CA, and its key there.
+  ca: {existingConfigMap: "", key: ca.crt}
+  # NetworkPolicy egress rules for the server. Empty: the endpoint's address, or its port anywhere if it has a host
+  # name; with serviceAccount also port 443 anywhere.
+  egress: []
+  # A body moves once its message was received this long ago.
+  age: 30d
+  # A deleted body leaves the bucket within this time, unless a backup needs it.
+  deleteWithin: 30d
+  # Memory in each store pod for data that was recently read from the bucket.
+  cacheSize: 128 MiB
+
+# Encryption at rest of the store volumes and the backups. The chart never generates a key. If you lose the key, you
+# lose all mail and all backups: keep a copy outside the cluster.
+encryption:
+  # The Secret with the master key, 32 bytes in base64. Only store pods and the backup and restore Jobs mount it.
+  existingSecret: ""
+  # The master key's name in the Secret. Never change the content under a name: README.md shows how to rotate.
+  key: key
+  # The names of earlier master keys in the same Secret.
+  previousKeys: []
+
 # ---- Backups ---------------------------------------------------------------------------------
 
-# A CronJob that backs up the running cluster to a volume. README.md shows how to restore.
+# A CronJob that backs up the running cluster to a volume or a bucket. README.md shows how to restore.
 backup:
   enabled: false
   # In cron syntax.
@@ -372,13 +415,25 @@ backup:
     count: 14
     # Also keep all backups of the last N days.
     days: 0
-  # Whether each new backup is read back in full.
+  # Whether each new backup is read back. In a bucket, bodies that earlier backups wrote are checked by size only.
   verify: true
-  # The timeout of one backup.
+  # The timeout of one run. The next run resumes an unfinished backup.
   deadlineSeconds: 21600
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
+  # An S3-compatible bucket in place of the volume. The values are those of objectStorage, for the backup and restore Jobs.
+  bucket:
+    url: ""
+    endpoint: ""
+    region: ""
+    existingSecret: ""
+    accessKeyIdKey: AWS_ACCESS_KEY_ID
+    secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+    # With `create`, the default name is NAME-backup.
+    serviceAccount: {create: false, name: "", annotations: {}}
+    ca: {existingConfigMap: "", key: ca.crt}
+    egress: []
   persistence:
     # Empty: the chart creates a claim, which `helm uninstall` leaves.
     existingClaim: ""
@@ -579,6 +634,9 @@ prometheusRule:
   certificateNotice: {mail: "", grpc: ""}
   # The maximum age of the last backup. Keep it above the interval of backup.schedule. The alert fires six hours later.
   backupAge: 36h
+  # The maximum age of a backup's pin on objectStorage, in hours: 2400h. Keep it above the age of the oldest backup that
+  # you keep. Empty: 60 days more than backup.keep.days.
+  pinAge: ""
 # Grafana dashboards, as a ConfigMap for its sidecar.
 dashboards:
   enabled: false

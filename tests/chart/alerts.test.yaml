@@ -1,7 +1,7 @@
 # What `promtool test rules` is given. Three stores, 64 shards, namespace post, backups that may be two hours old, and
 # certificates for gRPC that live for a day and are renewed eight hours before its end. Each alert is seen to fire, and
 # not to, next to its threshold or before its time. rule_files, and the annotations of expected alerts, are filled in:
-# the rules with these labels in them.
+# the rules with these labels in them. A long test may have its own evaluation_interval, which saves time.
 evaluation_interval: 1m
 tests:
   - name: a healthy system is quiet
@@ -557,3 +557,89 @@ tests:
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
       - {eval_time: 155m, alertname: PostinoAcmeNamesMissing}
       - {eval_time: 155m, alertname: PostinoAcmeOrdersFail}
+
+  - name: one store loses the bucket, then all do
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_bucket_up{namespace="post",pod="mail-postino-store-0"}', values: 1x10 0x110}
+      - {series: 'postino_store_bucket_up{namespace="post",pod="mail-postino-store-1"}', values: 1x20 0x100}
+      - {series: 'postino_store_bucket_requests_total{namespace="post",pod="mail-postino-store-0",operation="get",outcome="failed"}', values: 0x10 0+60x110}
+      - {series: 'postino_store_bucket_failing_shards{namespace="post",pod="mail-postino-store-0"}', values: 0x10 22x110}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: PostinoBucketDown}
+      - eval_time: 17m
+        alertname: PostinoBucketDown
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail, pod: mail-postino-store-0}}]
+      # The outage explains both.
+      - {eval_time: 120m, alertname: PostinoBucketRequestsFail}
+      - {eval_time: 120m, alertname: PostinoBucketShardsFail}
+
+  - name: a bucket that answers rejects writes and loses an object
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_bucket_up{namespace="post",pod="mail-postino-store-0"}', values: 1x130}
+      # 9 % of the requests fail in the first hour, and 12 % later.
+      - {series: 'postino_store_bucket_requests_total{namespace="post",pod="mail-postino-store-0",operation="get",outcome="ok"}', values: 0+91x60 5548+88x69}
+      - {series: 'postino_store_bucket_requests_total{namespace="post",pod="mail-postino-store-0",operation="put",outcome="failed"}', values: 0+9x60 552+12x69}
+      - {series: 'postino_store_bucket_failing_shards{namespace="post",pod="mail-postino-store-0"}', values: 1x130}
+      - {series: 'postino_store_bucket_bad_objects{namespace="post",pod="mail-postino-store-0"}', values: 0x60 1x69}
+    alert_rule_test:
+      - {eval_time: 59m, alertname: PostinoBucketRequestsFail}
+      - {eval_time: 59m, alertname: PostinoBucketShardsFail}
+      - {eval_time: 59m, alertname: PostinoBucketObjectsBad}
+      - eval_time: 110m
+        alertname: PostinoBucketRequestsFail
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - eval_time: 61m
+        alertname: PostinoBucketShardsFail
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - eval_time: 61m
+        alertname: PostinoBucketObjectsBad
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+
+  - name: a pin passes 60 days
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_bucket_oldest_pin_seconds{namespace="post",pod="mail-postino-store-0"}', values: 5183400+60x80}
+    alert_rule_test:
+      - {eval_time: 69m, alertname: PostinoBucketPinOld}
+      - eval_time: 73m
+        alertname: PostinoBucketPinOld
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+
+  - name: a restored cluster adopts late, and two stores are not encrypted
+    interval: 5m
+    evaluation_interval: 30m
+    input_series:
+      - {series: 'postino_store_bucket_bytes{namespace="post",pod="mail-postino-store-0",state="live"}', values: 9000x302}
+      - {series: 'postino_store_bucket_bytes{namespace="post",pod="mail-postino-store-0",state="foreign"}', values: 9000x290 0x11}
+      - {series: 'postino_store_encrypted{namespace="post",pod="mail-postino-store-0"}', values: 0x10 1x291}
+      - {series: 'postino_store_encrypted{namespace="post",pod="mail-postino-store-1"}', values: "0x302"}
+      - {series: 'postino_store_encrypted{namespace="post",pod="mail-postino-store-2"}', values: "0x302"}
+      - {series: 'postino_store_encryption_pending{namespace="post",pod="mail-postino-store-0"}', values: 1x10 0x291}
+      - {series: 'postino_store_encryption_pending{namespace="post",pod="mail-postino-store-1"}', values: 1x302}
+    alert_rule_test:
+      - {eval_time: 1410m, alertname: PostinoBucketNotAdopted}
+      - {eval_time: 1410m, alertname: PostinoEncryptionIncomplete}
+      - eval_time: 1440m
+        alertname: PostinoBucketNotAdopted
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - eval_time: 1440m
+        alertname: PostinoEncryptionIncomplete
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail, pod: mail-postino-store-1}}]
+      # A day after the first store was encrypted.
+      - eval_time: 1500m
+        alertname: PostinoEncryptionIncomplete
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, pod: mail-postino-store-1}}
+          - {exp_labels: {severity: warning, namespace: post, release: mail, pod: mail-postino-store-2}}
+      - {eval_time: 1470m, alertname: PostinoBucketNotAdopted}
+
+  - name: no store is encrypted
+    interval: 5m
+    evaluation_interval: 30m
+    input_series:
+      - {series: 'postino_store_encrypted{namespace="post",pod="mail-postino-store-0"}', values: "0x290"}
+      - {series: 'postino_store_encryption_pending{namespace="post",pod="mail-postino-store-0"}', values: "0x290"}
+    alert_rule_test:
+      - {eval_time: 1440m, alertname: PostinoEncryptionIncomplete}

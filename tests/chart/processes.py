@@ -49,6 +49,16 @@ def identity(certificates, name="admin"):
     return {f"POSTINO_{what}": os.path.join(certificates, file) for what, file in files.items()}
 
 
+def unreachable_bucket(directory):
+    """Settings for a bucket at a reserved port, which refuses connections. With them, a store has the bucket's metrics."""
+    key = os.path.join(directory, "bucket-key")
+    with open(key, "w") as file:
+        file.write("unused")
+    port, = ports.reserve(1)
+    settings = {"url": "s3://mail", "endpoint": f"http://127.0.0.1:{port}", "access_key_id_file": key, "secret_access_key_file": key}
+    return [f"object_storage.{name}={value}" for name, value in settings.items()]
+
+
 class Processes:
     """`config` is the rendered ConfigMap's data; `stores` endpoints are known before they start; `settings`
     are for every process."""

@@ -83,3 +83,24 @@
 - {values: {provision: {administrators: [{address: a@example.org}]}}, says: "at '/provision/administrators/0'"}
 - {values: {provision: {administrators: [{address: a@example.org, domains: []}]}}, says: "at '/provision/administrators/0/domains'"}
 - {values: {config: {acme: {enabled: true}}}, says: additional properties 'enabled' not allowed}
+# Buckets and encryption.
+- {values: {objectStorage: {existingSecret: s3}}, says: objectStorage.url is not set}
+- {values: {backup: {bucket: {endpoint: "https://s3.example.org"}}}, says: backup.bucket.url is not set}
+- {values: {objectStorage: {url: "s3://mail"}}, says: objectStorage needs exactly one source of credentials}
+- {values: {backup: {bucket: {url: "s3://mail", existingSecret: s3, serviceAccount: {create: true}}}}, says: backup.bucket needs exactly one source}
+- {values: {objectStorage: {url: "s3://mail", serviceAccount: {name: s3, annotations: {a: b}}}}, says: needs objectStorage.serviceAccount.create}
+- {values: {objectStorage: {url: "s3://mail", serviceAccount: {create: true, name: mail-postino}}}, says: would be created twice}
+- {values: {objectStorage: {url: "s3://mail", existingSecret: s3, accessKeyIdKey: a, secretAccessKeyKey: a}}, says: must differ}
+- {values: {objectStorage: {url: "https://s3.example.org/mail"}}, says: "at '/objectStorage/url'"}
+- {values: {objectStorage: {url: "s3://mail/../other"}}, says: "at '/objectStorage/url'"}
+- {values: {objectStorage: {endpoint: "s3.example.org"}}, says: "at '/objectStorage/endpoint'"}
+- {values: {objectStorage: {endpoint: "https://id:secret@s3.example.org"}}, says: "at '/objectStorage/endpoint'"}
+- {values: {objectStorage: {age: 1 month}}, says: "at '/objectStorage/age'"}
+- {values: {objectStorage: {cacheSize: 128Mi}}, says: "at '/objectStorage/cacheSize'"}
+- {values: {backup: {bucket: {url: "s3://mail", existingSecret: s3}, persistence: {existingClaim: old}}}, says: set only one of them}
+- {values: {objectStorage: {url: "s3://mail/", existingSecret: s3}, backup: {bucket: {url: "s3://mail/backups", existingSecret: s3}}}, says: overlap}
+- {values: {encryption: {previousKeys: [old]}}, says: previousKeys needs encryption.existingSecret}
+- {values: {encryption: {existingSecret: keys, previousKeys: [key]}}, says: is also in encryption.previousKeys}
+- {values: {encryption: {existingSecret: keys, key: "BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="}}, says: "at '/encryption/key'"}
+- {values: {config: {encryption: {key_file: /key}}}, says: additional properties 'encryption' not allowed}
+- {values: {config: {object_storage: {url: "s3://mail"}}}, says: additional properties 'object_storage' not allowed}

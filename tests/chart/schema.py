@@ -14,7 +14,7 @@ OWNED = {
     "store.shards", "store_client.endpoints", "routing_client.endpoints", "routing.postmaster",
     "telemetry.log", "telemetry.format", "telemetry.sampling", "telemetry.otlp_endpoint",
     "acme.enabled", "web.console", "web.tls", "web.proxies", "web.hostname", "web.imap_hostname", "web.pop3_hostname",
-    "web.submission_hostname", "ingress.relay", "ingress.lmtp", "ingress_client",
+    "web.submission_hostname", "ingress.relay", "ingress.lmtp", "ingress_client", "object_storage", "encryption",
 }
 
 
@@ -60,10 +60,24 @@ OBJECTS = {"type": "array", "items": {"type": "object"}}
 CIDRS = {"type": "array", "items": {"type": "string", "pattern": r"^[0-9a-fA-F:.]+/[0-9]{1,3}$"}}
 WEB = {"type": "string", "pattern": r"^$|^https?://[^/:]+(:[0-9]+)?(/.*)?$"}
 LENGTH = {"type": "string", "pattern": r"^([0-9]+(h|m|s))+$"}
+# In Postino's settings.
+DURATION = {"type": "string", "pattern": r"^([0-9]+(d|h|m|s) ?)+$"}
 # Of a Secret or a ConfigMap.
 KEY = {"type": "string", "pattern": r"^[-._a-zA-Z0-9]+$"}
 SIZE = {"type": "string", "pattern": r"^[1-9][0-9]*(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)$"}
 ADDRESS = {"type": "string", "pattern": r"^[^@\s]*@[^@\s]+$"}
+OBJECT_NAME = {"type": "string", "pattern": r"^$|^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"}
+# A key of a Secret that is also a file name.
+FILE = {"type": "string", "pattern": r"^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$"}
+# The values that objectStorage and backup.bucket share.
+BUCKET = {
+    "url": {"type": "string", "pattern": r"^$|^s3://[A-Za-z0-9][-._A-Za-z0-9]*(/\.*[^/.\s][^/\s]*)*/?$"},
+    "endpoint": {"type": "string", "pattern": r"^$|^https?://([-._A-Za-z0-9]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[^\s@#?]*)?$"},
+    "region": {"type": "string", "pattern": r"^[-._A-Za-z0-9]*$"},
+    "existingSecret": OBJECT_NAME, "accessKeyIdKey": KEY, "secretAccessKeyKey": KEY,
+    "serviceAccount.name": OBJECT_NAME, "serviceAccount.annotations": TEXTS,
+    "ca.existingConfigMap": OBJECT_NAME, "ca.key": KEY, "egress": OBJECTS,
+}
 
 
 def one_of(*values):
@@ -161,6 +175,13 @@ RULES = {
     "*.networkPolicy.extraEgress": OBJECTS,
     "keda.prometheus": WEB,
     "keda.pollingInterval": {"type": "integer", "minimum": 1},
+    **{f"{bucket}.{key}": what for bucket in ("objectStorage", "backup.bucket") for key, what in BUCKET.items()},
+    "objectStorage.age": DURATION,
+    "objectStorage.deleteWithin": DURATION,
+    "objectStorage.cacheSize": {"type": "string", "pattern": r"^[0-9]+ ?[KMGT]iB$"},
+    "encryption.existingSecret": OBJECT_NAME,
+    "encryption.key": FILE,
+    "encryption.previousKeys": {"type": "array", "items": FILE, "uniqueItems": True},
     "backup.schedule": {"type": "string", "pattern": r"^(@[a-z]+|\S+( \S+){4})$"},
     "backup.increments": {"type": "integer", "minimum": 0},
     "backup.keep.count": {"type": "integer", "minimum": 1},
@@ -199,6 +220,7 @@ RULES = {
     "prometheusRule.labels": TEXTS,
     "prometheusRule.certificateNotice.*": {"type": "string", "pattern": r"^([0-9]+(h|m|s))*$"},
     "prometheusRule.backupAge": LENGTH,
+    "prometheusRule.pinAge": {"type": "string", "pattern": r"^([0-9]+(h|m|s))*$"},
     "dashboards.labels": TEXTS,
     "extraObjects": OBJECTS,
     "patches": {"type": "array", "items": {

@@ -50,7 +50,7 @@ class Postino(contextlib.ExitStack):
             [binary.PATH, "dev", "--data", data, "--dns", DEAD, "--route", f"dead.example={DEAD}",
              "--route", f"secure.example={DEAD}",
              "--set", "store.census_interval=1s", "--set", "routing.dns_timeout=100ms",
-             *(part for setting in CHECKS for part in ("--set", setting)),
+             *(part for setting in (*CHECKS, *processes.unreachable_bucket(self.scratch)) for part in ("--set", setting)),
              *(part for name in LISTENERS for part in (f"--{name}", "127.0.0.1:0"))],
             # Nobody takes the traces, but there are some.
             env={"OTEL_EXPORTER_OTLP_ENDPOINT": f"http://{DEAD}"}, stdin=subprocess.DEVNULL, stdout=log, stderr=log))

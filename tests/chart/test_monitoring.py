@@ -83,8 +83,13 @@ class Monitoring(unittest.TestCase):
             path = write(scratch, "alerts.yaml", rules())
             code, said = promtool("check", "rules", "--lint=all", "--lint-fatal", path)
             self.assertEqual(code, 0, said)
-            code, said = promtool("test", "rules", write(scratch, "tests.yaml", tests() | {"rule_files": [path]}))
-            self.assertEqual(code, 0, said)
+            found, by_interval = tests(), {}
+            for test in found["tests"]:
+                by_interval.setdefault(test.pop("evaluation_interval", found["evaluation_interval"]), []).append(test)
+            for interval, some in by_interval.items():
+                file = {"rule_files": [path], "evaluation_interval": interval, "tests": some}
+                code, said = promtool("test", "rules", write(scratch, "tests.yaml", file))
+                self.assertEqual(code, 0, said)
 
     def test_every_alert_is_tested_to_fire_and_not_to(self):
         cases = [case for test in tests()["tests"] for case in test["alert_rule_test"]]
@@ -158,7 +163,7 @@ class Monitoring(unittest.TestCase):
         for name, dashboard in dashboards().items():
             for target in (target for panel in dashboard["panels"] for target in panel.get("targets", [])):
                 # Syncs are shared by many traces, and belong to none.
-                if "_bucket" in target["expr"] and "sync_duration" not in target["expr"]:
+                if "_bucket{" in target["expr"] and "sync_duration" not in target["expr"]:
                     with self.subTest(dashboard=name, expression=target["expr"]):
                         self.assertTrue(target.get("exemplar"))
 

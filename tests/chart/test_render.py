@@ -361,7 +361,7 @@ class Render(unittest.TestCase):
     def test_each_pod_has_its_own_certificate_and_no_other(self):
         """That of the operator is where his commands run: in store pods, and in those of scripts."""
         for values, objects in self.each():
-            secrets = {"minimal": "mail-postino-grpc", "full": "mail-postino-grpc", "pem": "mail-grpc"}.get(values)
+            secrets = {"minimal": "mail-postino-grpc", "full": "mail-postino-grpc", "buckets": "mail-postino-grpc", "pem": "mail-grpc"}.get(values)
             for name, pod in chart.pods(objects):
                 if name.endswith(("-jaeger", "-rspamd", "-valkey")):
                     continue
@@ -376,7 +376,7 @@ class Render(unittest.TestCase):
                 found = {(one["mountPath"], volumes.pop(one["name"])) for one in container.get("volumeMounts", [])
                          if one["name"] in volumes}
                 with self.subTest(pod=name):
-                    self.assertEqual({one for one in found if one[0] not in ("/etc/postino/tls", "/etc/postino/rspamd")}, wanted)
+                    self.assertEqual({one for one in found if one[0] not in ("/etc/postino/tls", "/etc/postino/rspamd", "/etc/postino/encryption")}, wanted)
                     self.assertEqual(volumes, {})
                     named = {one["value"] for one in container.get("env", []) if one["name"] == "POSTINO_CERTIFICATE"}
                     self.assertEqual(named, {f"{path}/tls.crt" for path, _ in wanted if path.endswith("/admin")})

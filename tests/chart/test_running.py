@@ -5,6 +5,7 @@ import json
 import os
 import poplib
 import re
+import shutil
 import smtplib
 import subprocess
 import tempfile
@@ -26,7 +27,8 @@ CHECKS = (*test_metrics.CHECKS, "listen.web=127.0.0.1:0")
 @unittest.skipUnless(binary.PATH, binary.MISSING)
 class Running(unittest.TestCase):
     def setUp(self):
-        self.processes = self.installed(stores=5, settings=CHECKS)
+        bucket = processes.unreachable_bucket(self.enterContext(tempfile.TemporaryDirectory()))
+        self.processes = self.installed(stores=5, settings=(*CHECKS, *bucket))
 
     def installed(self, stores, settings=()):
         """The processes of an installation; none runs yet."""
@@ -177,13 +179,19 @@ class Running(unittest.TestCase):
             self.assertEqual(imap.copy("1", "Junk")[0], "OK")
 
     def backups_are_taken(self):
-        """A whole one, and one on top of it; gives the directory that they are in."""
-        backups = os.path.join(self.processes.scratch.name, "backups")
-        os.mkdir(backups)
-        for _ in range(2):
+        """A full and an incremental one, on a volume with a backup by the released chart. Returns their directory."""
+        scratch = self.processes.scratch.name
+        backups, released = os.path.join(scratch, "backups"), "20260102T021700Z-0"
+        os.makedirs(f"{backups}/lost+found")
+        shutil.unpack_archive(f"{chart.TOP}/tests/releases/4ed8eb14.tar.gz", f"{scratch}/release")
+        os.rename(f"{scratch}/release/backup", f"{backups}/{released}")
+        for wanted in ([(True, False), (False, False)], [(False, False), (False, True)]):
             self.script("backup", self.processes, STORES=" ".join(self.processes.stores), BACKUPS=backups, INCREMENTS="6",
-                        KEEP_COUNT="2", KEEP_DAYS="0", VERIFY="yes", DEADLINE="3600")
-        self.assertEqual([name.partition("-")[2] for name in sorted(os.listdir(backups))], ["0", "1"])
+                        KEEP_COUNT="2", KEEP_DAYS="0", VERIFY="yes")
+            listed = json.loads(binary.run("backup", "list", backups, "--json"))
+            self.assertEqual([(one["name"] == released, one["incremental"]) for one in listed], wanted)
+        os.rmdir(f"{backups}/lost+found")
+        self.assertEqual(len(os.listdir(backups)), 2)
         return backups
 
     def a_new_cluster_begins_with(self, backups):

@@ -1,5 +1,4 @@
 """What the scripts that pods run decide, told by a postino that plays the answers."""
-import datetime
 import json
 import os
 import re
@@ -14,19 +13,14 @@ import chart
 
 # Answers `cluster status --json` of each endpoint from a file of its name, which may be there from the second call on
 # (NAME.later); `upgrade check` from another one; and notes any other call.
-# A backup is a manifest; one of "full" and "damaged" may go wrong, and none goes on from one before "restored".
+# The subcommand named in $FAILING fails.
 PLAYED = """#!/usr/bin/env bash
 case "$1 $2" in
     "cluster status") cat "$PLAY/$5" && exit; mv "$PLAY/$5.later" "$PLAY/$5"; exit 1 ;;
-    "backup create")
-        mkdir -p "$3"
-        [ ! -e "$PLAY/full" ] || exit 1
-        [ "$4" != --incremental ] || [ ! -e "$PLAY/restored" ] || exit 1
-        printf '"cluster": "c1",\\n' >"$3/manifest.json" ;;
-    "backup verify") [ ! -e "$PLAY/damaged" ] || exit 1 ;;
     "upgrade check") cat "$PLAY/upgrade"; ! grep -q '"what":' "$PLAY/upgrade"; exit ;;
 esac
 echo "$*" >>"$PLAY/calls"
+[ "$2" != "$FAILING" ]
 """
 
 
@@ -120,6 +114,11 @@ class Cluster(Played):
         _, calls = self.run_script("cluster-init", {"a": NOWHERE, "b": NOWHERE}, SHARDS="64", FOUND="yes", **restore)
         self.assertEqual(calls, "restore /old/20260102T020000Z-3 --endpoint a b")
 
+    def test_a_restore_gets_the_keys_and_all_stores(self):
+        restore = {"RESTORE": "20260102T021700Z", "BACKUPS": "s3://b", "KEY_FILES": "/new /old"}
+        _, calls = self.run_script("cluster-init", {"a": NOWHERE, "b": NOWHERE}, SHARDS="64", FOUND="yes", **restore)
+        self.assertEqual(calls, "restore s3://b/20260102T021700Z --key-file /new --previous-key-file /old --endpoint a b")
+
     def check(self, answers):
         done, _ = self.run_script("check", answers, PATIENCE="0")
         return done.returncode, done.stdout
@@ -206,143 +205,49 @@ class Guard(Played):
 
 
 class Backups(Played):
-    """Times are those of directories, which tell when a backup was taken."""
-
-    def setUp(self):
-        super().setUp()
-        self.backups = f"{self.scratch}/backups"
-        os.mkdir(self.backups)
-
-    def taken(self, days, number, cluster="c1", end=""):
-        """Puts one there that was taken some days ago."""
-        time = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=days)
-        name = f"{time:%Y%m%dT%H%M%SZ}-{number}{end}"
-        os.mkdir(f"{self.backups}/{name}")
-        if cluster:
-            with open(f"{self.backups}/{name}/manifest.json", "w") as file:
-                file.write(f' "cluster": "{cluster}",\n')
-        os.utime(f"{self.backups}/{name}", (time.timestamp(), time.timestamp()))
-        return name
+    """test_running.py and test_storage_running.py run the script with the binary."""
 
     def backup(self, **settings):
-        """(process, what was called, what is new, what is gone)"""
-        before = set(os.listdir(self.backups))
-        settings = {"INCREMENTS": "6", "KEEP_COUNT": "14", "KEEP_DAYS": "0", "VERIFY": "yes", "DEADLINE": "3600"} | settings
-        answers = {"a": NOWHERE, "b": member("c1", 2)}
-        done, calls = self.run_script("backup", answers, BACKUPS=self.backups, **settings)
-        after = set(os.listdir(self.backups))
-        return done, calls, after - before, before - after
+        """(process, calls)"""
+        settings = {"INCREMENTS": "6", "KEEP_COUNT": "14", "KEEP_DAYS": "0", "VERIFY": "yes"} | settings
+        done, calls = self.run_script("backup", {"a": NOWHERE, "b": member("c1", 2)}, **settings)
+        return done, calls.splitlines()
 
-    def test_the_first_is_whole_and_is_read_back(self):
-        _, calls, (new,), _ = self.backup()
-        self.assertRegex(new, r"^2\d{7}T\d{6}Z-0$")
-        self.assertEqual(calls, f"backup create {new} --endpoint b\nbackup verify {new}")
+    def test_it_prunes_and_then_takes_the_next_of_the_series_at_a_member(self):
+        self.assertEqual(self.backup()[1], [
+            "backup prune /backups --keep 14 --endpoint b",
+            "backup create /backups --series --full-every 7 --keep 14 --endpoint b",
+            "backup list /backups"])
 
-    def test_the_next_reads_what_is_new(self):
-        self.taken(2, 0)
-        last = self.taken(1, 1)
-        _, calls, (new,), _ = self.backup(VERIFY="no")
-        self.assertTrue(new.endswith("-2"), new)
-        self.assertEqual(calls, f"backup create {new} --incremental {last} --endpoint b")
+    def test_the_values_become_flags(self):
+        _, calls = self.backup(INCREMENTS="0", KEEP_COUNT="1", KEEP_DAYS="30", BACKUPS="s3://b/p", KEY_FILES="/new /old /older")
+        self.assertEqual(calls[1], "backup create s3://b/p --series --full-every 1 --keep 1 --keep-for 30d "
+                                   "--key-file /new --previous-key-file /old --previous-key-file /older --endpoint b")
 
-    def test_some_are_whole_again(self):
-        for why, last, settings in (
-            ("it is time", {"number": 6}, {}),
-            ("all are to be", {"number": 0}, {"INCREMENTS": "0"}),
-            ("the last is of another cluster", {"number": 1, "cluster": "c0"}, {}),
-            ("the last is damaged", {"number": 1, "end": ".damaged"}, {}),
-        ):
-            with self.subTest(why=why):
-                self.taken(1, **last)
-                _, _, (new,), _ = self.backup(**settings)
-                self.assertTrue(new.endswith("-0"), new)
-                shutil.rmtree(self.backups)
-                os.mkdir(self.backups)
+    def test_only_a_failed_backup_fails_the_job(self):
+        for failing, code in (("prune", 0), ("list", 0), ("create", 1)):
+            done, calls = self.backup(FAILING=failing)
+            self.assertEqual(done.returncode, code, failing)
+            self.assertIn("backup create", " ".join(calls))
 
-    def test_old_ones_go(self):
-        names = [self.taken(days, 0) for days in range(1, 6)]
-        _, _, _, gone = self.backup(KEEP_COUNT="3")
-        self.assertEqual(gone, set(names[2:]))
+    def test_it_fails_without_a_cluster(self):
+        done, calls = self.run_script("backup", {"a": NOWHERE})
+        self.assertEqual((done.returncode, calls), (1, ""))
+        self.assertIn("no member of a cluster answers", done.stderr)
 
-    def test_young_ones_stay_however_many_there_are(self):
-        names = [self.taken(days + 0.5, 0) for days in range(1, 6)]
-        _, _, _, gone = self.backup(KEEP_COUNT="1", KEEP_DAYS="3")
-        self.assertEqual(gone, set(names[2:]))
+    def test_it_restores_one_mailbox(self):
+        _, calls = self.backup(RESTORE="20260102T021700Z", ACCOUNT="a@example.org", MAILBOX="Old mail", KEY_FILES="/key")
+        self.assertEqual(calls, ["restore /backups/20260102T021700Z --account=a@example.org --mailbox=Old mail --key-file /key --endpoint b"])
 
-    def test_what_was_never_finished_goes_once_nobody_can_be_at_it(self):
-        old, young = self.taken(1, 1, cluster=None), self.taken(0.01, 1, cluster=None)
-        _, _, (new,), gone = self.backup()
-        self.assertEqual(gone, {old})
-        self.assertTrue(new.endswith("-0"), young)
+    def test_an_incomplete_restore_request_does_nothing(self):
+        for given, says in (({"RESTORE": "20260102T021700Z"}, "ACCOUNT: must name"), ({"ACCOUNT": "a@example.org"}, "RESTORE: must name")):
+            done, calls = self.backup(**given)
+            self.assertEqual((done.returncode, calls), (1, []))
+            self.assertIn(says, done.stderr)
 
-    def test_a_damaged_one_is_kept_apart_until_there_is_a_good_one(self):
-        last = self.taken(1, 0)
-        open(f"{self.scratch}/damaged", "w").close()
-        done, _, (damaged,), gone = self.backup(KEEP_COUNT="1")
-        self.assertEqual((done.returncode, damaged[-10:], gone), (1, "-1.damaged", set()))
-        os.remove(f"{self.scratch}/damaged")
-        _, _, (new,), gone = self.backup(KEEP_COUNT="1")
-        self.assertTrue(new.endswith("-0"), new)
-        self.assertEqual(gone, {last, damaged})
-
-    def test_nothing_is_removed_for_a_backup_that_does_not_come(self):
-        names = {self.taken(days, 0) for days in (1, 2)}
-        open(f"{self.scratch}/full", "w").close()
-        done, _, new, gone = self.backup(KEEP_COUNT="2")
-        self.assertEqual((done.returncode, new, gone), (1, set(), set()), names)
-        self.assertIn("there is no new backup", done.stderr)
-
-
-class BackupsByCron(Played):
-    """The script of deploy/docs/backup.md, on a Wednesday."""
-
-    def setUp(self):
-        super().setUp()
-        self.backups = f"{self.scratch}/backups"
-        os.mkdir(self.backups)
-        os.remove(f"{self.scratch}/date")
-        with open(f"{self.scratch}/date", "w") as file:
-            file.write("#!/usr/bin/env bash\n[ $1 = +%F ] && echo 2026-01-28 || echo 3\n")
-        os.chmod(f"{self.scratch}/date", 0o755)
-
-    def taken(self, *days):
-        for day in days:
-            os.mkdir(f"{self.backups}/2026-01-{day:02}")
-            open(f"{self.backups}/2026-01-{day:02}/manifest.json", "w").close()
-
-    def backup(self):
-        """(exit code, the first call, the days that are there)"""
+    def test_the_cron_script_of_the_manual_takes_a_series(self):
         with open(f"{chart.TOP}/deploy/docs/backup.md") as file:
             text = re.search(r"(?s)```bash\n(.*?)```", file.read())[1]
-        text = text.replace("cd /backup\n", f"cd {self.backups}\n")
-        done = subprocess.run(["bash", "-c", text], capture_output=True, text=True, timeout=60,
-                              env={"PATH": f"{self.scratch}:{os.environ['PATH']}", "PLAY": self.scratch})
+        subprocess.run([f"{self.scratch}/bash", "-c", text], check=True, timeout=60, env={"PATH": self.scratch, "PLAY": self.scratch})
         with open(f"{self.scratch}/calls") as file:
-            call = file.readline().removesuffix(" --data /var/lib/postino\n")
-        return done.returncode, call, [int(name[-2:]) for name in sorted(os.listdir(self.backups))]
-
-    def test_the_first_is_whole(self):
-        self.assertEqual(self.backup(), (0, "backup create 2026-01-28", [28]))
-
-    def test_the_next_goes_on_from_the_last_that_was_finished(self):
-        self.taken(25, 26)
-        os.mkdir(f"{self.backups}/2026-01-27")
-        self.assertEqual(self.backup(), (0, "backup create 2026-01-28 --incremental 2026-01-26", [25, 26, 27, 28]))
-
-    def test_after_a_restore_the_next_is_whole(self):
-        self.taken(27)
-        open(f"{self.scratch}/restored", "w").close()
-        self.assertEqual(self.backup(), (0, "backup create 2026-01-28", [27, 28]))
-
-    def test_fourteen_are_kept_and_what_was_not_finished_does_not_count(self):
-        self.taken(*range(8, 27))
-        for day in (7, 27):
-            os.mkdir(f"{self.backups}/2026-01-{day:02}")
-        self.assertEqual(self.backup()[2], list(range(14, 29)))
-
-    def test_a_damaged_one_is_none(self):
-        self.taken(27)
-        open(f"{self.scratch}/damaged", "w").close()
-        code, _, days = self.backup()
-        self.assertEqual((code, days), (1, [27, 28]))
-        self.assertEqual(os.listdir(f"{self.backups}/2026-01-28"), ["damaged.json"])
+            self.assertRegex(file.read(), "^backup create /backup --series --keep ")

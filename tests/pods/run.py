@@ -189,7 +189,7 @@ def back_up(cluster, load):
     """The chart's own job takes a backup, and another release begins with it, beside this one."""
     before = time.monotonic()
     said = cluster.back_up()
-    backup = re.search(r"(\S+) holds a complete backup", said)
+    backup = re.search(r"/backups/(\S+) holds a verified backup", said)
     assert backup, f"the job has not read the backup back: {said}"
     say(f"backed up, and read back, in {time.monotonic() - before:.0f} s: {summary(load, before, 5)}")
     began = time.monotonic()

@@ -123,6 +123,71 @@ groups:
           summary: 'the last complete backup is over {{ .Values.prometheusRule.backupAge }} old'
           description: 'There may be no backup at all. Check that the backup job runs, and read its log.'
           runbook_url: '{{ $runbooks }}/PostinoBackupOld.md'
+      - alert: PostinoEncryptionIncomplete
+        expr: |
+          max by (namespace, pod) (postino_store_encryption_pending{ {{- $pods -}} }) > 0
+            or max by (namespace, pod) (postino_store_encrypted{ {{- $pods -}} }) == 0
+              and on (namespace) max by (namespace) (postino_store_encrypted{ {{- $pods -}} }) == 1
+        for: 1d
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: '{{ "{{ $labels.pod }}" }} still holds unencrypted data'
+          description: 'Its conversion has not finished within a day, or it runs without the key that the other stores have.'
+          runbook_url: '{{ $runbooks }}/PostinoEncryptionIncomplete.md'
+  - name: postino-bucket
+    rules:
+      - alert: PostinoBucketDown
+        expr: min by (namespace, pod) (postino_store_bucket_up{ {{- $pods -}} }) == 0
+        for: 5m
+        labels: {severity: critical, release: {{ $release }}}
+        annotations:
+          summary: '{{ "{{ $labels.pod }}" }} cannot reach the bucket'
+          description: 'Reading old mail fails temporarily. New mail is accepted, and recent mail can be read.'
+          runbook_url: '{{ $runbooks }}/PostinoBucketDown.md'
+      - alert: PostinoBucketRequestsFail
+        expr: |
+          sum by (namespace) (rate(postino_store_bucket_requests_total{outcome="failed", {{ $pods }}}[15m]))
+            > 0.1 * sum by (namespace) (rate(postino_store_bucket_requests_total{ {{- $pods -}} }[15m]))
+            unless max by (namespace) (postino_store_bucket_up{ {{- $pods -}} }) == 0
+        for: 30m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'over 10 % of the requests to the bucket fail'
+          description: 'Some reads of old mail fail temporarily. Check the server for throttling, and the permissions of the credentials.'
+          runbook_url: '{{ $runbooks }}/PostinoBucketRequestsFail.md'
+      - alert: PostinoBucketObjectsBad
+        expr: max by (namespace) (postino_store_bucket_bad_objects{ {{- $pods -}} }) > 0
+        labels: {severity: critical, release: {{ $release }}}
+        annotations:
+          summary: 'objects in the bucket are missing or damaged'
+          description: 'Their messages cannot be read. postino cluster verify names the objects. Restore them from the versions or the replica of the bucket before these expire.'
+          runbook_url: '{{ $runbooks }}/PostinoBucketObjectsBad.md'
+      - alert: PostinoBucketShardsFail
+        expr: |
+          sum by (namespace) (postino_store_bucket_failing_shards{ {{- $pods -}} }) > 0
+            unless min by (namespace) (postino_store_bucket_up{ {{- $pods -}} }) == 0
+        for: 1h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'some shards cannot move bodies to the bucket or delete objects'
+          description: 'The store volumes grow, and deleted mail stays in the bucket. postino bucket status gives the reason.'
+          runbook_url: '{{ $runbooks }}/PostinoBucketShardsFail.md'
+      - alert: PostinoBucketPinOld
+        expr: max by (namespace) (postino_store_bucket_oldest_pin_seconds{ {{- $pods -}} }) > {{ include "postino.pinAge" . }}
+        for: 1h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'an old backup pins objects in the bucket'
+          description: 'Deleted mail stays in the bucket. If that backup no longer exists, release its pin with postino bucket unpin.'
+          runbook_url: '{{ $runbooks }}/PostinoBucketPinOld.md'
+      - alert: PostinoBucketNotAdopted
+        expr: sum by (namespace) (postino_store_bucket_bytes{state="foreign", {{ $pods }}}) > 0
+        for: 1d
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'this restored cluster has not adopted the objects of the original'
+          description: 'It never deletes them, so deleted mail stays in the bucket. Run postino bucket adopt once the original cluster is gone for good.'
+          runbook_url: '{{ $runbooks }}/PostinoBucketNotAdopted.md'
   - name: postino-queue
     rules:
       - alert: PostinoQueueUnworked

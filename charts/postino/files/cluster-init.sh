@@ -5,6 +5,7 @@
 # SHARDS   mail shards of a new cluster
 # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
 # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+# KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
 #
 # A cluster is never made beside an existing one: if any store belongs to a cluster already, the
 # others join that one, each as a new node; so does a first store that has lost its disk.
@@ -42,7 +43,12 @@ if [ -z "$existing" ]; then
         exit 1
     fi
     if [ -n "${RESTORE:-}" ]; then
-        exec postino restore "${BACKUPS:-/backups}/$RESTORE" --endpoint "${stores[@]}"
+        keys=() flag=--key-file
+        for file in ${KEY_FILES:-}; do
+            keys+=("$flag" "$file")
+            flag=--previous-key-file
+        done
+        exec postino restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}" --endpoint "${stores[@]}"
     fi
     exec postino cluster init --shards "${SHARDS:?}" --endpoint "${stores[@]}"
 fi

@@ -24,3 +24,12 @@ cert-manager makes for the chart is renewed when renewBefore is left; with half 
 {{- ternary (min $week (div (include "postino.seconds" $tls.certManager.renewBefore) 2)) $week $made -}}
 {{- end -}}
 {{- end -}}
+
+{{/* The age in seconds at which a backup's pin raises an alert. */}}
+{{- define "postino.pinAge" -}}
+{{- with .Values.prometheusRule.pinAge -}}
+{{- include "postino.seconds" . -}}
+{{- else -}}
+{{- mul (add 60 (int .Values.backup.keep.days)) 86400 -}}
+{{- end -}}
+{{- end -}}

@@ -15,7 +15,12 @@ spec:
   startingDeadlineSeconds: 3600
   jobTemplate:
     spec:
-      backoffLimit: 2
+      # The next pod resumes the backup. With a failure policy, it starts only after the last one has ended.
+      backoffLimit: 6
+      podFailurePolicy:
+        rules:
+          - action: Ignore
+            onPodConditions: [{type: DisruptionTarget, status: "True"}]
       activeDeadlineSeconds: {{ int $backup.deadlineSeconds }}
       template:
         metadata:
@@ -28,9 +33,8 @@ spec:
                 "INCREMENTS" ($backup.increments | int | toString)
                 "KEEP_COUNT" ($backup.keep.count | int | toString)
                 "KEEP_DAYS" ($backup.keep.days | int | toString)
-                "VERIFY" (ternary "yes" "no" $backup.verify)
-                "DEADLINE" ($backup.deadlineSeconds | int | toString))) | nindent 10 }}
-{{- if not $backup.persistence.existingClaim }}
+                "VERIFY" (ternary "yes" "no" $backup.verify))) | nindent 10 }}
+{{- if not (or $backup.persistence.existingClaim (include "postino.bucket" (list . "backup.bucket") | fromJson)) }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -75,6 +79,7 @@ template:
       {{- include "postino.jobLabels" (list . "backup") | nindent 6 }}
   spec:
     restartPolicy: Never
+    serviceAccountName: {{ include "postino.serviceAccount" . }}
     {{- include "postino.commandPod" . | nindent 4 }}
     containers:
       # Named as in the other Job: a patch of that one's container would add one without an image here.

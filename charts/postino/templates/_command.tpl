@@ -6,13 +6,16 @@ The pod of a script that does the work of an operator. It runs where store pods 
   inline      true if it brings its script along: the ConfigMap is then that of another revision
   env         variables of the script, a map
   resources   those of the container; by default those of one that only asks
-  backups     true if it needs the volume with the backups
+  backups     true if it needs the backups: their volume or bucket, and the master keys
   sources     of a projected volume, mounted at /etc/postino/NAME
 */}}
 {{- define "postino.command" -}}
 {{- $ := .at -}}
 {{- $pod := list $ .name -}}
+{{- $storage := ternary list (include "postino.storage.volumes" (list $ "backup") | fromJsonArray) (empty .backups) -}}
+{{- $claim := and .backups (not (include "postino.bucket" (list $ "backup.bucket") | fromJson)) -}}
 restartPolicy: {{ .restart }}
+serviceAccountName: {{ include "postino.serviceAccountOf" (list $ (ternary "" "backup" (empty .backups))) }}
 {{ include "postino.commandPod" $ }}
 containers:
   - name: {{ .name }}
@@ -34,6 +37,9 @@ containers:
       - name: {{ $key }}
         value: {{ $value | quote }}
       {{- end }}
+      {{- with and .backups (include "postino.backupEnv" $ | fromJsonArray) }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
       {{- with include "postino.adminEnv" $ }}
       {{- . | nindent 6 }}
       {{- end }}
@@ -51,7 +57,10 @@ containers:
       {{- with include "postino.certificateMounts" $pod | trim }}
       {{- . | nindent 6 }}
       {{- end }}
-      {{- if .backups }}
+      {{- range $storage }}
+      - {name: {{ .name }}, mountPath: /etc/postino/{{ .name }}, readOnly: true}
+      {{- end }}
+      {{- if $claim }}
       - name: backups
         mountPath: /backups
       {{- end }}
@@ -72,7 +81,10 @@ volumes:
   {{- with include "postino.certificateVolumes" $pod | trim }}
   {{- . | nindent 2 }}
   {{- end }}
-  {{- if .backups }}
+  {{- with $storage }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+  {{- if $claim }}
   - name: backups
     persistentVolumeClaim:
       claimName: {{ include "postino.backupClaim" $ }}
@@ -89,7 +101,6 @@ volumes:
 {{/* What such a pod may do, and where it runs. */}}
 {{- define "postino.commandPod" -}}
 {{- $store := include "postino.tier" (list . "store") | fromJson -}}
-serviceAccountName: {{ include "postino.serviceAccount" . }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 {{- with .Values.image.pullSecrets }}

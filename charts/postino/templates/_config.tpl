@@ -114,6 +114,7 @@ these are others than before, its pods must start anew.
 {{- if eq $role "store" -}}
 {{- $sections = append $sections "store" -}}
 {{- $own = set $own "store" (dict "shards" (int $.Values.cluster.shards) "join" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
+{{- $own = merge $own (include "postino.storage.settings" $ | fromJson) -}}
 {{- else if eq $role "routing" -}}
 {{- $sections = append $sections "routing" -}}
 {{- with $.Values.postmaster }}{{- $own = set $own "routing" (dict "postmaster" .) }}{{- end -}}

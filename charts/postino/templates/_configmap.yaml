@@ -7,6 +7,12 @@ metadata:
     postino/shards: {{ .Values.cluster.shards | int | quote }}
     postino/store-replicas: {{ .Values.store.replicas | int | quote }}
     postino/grpc: {{ include "postino.grpcMode" .Values }}
+    {{- with include "postino.encryption" . | fromJson }}
+    postino/encryption-key: {{ printf "%s/%s" .secret (first .keys) | quote }}
+    {{- end }}
+    {{- with include "postino.bucket" (list . "objectStorage") | fromJson }}
+    postino/object-storage: {{ trimAll "/" .url | quote }}
+    {{- end }}
 data:
   {{- range $role := list "store" "routing" "queue" "ingress" "access" }}
   {{ $role }}.toml: |

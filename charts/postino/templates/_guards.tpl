@@ -38,14 +38,16 @@
 {{- if and .Values.gateway.enabled (not .Values.gateway.name) -}}
 {{- fail "\n\ngateway.name is not set: the Gateway whose listeners the TCPRoutes attach to" -}}
 {{- end -}}
-{{- if and .Values.cluster.restore (not (or .Values.backup.enabled .Values.backup.persistence.existingClaim)) -}}
-{{- fail (printf "\n\ncluster.restore needs the volume that holds the backup %s:\n  helm … --set backup.persistence.existingClaim=NAME" .Values.cluster.restore) -}}
+{{- if and .Values.cluster.restore (not (or .Values.backup.enabled .Values.backup.persistence.existingClaim (include "postino.bucket" (list . "backup.bucket") | fromJson))) -}}
+{{- fail (printf "\n\ncluster.restore needs the volume or the bucket that holds the backup %s:\n  helm … --set backup.persistence.existingClaim=NAME\n  helm … --set backup.bucket.url=s3://BUCKET/PREFIX" .Values.cluster.restore) -}}
 {{- end -}}
+{{- include "postino.guards.buckets" . -}}
 {{- include "postino.guards.web" . -}}
 {{- include "postino.guards.private" . -}}
 {{- include "postino.guards.provision" . -}}
 {{- include "postino.guards.kinds" . -}}
 {{- include "postino.guards.names" . -}}
+{{- include "postino.guards.storage" . -}}
 {{- include "postino.guards.upgrade" (dict
       "values" .Values "name" (printf "%s-store" $full) "namespace" .Release.Namespace "release" .Release.Name
       "revision" .Release.Revision "founded" (ne (include "postino.unfinished" .) "yes")

@@ -127,6 +127,7 @@ spec:
 {{- end }}
 {{- end }}
 {{- if eq $role "routing" }}{{- $out = concat $out $resolver }}{{- end }}
+{{- $out = concat $out (include "postino.bucketOf" (list $ $role) | fromJson | include "postino.bucketEgress" | fromJsonArray) }}
 {{- with get $scans $role }}
 {{- $out = append $out (include "postino.edge" (list $ "to" .to .port) | fromYaml) }}
 {{- end }}

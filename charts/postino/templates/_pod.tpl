@@ -103,6 +103,7 @@ by which the others know it again when it comes back without its disk.
 {{- $grpc := or (not $front) (and (eq $name "ingress") $.Values.services.web.enabled) -}}
 {{- $trains := and (eq $name "access") $.Values.rspamd.enabled $.Values.rspamd.training -}}
 {{- $outboundCa := and (has $name (list "routing" "queue")) $.Values.outboundCa.existingConfigMap -}}
+{{- $storage := ternary (include "postino.storage.volumes" . | fromJsonArray) list (eq $name "store") -}}
 {{- /* Balancers outside the cluster lead to these only; the others' clients know sooner. */ -}}
 {{- $preStop := ternary (int $.Values.preStopSeconds) (min 5 (int $.Values.preStopSeconds) | int) $front -}}
 {{- $grace := add $preStop (mul 2 (int $.Values.drainSeconds)) 15 -}}
@@ -119,7 +120,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  serviceAccountName: {{ include "postino.serviceAccount" $ }}
+  serviceAccountName: {{ include "postino.serviceAccountOf" . }}
   automountServiceAccountToken: false
   # Nothing is configured by the variables that Kubernetes would make of the services.
   enableServiceLinks: false
@@ -282,6 +283,9 @@ spec:
         {{- if $trains }}
         - {name: rspamd, mountPath: /etc/postino/rspamd, readOnly: true}
         {{- end }}
+        {{- range $storage }}
+        - {name: {{ .name }}, mountPath: /etc/postino/{{ .name }}, readOnly: true}
+        {{- end }}
         {{- with $tier.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -312,6 +316,9 @@ spec:
     {{- end }}
     {{- if $trains }}
     {{- include "postino.rspamd.secretVolume" $ | nindent 4 }}
+    {{- end }}
+    {{- with $storage }}
+    {{- toYaml . | nindent 4 }}
     {{- end }}
     {{- with $tier.extraVolumes }}
     {{- toYaml . | nindent 4 }}

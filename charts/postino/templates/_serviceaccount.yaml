@@ -9,3 +9,19 @@ metadata:
   {{- end }}
 automountServiceAccountToken: false
 {{- end }}
+{{- /* Only the pods that use a bucket get its role. */}}
+{{- range $component := list "store" "backup" }}
+{{- $account := (include "postino.bucketOf" (list $ $component) | fromJson).serviceAccount | default dict }}
+{{- if $account.create }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "postino.metadata" (list $ $account.name $component) | nindent 2 }}
+  {{- with $account.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+automountServiceAccountToken: false
+{{- end }}
+{{- end }}

@@ -1669,6 +1669,7 @@ data:
     # SHARDS   mail shards of a new cluster
     # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
     # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+    # KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
     #
     # A cluster is never made beside an existing one: if any store belongs to a cluster already, the
     # others join that one, each as a new node; so does a first store that has lost its disk.
@@ -1706,7 +1707,12 @@ data:
             exit 1
         fi
         if [ -n "${RESTORE:-}" ]; then
-            exec postino restore "${BACKUPS:-/backups}/$RESTORE" --endpoint "${stores[@]}"
+            keys=() flag=--key-file
+            for file in ${KEY_FILES:-}; do
+                keys+=("$flag" "$file")
+                flag=--previous-key-file
+            done
+            exec postino restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}" --endpoint "${stores[@]}"
         fi
         exec postino cluster init --shards "${SHARDS:?}" --endpoint "${stores[@]}"
     fi
@@ -1718,85 +1724,55 @@ data:
     
   backup.sh: |
     #!/usr/bin/env bash
-    # Takes a backup of the running cluster, and removes old ones. Each is a directory, TIME-N: N backups
-    # before it were read only for what was new. So 0 is a whole one.
+    # Takes or resumes the next backup of the running cluster, and prunes old ones. Only postino may delete a backup:
+    # it releases the backup's pin on the bodies in object storage.
     #
     # STORES       the stores' gRPC endpoints, separated by spaces; any of them will do
-    # INCREMENTS   how many follow a whole one until the next
-    # KEEP_COUNT   so many of the newest are kept
-    # KEEP_DAYS    and all that are not older
-    # VERIFY       yes: the new one is read back
-    # DEADLINE     seconds after which no process of this script runs any more
-    # BACKUPS      where they are [/backups]
+    # INCREMENTS   the number of incremental backups after each full one
+    # KEEP_COUNT   this many of the newest backups are kept
+    # KEEP_DAYS    and all that are at most this many days old
+    # VERIFY       yes: the new backup is read back
+    # BACKUPS      a directory or s3://BUCKET/PREFIX [/backups]
+    # KEY_FILES    the master keys, separated by spaces; the current one is first
+    #
+    # With RESTORE (a backup's name) and ACCOUNT, it restores that account instead; with MAILBOX, only that mailbox.
     set -euo pipefail
-    cd "${BACKUPS:-/backups}"
+    root=${BACKUPS:-/backups}
     
     say() { echo "backup: $*" >&2; }
-    # The cluster in what `cluster status` or a manifest says.
-    cluster_of() { awk '$1 == "\"cluster\":" { gsub(/[",]/, "", $2); print $2; exit }'; }
-    is_finished() { [ -s "$1/manifest.json" ]; }
-    # Newest first, damaged ones too.
-    finished() {
-        local name
-        for name in 2*Z-*; do
-            ! is_finished "$name" || echo "$name"
-        done | sort -r
-    }
     
-    # Removes what need not be kept, and what a process left that was killed.
-    clean() {
-        local name kept=0 now oldest
-        now=$(date +%s)
-        oldest=$(date -u -d "@$((now - KEEP_DAYS * 86400))" +%Y%m%dT%H%M%SZ)
-        for name in $(finished); do
-            [[ $name != *.damaged ]] || continue
-            kept=$((kept + 1))
-            [ $kept -gt "$KEEP_COUNT" ] && [[ $name < $oldest ]] || continue
-            say "removing $name"
-            rm -rf "$name"
-        done
-        for name in 2*Z-*; do
-            [ -d "$name" ] && ! is_finished "$name" || continue
-            [ $((now - $(stat -c %Y "$name"))) -gt "$DEADLINE" ] || continue
-            say "removing $name, which was never finished"
-            rm -rf "$name"
-        done
-    }
-    
-    # base CLUSTER: the backup to go on from. None if a whole one is due, or if the last is damaged or of
-    # another cluster, as after a restore.
-    base() {
-        local last
-        last=$(finished | head -n 1)
-        [ -n "$last" ] && [[ $last != *.damaged ]] && [ "${last##*-}" -lt "$INCREMENTS" ] || return 0
-        [ "$(cluster_of <"$last/manifest.json")" != "$1" ] || echo "$last"
-    }
-    
-    cluster=
-    for store in ${STORES:?}; do
-        ! answer=$(postino cluster status --json --endpoint "$store") || cluster=$(cluster_of <<<"$answer")
-        [ -z "$cluster" ] || break
+    keys=() flag=--key-file
+    for file in ${KEY_FILES:-}; do
+        keys+=("$flag" "$file")
+        flag=--previous-key-file
     done
-    [ -n "$cluster" ] || { say "no member of a cluster answers"; exit 1; }
     
-    clean
-    base=$(base "$cluster")
-    number=0
-    [ -z "$base" ] || number=$((${base##*-} + 1))
-    new=$(date -u +%Y%m%dT%H%M%SZ)-$number
-    say "taking $new${base:+ on top of $base}"
-    if ! postino backup create "$new" ${base:+--incremental "$base"} --endpoint "$store"; then
-        rm -rf "$new"
-        say "there is no new backup. If the volume is full, expand it or lower backup.keep"
+    member=
+    for store in ${STORES:?}; do
+        if answer=$(postino cluster status --json --endpoint "$store") && [[ $answer == *'"cluster":'* ]]; then
+            member=$store
+            break
+        fi
+    done
+    [ -n "$member" ] || { say "no member of a cluster answers"; exit 1; }
+    
+    if [ -n "${RESTORE:-}${ACCOUNT:-}${MAILBOX:-}" ]; then
+        exec postino restore "$root/${RESTORE:?must name a backup}" "--account=${ACCOUNT:?must name an account}" \
+            ${MAILBOX:+"--mailbox=$MAILBOX"} "${keys[@]}" --endpoint "$member"
+    fi
+    
+    keep=(--keep "$KEEP_COUNT")
+    [ "$KEEP_DAYS" -eq 0 ] || keep+=(--keep-for "${KEEP_DAYS}d")
+    series=(--series --full-every "$((INCREMENTS + 1))")
+    [ "$VERIFY" = yes ] || say "backup.verify is false, but a series verifies every backup"
+    
+    # Pruning first lets a lower backup.keep free a full volume.
+    postino backup prune "$root" "${keep[@]}" --endpoint "$member" || say "pruning failed; the backup is taken anyway"
+    if ! postino backup create "$root" "${series[@]}" "${keep[@]}" "${keys[@]}" --endpoint "$member"; then
+        say "the run failed, and the next one resumes it. If the volume is full, expand it or lower backup.keep"
         exit 1
     fi
-    if [ "$VERIFY" = yes ] && ! postino backup verify "$new"; then
-        mv "$new" "$new.damaged"
-        say "$new is damaged; the next one will be a full backup"
-        exit 1
-    fi
-    rm -rf 2*Z-*.damaged
-    clean
+    postino backup list "$root" || say "the backup is good, but the list of backups could not be read"
     
   check.sh: |
     #!/usr/bin/env bash
@@ -2223,7 +2199,33 @@ data:
             {"refId": "B", "legendFormat": "{{instance}}: cache", "expr": "postino_store_database_cache_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
         {"id": 29, "type": "timeseries", "title": "Write throttle", "gridPos": {"x": 8, "y": 55, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0, "noValue": "None: merging keeps up"}, "overrides": []},
           "targets": [
-            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_database_write_limit_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0"}]}
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_database_write_limit_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0"}]},
+        {"id": 30, "type": "row", "title": "Object storage and encryption", "gridPos": {"x": 0, "y": 63, "w": 24, "h": 1}},
+        {"id": 31, "type": "timeseries", "title": "Bucket reachable", "gridPos": {"x": 0, "y": 64, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0, "noValue": "No bucket"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_bucket_up{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
+        {"id": 32, "type": "timeseries", "title": "Bucket requests", "gridPos": {"x": 8, "y": 64, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "reqps", "min": 0, "noValue": "No bucket"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{operation}}: {{outcome}}", "expr": "sum by (operation, outcome) (rate(postino_store_bucket_requests_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]},
+        {"id": 33, "type": "timeseries", "title": "Bucket problems", "gridPos": {"x": 16, "y": 64, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0, "noValue": "No bucket"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}: bad objects", "expr": "postino_store_bucket_bad_objects{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"},
+            {"refId": "B", "legendFormat": "failing shards", "expr": "sum(postino_store_bucket_failing_shards{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
+        {"id": 34, "type": "timeseries", "title": "Bucket size", "gridPos": {"x": 0, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0, "noValue": "No bucket"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{state}}", "expr": "sum by (state) (postino_store_bucket_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
+        {"id": 35, "type": "timeseries", "title": "Moved to the bucket", "gridPos": {"x": 8, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0, "noValue": "No bucket"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "rate(postino_store_bucket_moved_bytes_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])"}]},
+        {"id": 36, "type": "timeseries", "title": "Oldest backup pin", "gridPos": {"x": 16, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0, "noValue": "No bucket"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "age", "expr": "max(postino_store_bucket_oldest_pin_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
+        {"id": 37, "type": "timeseries", "title": "Fully encrypted", "gridPos": {"x": 0, "y": 80, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_encrypted{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
+        {"id": 38, "type": "timeseries", "title": "Encryption pending", "gridPos": {"x": 8, "y": 80, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_encryption_pending{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]}
       ]
     }
 ---
@@ -4243,7 +4245,12 @@ spec:
   startingDeadlineSeconds: 3600
   jobTemplate:
     spec:
-      backoffLimit: 2
+      # The next pod resumes the backup. With a failure policy, it starts only after the last one has ended.
+      backoffLimit: 6
+      podFailurePolicy:
+        rules:
+          - action: Ignore
+            onPodConditions: [{type: DisruptionTarget, status: "True"}]
       activeDeadlineSeconds: 21600
       template:
         metadata:
@@ -4288,8 +4295,6 @@ spec:
                 capabilities:
                   drop: [ALL]
               env:
-                - name: DEADLINE
-                  value: "21600"
                 - name: INCREMENTS
                   value: "6"
                 - name: KEEP_COUNT
@@ -4796,6 +4801,71 @@ spec:
             summary: 'the last complete backup is over 36h old'
             description: 'There may be no backup at all. Check that the backup job runs, and read its log.'
             runbook_url: 'deploy/runbooks/PostinoBackupOld.md'
+        - alert: PostinoEncryptionIncomplete
+          expr: |
+            max by (namespace, pod) (postino_store_encryption_pending{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+              or max by (namespace, pod) (postino_store_encrypted{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 0
+                and on (namespace) max by (namespace) (postino_store_encrypted{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 1
+          for: 1d
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: '{{ $labels.pod }} still holds unencrypted data'
+            description: 'Its conversion has not finished within a day, or it runs without the key that the other stores have.'
+            runbook_url: 'deploy/runbooks/PostinoEncryptionIncomplete.md'
+    - name: postino-bucket
+      rules:
+        - alert: PostinoBucketDown
+          expr: min by (namespace, pod) (postino_store_bucket_up{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 0
+          for: 5m
+          labels: {severity: critical, release: "mail"}
+          annotations:
+            summary: '{{ $labels.pod }} cannot reach the bucket'
+            description: 'Reading old mail fails temporarily. New mail is accepted, and recent mail can be read.'
+            runbook_url: 'deploy/runbooks/PostinoBucketDown.md'
+        - alert: PostinoBucketRequestsFail
+          expr: |
+            sum by (namespace) (rate(postino_store_bucket_requests_total{outcome="failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[15m]))
+              > 0.1 * sum by (namespace) (rate(postino_store_bucket_requests_total{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[15m]))
+              unless max by (namespace) (postino_store_bucket_up{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 0
+          for: 30m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'over 10 % of the requests to the bucket fail'
+            description: 'Some reads of old mail fail temporarily. Check the server for throttling, and the permissions of the credentials.'
+            runbook_url: 'deploy/runbooks/PostinoBucketRequestsFail.md'
+        - alert: PostinoBucketObjectsBad
+          expr: max by (namespace) (postino_store_bucket_bad_objects{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          labels: {severity: critical, release: "mail"}
+          annotations:
+            summary: 'objects in the bucket are missing or damaged'
+            description: 'Their messages cannot be read. postino cluster verify names the objects. Restore them from the versions or the replica of the bucket before these expire.'
+            runbook_url: 'deploy/runbooks/PostinoBucketObjectsBad.md'
+        - alert: PostinoBucketShardsFail
+          expr: |
+            sum by (namespace) (postino_store_bucket_failing_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+              unless min by (namespace) (postino_store_bucket_up{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 0
+          for: 1h
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'some shards cannot move bodies to the bucket or delete objects'
+            description: 'The store volumes grow, and deleted mail stays in the bucket. postino bucket status gives the reason.'
+            runbook_url: 'deploy/runbooks/PostinoBucketShardsFail.md'
+        - alert: PostinoBucketPinOld
+          expr: max by (namespace) (postino_store_bucket_oldest_pin_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 7776000
+          for: 1h
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'an old backup pins objects in the bucket'
+            description: 'Deleted mail stays in the bucket. If that backup no longer exists, release its pin with postino bucket unpin.'
+            runbook_url: 'deploy/runbooks/PostinoBucketPinOld.md'
+        - alert: PostinoBucketNotAdopted
+          expr: sum by (namespace) (postino_store_bucket_bytes{state="foreign", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          for: 1d
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'this restored cluster has not adopted the objects of the original'
+            description: 'It never deletes them, so deleted mail stays in the bucket. Run postino bucket adopt once the original cluster is gone for good.'
+            runbook_url: 'deploy/runbooks/PostinoBucketNotAdopted.md'
     - name: postino-queue
       rules:
         - alert: PostinoQueueUnworked

@@ -270,6 +270,7 @@ data:
     # SHARDS   mail shards of a new cluster
     # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
     # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+    # KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
     #
     # A cluster is never made beside an existing one: if any store belongs to a cluster already, the
     # others join that one, each as a new node; so does a first store that has lost its disk.
@@ -307,7 +308,12 @@ data:
             exit 1
         fi
         if [ -n "${RESTORE:-}" ]; then
-            exec postino restore "${BACKUPS:-/backups}/$RESTORE" --endpoint "${stores[@]}"
+            keys=() flag=--key-file
+            for file in ${KEY_FILES:-}; do
+                keys+=("$flag" "$file")
+                flag=--previous-key-file
+            done
+            exec postino restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}" --endpoint "${stores[@]}"
         fi
         exec postino cluster init --shards "${SHARDS:?}" --endpoint "${stores[@]}"
     fi
@@ -319,85 +325,55 @@ data:
     
   backup.sh: |
     #!/usr/bin/env bash
-    # Takes a backup of the running cluster, and removes old ones. Each is a directory, TIME-N: N backups
-    # before it were read only for what was new. So 0 is a whole one.
+    # Takes or resumes the next backup of the running cluster, and prunes old ones. Only postino may delete a backup:
+    # it releases the backup's pin on the bodies in object storage.
     #
     # STORES       the stores' gRPC endpoints, separated by spaces; any of them will do
-    # INCREMENTS   how many follow a whole one until the next
-    # KEEP_COUNT   so many of the newest are kept
-    # KEEP_DAYS    and all that are not older
-    # VERIFY       yes: the new one is read back
-    # DEADLINE     seconds after which no process of this script runs any more
-    # BACKUPS      where they are [/backups]
+    # INCREMENTS   the number of incremental backups after each full one
+    # KEEP_COUNT   this many of the newest backups are kept
+    # KEEP_DAYS    and all that are at most this many days old
+    # VERIFY       yes: the new backup is read back
+    # BACKUPS      a directory or s3://BUCKET/PREFIX [/backups]
+    # KEY_FILES    the master keys, separated by spaces; the current one is first
+    #
+    # With RESTORE (a backup's name) and ACCOUNT, it restores that account instead; with MAILBOX, only that mailbox.
     set -euo pipefail
-    cd "${BACKUPS:-/backups}"
+    root=${BACKUPS:-/backups}
     
     say() { echo "backup: $*" >&2; }
-    # The cluster in what `cluster status` or a manifest says.
-    cluster_of() { awk '$1 == "\"cluster\":" { gsub(/[",]/, "", $2); print $2; exit }'; }
-    is_finished() { [ -s "$1/manifest.json" ]; }
-    # Newest first, damaged ones too.
-    finished() {
-        local name
-        for name in 2*Z-*; do
-            ! is_finished "$name" || echo "$name"
-        done | sort -r
-    }
     
-    # Removes what need not be kept, and what a process left that was killed.
-    clean() {
-        local name kept=0 now oldest
-        now=$(date +%s)
-        oldest=$(date -u -d "@$((now - KEEP_DAYS * 86400))" +%Y%m%dT%H%M%SZ)
-        for name in $(finished); do
-            [[ $name != *.damaged ]] || continue
-            kept=$((kept + 1))
-            [ $kept -gt "$KEEP_COUNT" ] && [[ $name < $oldest ]] || continue
-            say "removing $name"
-            rm -rf "$name"
-        done
-        for name in 2*Z-*; do
-            [ -d "$name" ] && ! is_finished "$name" || continue
-            [ $((now - $(stat -c %Y "$name"))) -gt "$DEADLINE" ] || continue
-            say "removing $name, which was never finished"
-            rm -rf "$name"
-        done
-    }
-    
-    # base CLUSTER: the backup to go on from. None if a whole one is due, or if the last is damaged or of
-    # another cluster, as after a restore.
-    base() {
-        local last
-        last=$(finished | head -n 1)
-        [ -n "$last" ] && [[ $last != *.damaged ]] && [ "${last##*-}" -lt "$INCREMENTS" ] || return 0
-        [ "$(cluster_of <"$last/manifest.json")" != "$1" ] || echo "$last"
-    }
-    
-    cluster=
-    for store in ${STORES:?}; do
-        ! answer=$(postino cluster status --json --endpoint "$store") || cluster=$(cluster_of <<<"$answer")
-        [ -z "$cluster" ] || break
+    keys=() flag=--key-file
+    for file in ${KEY_FILES:-}; do
+        keys+=("$flag" "$file")
+        flag=--previous-key-file
     done
-    [ -n "$cluster" ] || { say "no member of a cluster answers"; exit 1; }
     
-    clean
-    base=$(base "$cluster")
-    number=0
-    [ -z "$base" ] || number=$((${base##*-} + 1))
-    new=$(date -u +%Y%m%dT%H%M%SZ)-$number
-    say "taking $new${base:+ on top of $base}"
-    if ! postino backup create "$new" ${base:+--incremental "$base"} --endpoint "$store"; then
-        rm -rf "$new"
-        say "there is no new backup. If the volume is full, expand it or lower backup.keep"
+    member=
+    for store in ${STORES:?}; do
+        if answer=$(postino cluster status --json --endpoint "$store") && [[ $answer == *'"cluster":'* ]]; then
+            member=$store
+            break
+        fi
+    done
+    [ -n "$member" ] || { say "no member of a cluster answers"; exit 1; }
+    
+    if [ -n "${RESTORE:-}${ACCOUNT:-}${MAILBOX:-}" ]; then
+        exec postino restore "$root/${RESTORE:?must name a backup}" "--account=${ACCOUNT:?must name an account}" \
+            ${MAILBOX:+"--mailbox=$MAILBOX"} "${keys[@]}" --endpoint "$member"
+    fi
+    
+    keep=(--keep "$KEEP_COUNT")
+    [ "$KEEP_DAYS" -eq 0 ] || keep+=(--keep-for "${KEEP_DAYS}d")
+    series=(--series --full-every "$((INCREMENTS + 1))")
+    [ "$VERIFY" = yes ] || say "backup.verify is false, but a series verifies every backup"
+    
+    # Pruning first lets a lower backup.keep free a full volume.
+    postino backup prune "$root" "${keep[@]}" --endpoint "$member" || say "pruning failed; the backup is taken anyway"
+    if ! postino backup create "$root" "${series[@]}" "${keep[@]}" "${keys[@]}" --endpoint "$member"; then
+        say "the run failed, and the next one resumes it. If the volume is full, expand it or lower backup.keep"
         exit 1
     fi
-    if [ "$VERIFY" = yes ] && ! postino backup verify "$new"; then
-        mv "$new" "$new.damaged"
-        say "$new is damaged; the next one will be a full backup"
-        exit 1
-    fi
-    rm -rf 2*Z-*.damaged
-    clean
+    postino backup list "$root" || say "the backup is good, but the list of backups could not be read"
     
   check.sh: |
     #!/usr/bin/env bash

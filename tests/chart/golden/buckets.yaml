@@ -1,0 +1,3069 @@
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-deny
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-access
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: access
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports:
+      - port: 2110
+        protocol: TCP
+      - port: 2143
+        protocol: TCP
+      - port: 2993
+        protocol: TCP
+      - port: 2995
+        protocol: TCP
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 2090
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-backup
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: backup
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 2090
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 443
+        protocol: TCP
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-check
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: check
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 2090
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2465
+        protocol: TCP
+      - port: 2525
+        protocol: TCP
+      - port: 2587
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 2110
+        protocol: TCP
+      - port: 2143
+        protocol: TCP
+      - port: 2993
+        protocol: TCP
+      - port: 2995
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-cluster-init
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: cluster-init
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 2090
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 443
+        protocol: TCP
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-ingress
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: ingress
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports:
+      - port: 2465
+        protocol: TCP
+      - port: 2525
+        protocol: TCP
+      - port: 2587
+        protocol: TCP
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 2090
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-queue
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: queue
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2090
+        protocol: TCP
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 2090
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 25
+        protocol: TCP
+      to:
+      - ipBlock:
+          cidr: 0.0.0.0/0
+      - ipBlock:
+          cidr: ::/0
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-routing
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: routing
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2090
+        protocol: TCP
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 2090
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 443
+        protocol: TCP
+      to:
+      - ipBlock:
+          cidr: 0.0.0.0/0
+      - ipBlock:
+          cidr: ::/0
+---
+# Source: postino/templates/objects.yaml
+# _networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: mail-postino-store
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: network
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: store
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/name: postino
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - from:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: backup
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: check
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: cluster-init
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: ingress
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      ports:
+      - port: 2090
+        protocol: TCP
+  egress:
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      - port: 5353
+        protocol: UDP
+      - port: 5353
+        protocol: TCP
+      - port: 8053
+        protocol: UDP
+      - port: 8053
+        protocol: TCP
+      to:
+      - namespaceSelector: {}
+        podSelector:
+          matchLabels:
+            k8s-app: kube-dns
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: openshift-dns
+    - ports:
+      - port: 2090
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+    - ports:
+      - port: 9000
+        protocol: TCP
+---
+# Source: postino/templates/objects.yaml
+# _pdb.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: mail-postino-store
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: store
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: store
+---
+# Source: postino/templates/objects.yaml
+# _pdb.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: mail-postino-routing
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: routing
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  maxUnavailable: 1
+  # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: routing
+---
+# Source: postino/templates/objects.yaml
+# _pdb.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: mail-postino-queue
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: queue
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  maxUnavailable: 1
+  # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: queue
+---
+# Source: postino/templates/objects.yaml
+# _pdb.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: mail-postino-ingress
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: ingress
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  maxUnavailable: 1
+  # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: ingress
+---
+# Source: postino/templates/objects.yaml
+# _pdb.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: mail-postino-access
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: access
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  maxUnavailable: 1
+  # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: access
+---
+# Source: postino/templates/objects.yaml
+# _serviceaccount.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: mail-postino
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: config
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+automountServiceAccountToken: false
+---
+# Source: postino/templates/objects.yaml
+# _serviceaccount.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: mail-postino-backup
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+  annotations:
+    eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/backup
+automountServiceAccountToken: false
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-config
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: config
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+  annotations:
+    # What an upgrade is checked against.
+    postino/shards: "64"
+    postino/store-replicas: "3"
+    postino/grpc: spiffe://postino.internal
+    postino/encryption-key: "keys/key-2"
+    postino/object-storage: "s3://mail/bodies"
+data:
+  store.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+    
+    [access.rates]
+    exempt = []
+    
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+    
+    [auth.throttle]
+    exempt = []
+    
+    [encryption]
+    key_file = "/etc/postino/encryption/key-2"
+    previous_key_files = ["/etc/postino/encryption/key"]
+    
+    [grpc]
+    insecure = false
+    
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+    
+    [ingress.authentication]
+    exempt = []
+    
+    [ingress.rates]
+    exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
+    
+    [listen]
+    http = "0.0.0.0:2080"
+    
+    [net]
+    drain = "20s"
+    
+    [object_storage]
+    access_key_id_file = "/etc/postino/object-storage/access-key-id"
+    age = "7d"
+    ca_file = "/etc/postino/object-storage/ca.crt"
+    cache_size = "128 MiB"
+    delete_within = "30d"
+    endpoint = "https://s3.example.org:9000"
+    secret_access_key_file = "/etc/postino/object-storage/secret-access-key"
+    url = "s3://mail/bodies"
+    
+    [store]
+    join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    shards = 64
+    
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+    
+  routing.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+    
+    [access.rates]
+    exempt = []
+    
+    [auth]
+    plaintext = "never"
+    
+    [auth.throttle]
+    exempt = []
+    
+    [grpc]
+    insecure = false
+    
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+    
+    [ingress.authentication]
+    exempt = []
+    
+    [ingress.rates]
+    exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
+    
+    [listen]
+    http = "0.0.0.0:2080"
+    
+    [net]
+    drain = "20s"
+    
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+    
+  queue.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+    
+    [access.rates]
+    exempt = []
+    
+    [auth]
+    plaintext = "never"
+    
+    [auth.throttle]
+    exempt = []
+    
+    [grpc]
+    insecure = false
+    
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+    
+    [ingress.authentication]
+    exempt = []
+    
+    [ingress.rates]
+    exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
+    
+    [listen]
+    http = "0.0.0.0:2080"
+    
+    [net]
+    drain = "20s"
+    
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+    
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+    
+  ingress.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+    
+    [access.rates]
+    exempt = []
+    
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+    
+    [auth.throttle]
+    exempt = []
+    
+    [grpc]
+    insecure = false
+    
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+    
+    [ingress.authentication]
+    exempt = []
+    
+    [ingress.rates]
+    exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
+    
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    smtp = "0.0.0.0:2525"
+    submission = "0.0.0.0:2587"
+    submissions = "0.0.0.0:2465"
+    
+    [net]
+    drain = "20s"
+    
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+    
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+    
+    [tls]
+    names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+    
+  access.toml: |
+    data = "/var/lib/postino/postino-data"
+    hostname = "mail.example.org"
+    
+    [access.rates]
+    exempt = []
+    
+    [auth]
+    concurrency = 8
+    plaintext = "never"
+    
+    [auth.throttle]
+    exempt = []
+    
+    [grpc]
+    insecure = false
+    
+    [grpc.tls]
+    authorities = "/etc/postino/grpc/ca.crt"
+    certificate = "/etc/postino/grpc/tls.crt"
+    key = "/etc/postino/grpc/tls.key"
+    trust_domain = "postino.internal"
+    
+    [ingress.authentication]
+    exempt = []
+    
+    [ingress.rates]
+    exempt = []
+    
+    [ingress.spam]
+    allow_networks = []
+    
+    [listen]
+    admin = "off"
+    http = "0.0.0.0:2080"
+    imap = "0.0.0.0:2143"
+    imaps = "0.0.0.0:2993"
+    pop3 = "0.0.0.0:2110"
+    pop3s = "0.0.0.0:2995"
+    
+    [net]
+    drain = "20s"
+    
+    [store_client]
+    endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
+    
+    [telemetry]
+    format = "json"
+    log = "info,openraft=error"
+    sampling = 1
+    
+    [tls]
+    names = ["imap.mail.example.org","pop3.mail.example.org","submission.mail.example.org"]
+---
+# Source: postino/templates/objects.yaml
+# _configmap.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mail-postino-scripts
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: config
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+data:
+  cluster-init.sh: |
+    #!/usr/bin/env bash
+    # Makes one cluster of the store pods, or takes those in that are missing. Safe to repeat.
+    #
+    # STORES   the stores' gRPC endpoints, separated by spaces; the first one may found the cluster
+    # SHARDS   mail shards of a new cluster
+    # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
+    # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+    # KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
+    #
+    # A cluster is never made beside an existing one: if any store belongs to a cluster already, the
+    # others join that one, each as a new node; so does a first store that has lost its disk.
+    set -euo pipefail
+    read -r -a stores <<<"${STORES:?}"
+    
+    say() { echo "cluster-init: $*" >&2; }
+    status() { postino cluster status --json --endpoint "$1"; }
+    # The cluster that a node belongs to, by its own status; nothing if it belongs to none.
+    cluster_of() { awk '/"identity": \{/ { own = 1 } own && $1 == "\"cluster\":" { gsub(/[",]/, "", $2); print $2; exit }'; }
+    
+    # Until every store answers. The Job's deadline ends this.
+    declare -A cluster=()
+    for store in "${stores[@]}"; do
+        until answer=$(status "$store"); do
+            say "waiting for $store"
+            sleep 2
+        done
+        cluster[$store]=$(cluster_of <<<"$answer")
+    done
+    
+    existing= member=
+    for store in "${stores[@]}"; do
+        [ -n "${cluster[$store]}" ] || continue
+        if [ -n "$existing" ] && [ "$existing" != "${cluster[$store]}" ]; then
+            say "the stores belong to different clusters: $existing and ${cluster[$store]} ($store)"
+            exit 1
+        fi
+        existing=${cluster[$store]} member=$store
+    done
+    
+    if [ -z "$existing" ]; then
+        if [ "${FOUND:-}" != yes ]; then
+            say "no store belongs to a cluster, and this is not a first install: have the volumes been lost?"
+            exit 1
+        fi
+        if [ -n "${RESTORE:-}" ]; then
+            keys=() flag=--key-file
+            for file in ${KEY_FILES:-}; do
+                keys+=("$flag" "$file")
+                flag=--previous-key-file
+            done
+            exec postino restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}" --endpoint "${stores[@]}"
+        fi
+        exec postino cluster init --shards "${SHARDS:?}" --endpoint "${stores[@]}"
+    fi
+    
+    # Any member takes the others in, each as a new node.
+    for store in "${stores[@]}"; do
+        [ -n "${cluster[$store]}" ] || postino cluster join --endpoint "$store" "$member"
+    done
+    
+  backup.sh: |
+    #!/usr/bin/env bash
+    # Takes or resumes the next backup of the running cluster, and prunes old ones. Only postino may delete a backup:
+    # it releases the backup's pin on the bodies in object storage.
+    #
+    # STORES       the stores' gRPC endpoints, separated by spaces; any of them will do
+    # INCREMENTS   the number of incremental backups after each full one
+    # KEEP_COUNT   this many of the newest backups are kept
+    # KEEP_DAYS    and all that are at most this many days old
+    # VERIFY       yes: the new backup is read back
+    # BACKUPS      a directory or s3://BUCKET/PREFIX [/backups]
+    # KEY_FILES    the master keys, separated by spaces; the current one is first
+    #
+    # With RESTORE (a backup's name) and ACCOUNT, it restores that account instead; with MAILBOX, only that mailbox.
+    set -euo pipefail
+    root=${BACKUPS:-/backups}
+    
+    say() { echo "backup: $*" >&2; }
+    
+    keys=() flag=--key-file
+    for file in ${KEY_FILES:-}; do
+        keys+=("$flag" "$file")
+        flag=--previous-key-file
+    done
+    
+    member=
+    for store in ${STORES:?}; do
+        if answer=$(postino cluster status --json --endpoint "$store") && [[ $answer == *'"cluster":'* ]]; then
+            member=$store
+            break
+        fi
+    done
+    [ -n "$member" ] || { say "no member of a cluster answers"; exit 1; }
+    
+    if [ -n "${RESTORE:-}${ACCOUNT:-}${MAILBOX:-}" ]; then
+        exec postino restore "$root/${RESTORE:?must name a backup}" "--account=${ACCOUNT:?must name an account}" \
+            ${MAILBOX:+"--mailbox=$MAILBOX"} "${keys[@]}" --endpoint "$member"
+    fi
+    
+    keep=(--keep "$KEEP_COUNT")
+    [ "$KEEP_DAYS" -eq 0 ] || keep+=(--keep-for "${KEEP_DAYS}d")
+    series=(--series --full-every "$((INCREMENTS + 1))")
+    [ "$VERIFY" = yes ] || say "backup.verify is false, but a series verifies every backup"
+    
+    # Pruning first lets a lower backup.keep free a full volume.
+    postino backup prune "$root" "${keep[@]}" --endpoint "$member" || say "pruning failed; the backup is taken anyway"
+    if ! postino backup create "$root" "${series[@]}" "${keep[@]}" "${keys[@]}" --endpoint "$member"; then
+        say "the run failed, and the next one resumes it. If the volume is full, expand it or lower backup.keep"
+        exit 1
+    fi
+    postino backup list "$root" || say "the backup is good, but the list of backups could not be read"
+    
+  check.sh: |
+    #!/usr/bin/env bash
+    # What `helm test` runs: every store belongs to the cluster and knows all leaders, and every
+    # protocol greets through its Service.
+    #
+    # STORES   the stores' gRPC endpoints, separated by spaces
+    # PATIENCE seconds in which a store may get well: leads move, and machines are busy [60]
+    # GREETS   NAME=HOST:PORT=GREETING, separated by spaces; "_" stands for a space
+    #
+    # Where pods are among the networks whose connections start with a PROXY header, they are not greeted without one.
+    set -uo pipefail
+    failed=0
+    no() { echo "FAILED: $*"; failed=1; }
+    
+    # look STORE: sets "wrong" to what is wrong with it; to nothing, if it is well.
+    cluster=
+    look() {
+        local answer id
+        wrong=
+        if ! answer=$(postino cluster status --json --endpoint "$1" 2>&1); then
+            wrong="does not answer: $answer"
+            return
+        fi
+        id=$(awk '$1 == "\"cluster\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer")
+        if [ -z "$id" ]; then
+            wrong="belongs to no cluster"
+        elif [ "${cluster:=$id}" != "$id" ]; then
+            wrong="belongs to a different cluster than the previous stores"
+        elif grep -q '"leader": null' <<<"$answer"; then
+            wrong="has a shard without a leader"
+        elif grep '"halted":' <<<"$answer" | grep -qv '""'; then
+            wrong="has a halted replica"
+        fi
+    }
+    
+    for store in ${STORES:?}; do
+        look "$store"
+        while [ -n "$wrong" ] && [ $SECONDS -lt "${PATIENCE:-60}" ]; do
+            sleep 1
+            look "$store"
+        done
+        if [ -n "$wrong" ]; then no "$store $wrong"; else echo "ok: $store"; fi
+    done
+    
+    # greeting HOST PORT [HEADER]: sets "line" to the first line that a server sends.
+    greeting() {
+        line=
+        { exec 3<>"/dev/tcp/$1/$2"; } 2>/dev/null || return 0
+        [ -z "${3:-}" ] || printf '%s\r\n' "$3" >&3
+        read -r -t 10 line <&3 || true
+        exec 3>&-
+    }
+    
+    for entry in ${GREETS:-}; do
+        IFS='=' read -r name address wanted <<<"$entry"
+        wanted=${wanted//_/ }
+        greeting "${address%:*}" "${address##*:}"
+        [ -n "$line" ] || greeting "${address%:*}" "${address##*:}" "PROXY UNKNOWN"
+        case $line in
+            "$wanted"*) echo "ok: $name at $address: $line" ;;
+            *) no "$name at $address says \"$line\", not \"$wanted\"" ;;
+        esac
+    done
+    exit $failed
+---
+# Source: postino/templates/objects.yaml
+# _store.yaml
+# Names of the single store pods. They must find each other before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-store
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: store
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: store
+  ports:
+    - {name: grpc, port: 2090, targetPort: grpc}
+---
+# Source: postino/templates/objects.yaml
+# _store.yaml
+# The store pods that are ready and not terminating. The preStop hook looks this name up.
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-store-ready
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: store
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  clusterIP: None
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: store
+  ports:
+    - {name: grpc, port: 2090, targetPort: grpc}
+---
+# Source: postino/templates/objects.yaml
+# _tiers.yaml
+# Each client's connection goes to one routing pod, chosen when it is made; it makes a new one every minute.
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-routing
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: routing
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: routing
+  ports:
+    - {name: grpc, port: 2090, targetPort: grpc}
+---
+# Source: postino/templates/objects.yaml
+# _services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-imap
+  namespace: post
+  labels:
+    app.kubernetes.io/component: access
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  type: LoadBalancer
+  externalTrafficPolicy: Local
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: access
+  ports:
+    - name: imap
+      port: 143
+      targetPort: imap
+    - name: imaps
+      port: 993
+      targetPort: imaps
+---
+# Source: postino/templates/objects.yaml
+# _services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-pop3
+  namespace: post
+  labels:
+    app.kubernetes.io/component: access
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  type: LoadBalancer
+  externalTrafficPolicy: Local
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: access
+  ports:
+    - name: pop3
+      port: 110
+      targetPort: pop3
+    - name: pop3s
+      port: 995
+      targetPort: pop3s
+---
+# Source: postino/templates/objects.yaml
+# _services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-smtp
+  namespace: post
+  labels:
+    app.kubernetes.io/component: ingress
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  type: LoadBalancer
+  externalTrafficPolicy: Local
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: ingress
+  ports:
+    - name: smtp
+      port: 25
+      targetPort: smtp
+---
+# Source: postino/templates/objects.yaml
+# _services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: mail-postino-submission
+  namespace: post
+  labels:
+    app.kubernetes.io/component: ingress
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  type: LoadBalancer
+  externalTrafficPolicy: Local
+  selector:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: ingress
+  ports:
+    - name: submission
+      port: 587
+      targetPort: submission
+    - name: submissions
+      port: 465
+      targetPort: submissions
+---
+# Source: postino/templates/objects.yaml
+# _tiers.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mail-postino-routing
+  namespace: post
+  labels:
+    app.kubernetes.io/component: routing
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  replicas: 2
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: routing
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: routing
+        app.kubernetes.io/instance: mail
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: postino
+        app.kubernetes.io/part-of: postino
+        app.kubernetes.io/version: 0.2.0
+      annotations:
+        checksum/config: 2b01e2252b03a34d002247be8624c7d51bfdbbf86c764273ecf7d46177d73475
+    spec:
+      serviceAccountName: mail-postino
+      automountServiceAccountToken: false
+      # Nothing is configured by the variables that Kubernetes would make of the services.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      # What comes in is drained first, then gRPC and the rest; each may take the drain time.
+      terminationGracePeriodSeconds: 60
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: postino
+                    app.kubernetes.io/instance: mail
+                    app.kubernetes.io/component: routing
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: postino
+              app.kubernetes.io/instance: mail
+              app.kubernetes.io/component: routing
+      containers:
+        - name: postino
+          image: "localhost/postino:0.2.0"
+          imagePullPolicy: IfNotPresent
+          args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
+          # So that `kubectl exec POD -- postino …` finds the data directory by itself.
+          workingDir: /var/lib/postino
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          env:
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            - name: POSTINO__LISTEN__ADMIN
+              value: "$(POD_IP):2090"
+          ports:
+            - {name: http, containerPort: 2080}
+            - {name: grpc, containerPort: 2090}
+          # The process listens at once and answers when all its roles have started. (These probes take no names
+          # of ports.)
+          startupProbe:
+            grpc: {port: 2080, service: startup}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 12
+          # Alive is who answers, whether or not the store has a majority: a restart would not help.
+          livenessProbe:
+            grpc: {port: 2080, service: live}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Ready is a store that knows leaders of all shards, and any other that has reached the store.
+          readinessProbe:
+            grpc: {port: 2080, service: ready}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 2
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 100m
+              memory: 128Mi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/postino/postino.toml
+              subPath: postino.toml
+              readOnly: true
+            - name: data
+              mountPath: /var/lib/postino/postino-data
+            - name: grpc
+              mountPath: /etc/postino/grpc
+              readOnly: true
+      volumes:
+        - name: config
+          configMap:
+            name: mail-postino-config
+            items:
+              - {key: routing.toml, path: postino.toml}
+        # The addresses of the listeners, and the certificate if the pod makes its own: no state.
+        - name: data
+          emptyDir:
+            sizeLimit: 16Mi
+        - name: grpc
+          secret:
+            secretName: mail-postino-grpc-routing
+            defaultMode: 0440
+---
+# Source: postino/templates/objects.yaml
+# _tiers.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mail-postino-queue
+  namespace: post
+  labels:
+    app.kubernetes.io/component: queue
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  replicas: 2
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: queue
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: queue
+        app.kubernetes.io/instance: mail
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: postino
+        app.kubernetes.io/part-of: postino
+        app.kubernetes.io/version: 0.2.0
+      annotations:
+        checksum/config: b85aadfb2e6535992eed31dbbe99b4c0657a40df44d096534ce4d9e7534f8084
+    spec:
+      serviceAccountName: mail-postino
+      automountServiceAccountToken: false
+      # Nothing is configured by the variables that Kubernetes would make of the services.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      # What comes in is drained first, then gRPC and the rest; each may take the drain time.
+      terminationGracePeriodSeconds: 60
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: postino
+                    app.kubernetes.io/instance: mail
+                    app.kubernetes.io/component: queue
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: postino
+              app.kubernetes.io/instance: mail
+              app.kubernetes.io/component: queue
+      containers:
+        - name: postino
+          image: "localhost/postino:0.2.0"
+          imagePullPolicy: IfNotPresent
+          args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
+          # So that `kubectl exec POD -- postino …` finds the data directory by itself.
+          workingDir: /var/lib/postino
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          env:
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            - name: POSTINO__LISTEN__ADMIN
+              value: "$(POD_IP):2090"
+          ports:
+            - {name: http, containerPort: 2080}
+            - {name: grpc, containerPort: 2090}
+          # The process listens at once and answers when all its roles have started. (These probes take no names
+          # of ports.)
+          startupProbe:
+            grpc: {port: 2080, service: startup}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 12
+          # Alive is who answers, whether or not the store has a majority: a restart would not help.
+          livenessProbe:
+            grpc: {port: 2080, service: live}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Ready is a store that knows leaders of all shards, and any other that has reached the store.
+          readinessProbe:
+            grpc: {port: 2080, service: ready}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 2
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 200m
+              memory: 256Mi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/postino/postino.toml
+              subPath: postino.toml
+              readOnly: true
+            - name: data
+              mountPath: /var/lib/postino/postino-data
+            - name: grpc
+              mountPath: /etc/postino/grpc
+              readOnly: true
+      volumes:
+        - name: config
+          configMap:
+            name: mail-postino-config
+            items:
+              - {key: queue.toml, path: postino.toml}
+        # The addresses of the listeners, and the certificate if the pod makes its own: no state.
+        - name: data
+          emptyDir:
+            sizeLimit: 16Mi
+        - name: grpc
+          secret:
+            secretName: mail-postino-grpc-queue
+            defaultMode: 0440
+---
+# Source: postino/templates/objects.yaml
+# _tiers.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mail-postino-ingress
+  namespace: post
+  labels:
+    app.kubernetes.io/component: ingress
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  replicas: 2
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: ingress
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: ingress
+        app.kubernetes.io/instance: mail
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: postino
+        app.kubernetes.io/part-of: postino
+        app.kubernetes.io/version: 0.2.0
+      annotations:
+        checksum/config: 34129737831d6c8edb6a0277903ac7e3172eb28fa7468558cec910c7eb1dfd6c
+    spec:
+      serviceAccountName: mail-postino
+      automountServiceAccountToken: false
+      # Nothing is configured by the variables that Kubernetes would make of the services.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      # What comes in is drained first, then gRPC and the rest; each may take the drain time.
+      terminationGracePeriodSeconds: 85
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: postino
+                    app.kubernetes.io/instance: mail
+                    app.kubernetes.io/component: ingress
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: postino
+              app.kubernetes.io/instance: mail
+              app.kubernetes.io/component: ingress
+      containers:
+        - name: postino
+          image: "localhost/postino:0.2.0"
+          imagePullPolicy: IfNotPresent
+          args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
+          # So that `kubectl exec POD -- postino …` finds the data directory by itself.
+          workingDir: /var/lib/postino
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          ports:
+            - {name: http, containerPort: 2080}
+            - {name: smtp, containerPort: 2525}
+            - {name: submission, containerPort: 2587}
+            - {name: submissions, containerPort: 2465}
+          # The process listens at once and answers when all its roles have started. (These probes take no names
+          # of ports.)
+          startupProbe:
+            grpc: {port: 2080, service: startup}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 12
+          # Alive is who answers, whether or not the store has a majority: a restart would not help.
+          livenessProbe:
+            grpc: {port: 2080, service: live}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Ready is a store that knows leaders of all shards, and any other that has reached the store.
+          readinessProbe:
+            grpc: {port: 2080, service: ready}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 2
+          lifecycle:
+            preStop:
+              sleep: {seconds: 30}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 200m
+              memory: 256Mi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/postino/postino.toml
+              subPath: postino.toml
+              readOnly: true
+            - name: data
+              mountPath: /var/lib/postino/postino-data
+            - name: grpc
+              mountPath: /etc/postino/grpc
+              readOnly: true
+      volumes:
+        - name: config
+          configMap:
+            name: mail-postino-config
+            items:
+              - {key: ingress.toml, path: postino.toml}
+        # The addresses of the listeners, and the certificate if the pod makes its own: no state.
+        - name: data
+          emptyDir:
+            sizeLimit: 16Mi
+        - name: grpc
+          secret:
+            secretName: mail-postino-grpc-ingress
+            defaultMode: 0440
+---
+# Source: postino/templates/objects.yaml
+# _tiers.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mail-postino-access
+  namespace: post
+  labels:
+    app.kubernetes.io/component: access
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  replicas: 2
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: access
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: access
+        app.kubernetes.io/instance: mail
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: postino
+        app.kubernetes.io/part-of: postino
+        app.kubernetes.io/version: 0.2.0
+      annotations:
+        checksum/config: 984275936f8f319f37c1d60634c091405ba206ba98a8d74cfcdf09302208b61c
+    spec:
+      serviceAccountName: mail-postino
+      automountServiceAccountToken: false
+      # Nothing is configured by the variables that Kubernetes would make of the services.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      # What comes in is drained first, then gRPC and the rest; each may take the drain time.
+      terminationGracePeriodSeconds: 85
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: postino
+                    app.kubernetes.io/instance: mail
+                    app.kubernetes.io/component: access
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: postino
+              app.kubernetes.io/instance: mail
+              app.kubernetes.io/component: access
+      containers:
+        - name: postino
+          image: "localhost/postino:0.2.0"
+          imagePullPolicy: IfNotPresent
+          args: [serve, --roles, access, --config, /etc/postino/postino.toml]
+          # So that `kubectl exec POD -- postino …` finds the data directory by itself.
+          workingDir: /var/lib/postino
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          ports:
+            - {name: http, containerPort: 2080}
+            - {name: imap, containerPort: 2143}
+            - {name: imaps, containerPort: 2993}
+            - {name: pop3, containerPort: 2110}
+            - {name: pop3s, containerPort: 2995}
+          # The process listens at once and answers when all its roles have started. (These probes take no names
+          # of ports.)
+          startupProbe:
+            grpc: {port: 2080, service: startup}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 12
+          # Alive is who answers, whether or not the store has a majority: a restart would not help.
+          livenessProbe:
+            grpc: {port: 2080, service: live}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Ready is a store that knows leaders of all shards, and any other that has reached the store.
+          readinessProbe:
+            grpc: {port: 2080, service: ready}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 2
+          lifecycle:
+            preStop:
+              sleep: {seconds: 30}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 200m
+              memory: 256Mi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/postino/postino.toml
+              subPath: postino.toml
+              readOnly: true
+            - name: data
+              mountPath: /var/lib/postino/postino-data
+            - name: grpc
+              mountPath: /etc/postino/grpc
+              readOnly: true
+      volumes:
+        - name: config
+          configMap:
+            name: mail-postino-config
+            items:
+              - {key: access.toml, path: postino.toml}
+        # The addresses of the listeners, and the certificate if the pod makes its own: no state.
+        - name: data
+          emptyDir:
+            sizeLimit: 16Mi
+        - name: grpc
+          secret:
+            secretName: mail-postino-grpc-access
+            defaultMode: 0440
+---
+# Source: postino/templates/objects.yaml
+# _store.yaml
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: mail-postino-store
+  namespace: post
+  labels:
+    app.kubernetes.io/component: store
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: postino-0.2.0
+spec:
+  serviceName: mail-postino-store
+  replicas: 3
+  # No pod is ready before a majority runs, so none can wait for the one before it.
+  podManagementPolicy: Parallel
+  # A rollout ignores unready pods with lower numbers, and some versions of Kubernetes ignore minReadySeconds. The
+  # preStop hook keeps the quorum.
+  minReadySeconds: 10
+  updateStrategy:
+    type: RollingUpdate
+    # With this, a pod that is deleted during a rollout comes back with the new revision, which may be its repair.
+    rollingUpdate: {partition: 0}
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: postino
+      app.kubernetes.io/instance: mail
+      app.kubernetes.io/component: store
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: store
+        app.kubernetes.io/instance: mail
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: postino
+        app.kubernetes.io/part-of: postino
+        app.kubernetes.io/version: 0.2.0
+      annotations:
+        checksum/config: 1693c2f448e2109442e164dae6ff6805b865e65ac08a76c26ded3d4afedeb0e9
+    spec:
+      serviceAccountName: mail-postino
+      automountServiceAccountToken: false
+      # Nothing is configured by the variables that Kubernetes would make of the services.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      # What comes in is drained first, then gRPC and the rest; each may take the drain time.
+      terminationGracePeriodSeconds: 86460
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: postino
+                    app.kubernetes.io/instance: mail
+                    app.kubernetes.io/component: store
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: postino
+              app.kubernetes.io/instance: mail
+              app.kubernetes.io/component: store
+      containers:
+        - name: postino
+          image: "localhost/postino:0.2.0"
+          imagePullPolicy: IfNotPresent
+          args: [serve, --roles, store, --config, /etc/postino/postino.toml]
+          # So that `kubectl exec POD -- postino …` finds the data directory by itself.
+          workingDir: /var/lib/postino
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          env:
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            - name: POSTINO__LISTEN__ADMIN
+              value: "$(POD_IP):2090"
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: POSTINO__GRPC__ADVERTISE
+              value: "$(POD_NAME).mail-postino-store.post.svc.cluster.local:2090"
+            # Its node's. Kubernetes gives pods that label from 1.35 on; before, this is empty, as by default.
+            - name: POSTINO__STORE__ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
+            - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
+            - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
+            - {name: POSTINO_TRUST_DOMAIN, value: postino.internal}
+          ports:
+            - {name: http, containerPort: 2080}
+            - {name: grpc, containerPort: 2090}
+          # The process listens at once and answers when all its roles have started. (These probes take no names
+          # of ports.)
+          startupProbe:
+            grpc: {port: 2080, service: startup}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 120
+            terminationGracePeriodSeconds: 60
+          # Alive is who answers, whether or not the store has a majority: a restart would not help.
+          livenessProbe:
+            grpc: {port: 2080, service: live}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 60
+          # Ready is a store that knows leaders of all shards, and any other that has reached the store.
+          readinessProbe:
+            grpc: {port: 2080, service: ready}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 2
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - bash
+                  - -c
+                  - |
+                    #!/usr/bin/env bash
+                    # The preStop hook of a store pod: waits until no shard needs this node for its quorum. With podManagementPolicy
+                    # Parallel, Kubernetes deletes a pod for a rollout even while another one is down (kubernetes#96218).
+                    #
+                    # usage: quorum.sh SETTLE LIMIT READY LOG [TIMEOUT]
+                    #   SETTLE   seconds for which stopping must have been safe: another pod may be about to stop
+                    #   LIMIT    seconds after which the node stops anyway
+                    #   READY    the DNS name of the store pods that are ready and not terminating
+                    #   LOG      where to report; Kubernetes discards the output of a hook
+                    #   TIMEOUT  seconds after which the node stops if the cluster does not answer, or if READY has no pods [30]
+                    set -uo pipefail
+                    settle=$1 limit=$2 ready=$3 log=$4 timeout=${5:-30}
+                    
+                    say() { echo "preStop: $*" >>"$log"; }
+                    
+                    # Reads `cluster status --json`. Prints the number of shards that need this node, or nothing without an overview.
+                    needed() {
+                        awk '
+                            /^  "/ { section = $1 }
+                            { key = $1; value = $2; gsub(/[":,]/, "", key); gsub(/[",]/, "", value); field[key] = value }
+                            section ~ /identity/ && key == "node" { self = value }
+                            section ~ /nodes/ && /^    [}]/ { up[field["node"]] = (field["health"] == "up" || field["health"] == "full") }
+                            section ~ /shards/ && /^    [{]/ { shards++ }
+                            section ~ /shards/ && /^        [}]/ && field["voter"] == "true" {
+                                n = ++voters[shards]
+                                node[shards, n] = field["node"]
+                                runs[shards, n] = (field["halted"] == "")
+                                # The same limit as in `postino upgrade check`.
+                                current[shards, n] = (field["lag"] + 0 <= 1000)
+                            }
+                            END {
+                                if (!shards) exit
+                                for (shard = 1; shard <= shards; shard++) {
+                                    own = alive = others = 0
+                                    for (n = 1; n <= voters[shard]; n++) {
+                                        if (!runs[shard, n] || !up[node[shard, n]]) continue
+                                        alive++
+                                        if (node[shard, n] == self) own = 1
+                                        else others += current[shard, n]
+                                    }
+                                    quorum = int(voters[shard] / 2) + 1
+                                    # Waiting helps neither a shard without a quorum, nor one that needs all of its voters.
+                                    if (own && voters[shard] > quorum && alive >= quorum && others < quorum) count++
+                                }
+                                print count + 0
+                            }'
+                    }
+                    
+                    # The last times at which stopping was unsafe, the cluster answered, and another store pod was staying.
+                    unsafe=0 answered=0 staying=0 reported=
+                    while :; do
+                        shards=$(postino cluster status --json | needed)
+                        case $shards in
+                            "")
+                                unsafe=$SECONDS
+                                if [ $((SECONDS - answered)) -ge "$timeout" ]; then
+                                    say "stopping: the cluster does not answer"
+                                    exit 0
+                                fi ;;
+                            0)
+                                answered=$SECONDS staying=$SECONDS
+                                [ $((SECONDS - unsafe)) -lt "$settle" ] || exit 0 ;;
+                            *)
+                                [ -n "$reported" ] || say "waiting up to $limit s: $shards shards would lose quorum without this node"
+                                answered=$SECONDS unsafe=$SECONDS reported=yes
+                                # As after `helm uninstall`, or scaling to zero. A DNS outage gives no NXDOMAIN.
+                                if [[ $(nslookup "$ready" 2>&1) != *NXDOMAIN* ]]; then
+                                    staying=$SECONDS
+                                elif [ $((SECONDS - staying)) -ge "$timeout" ]; then
+                                    say "stopping: no other store pod keeps running"
+                                    exit 0
+                                fi ;;
+                        esac
+                        if [ $SECONDS -ge "$limit" ]; then
+                            say "stopping: store.quorumWaitSeconds has passed"
+                            exit 0
+                        fi
+                        sleep 1
+                    done
+                  - quorum.sh
+                  - "5"
+                  - "86405"
+                  - mail-postino-store-ready.post.svc.cluster.local.
+                  - /proc/1/fd/2
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/postino/postino.toml
+              subPath: postino.toml
+              readOnly: true
+            - name: data
+              mountPath: /var/lib/postino/postino-data
+            - name: admin
+              mountPath: /etc/postino/admin
+              readOnly: true
+            - name: grpc
+              mountPath: /etc/postino/grpc
+              readOnly: true
+            - {name: encryption, mountPath: /etc/postino/encryption, readOnly: true}
+            - {name: object-storage, mountPath: /etc/postino/object-storage, readOnly: true}
+      volumes:
+        - name: config
+          configMap:
+            name: mail-postino-config
+            items:
+              - {key: store.toml, path: postino.toml}
+        - name: admin
+          secret:
+            secretName: mail-postino-grpc-admin
+            defaultMode: 0440
+        - name: grpc
+          secret:
+            secretName: mail-postino-grpc-store
+            defaultMode: 0440
+        - name: encryption
+          secret:
+            defaultMode: 288
+            items:
+            - key: key-2
+              path: key-2
+            - key: key
+              path: key
+            secretName: keys
+        - name: object-storage
+          projected:
+            defaultMode: 288
+            sources:
+            - secret:
+                items:
+                - key: AWS_ACCESS_KEY_ID
+                  path: access-key-id
+                - key: AWS_SECRET_ACCESS_KEY
+                  path: secret-access-key
+                name: bodies
+            - configMap:
+                items:
+                - key: ca.crt
+                  path: ca.crt
+                name: s3-ca
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+        labels:
+          app.kubernetes.io/component: store
+          app.kubernetes.io/instance: mail
+          app.kubernetes.io/name: postino
+      spec:
+        accessModes:
+          - ReadWriteOnce
+        resources:
+          requests:
+            storage: 20Gi
+---
+# Source: postino/templates/objects.yaml
+# _cluster-init.yaml
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: mail-postino-cluster-init-6bc8c48c
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: cluster-init
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  backoffLimit: 10
+  activeDeadlineSeconds: 900
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: cluster-init
+        app.kubernetes.io/instance: mail
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: postino
+        app.kubernetes.io/part-of: postino
+        app.kubernetes.io/version: 0.2.0
+    spec:
+      restartPolicy: OnFailure
+      serviceAccountName: mail-postino-backup
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: cluster-init
+          image: "localhost/postino:0.2.0"
+          imagePullPolicy: IfNotPresent
+          command: [bash, /scripts/cluster-init.sh]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          env:
+            - name: FOUND
+              value: "yes"
+            - name: RESTORE
+              value: "20260102T021700Z"
+            - name: SHARDS
+              value: "64"
+            - name: STORES
+              value: "http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"
+            - name: AWS_REGION
+              value: eu-central-1
+            - name: BACKUPS
+              value: s3://mail-backups
+            - name: KEY_FILES
+              value: /etc/postino/encryption/key-2 /etc/postino/encryption/key
+            - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
+            - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
+            - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
+            - {name: POSTINO_TRUST_DOMAIN, value: postino.internal}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 100m
+              memory: 128Mi
+          volumeMounts:
+            - name: scripts
+              mountPath: /scripts
+              readOnly: true
+            # Where bash keeps a here-string that no pipe holds, such as the state of 70 shards.
+            - name: tmp
+              mountPath: /tmp
+            - name: admin
+              mountPath: /etc/postino/admin
+              readOnly: true
+            - {name: encryption, mountPath: /etc/postino/encryption, readOnly: true}
+      volumes:
+        - name: scripts
+          configMap:
+            name: mail-postino-scripts
+        - name: tmp
+          emptyDir:
+            sizeLimit: 64Mi
+        - name: admin
+          secret:
+            secretName: mail-postino-grpc-admin
+            defaultMode: 0440
+        - name: encryption
+          secret:
+            defaultMode: 288
+            items:
+            - key: key-2
+              path: key-2
+            - key: key
+              path: key
+            secretName: keys
+---
+# Source: postino/templates/objects.yaml
+# _backup.yaml
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: mail-postino-backup
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  schedule: "17 2 * * *"
+  concurrencyPolicy: Forbid
+  # After a time without a controller: late is better than not.
+  startingDeadlineSeconds: 3600
+  jobTemplate:
+    spec:
+      # The next pod resumes the backup. With a failure policy, it starts only after the last one has ended.
+      backoffLimit: 6
+      podFailurePolicy:
+        rules:
+          - action: Ignore
+            onPodConditions: [{type: DisruptionTarget, status: "True"}]
+      activeDeadlineSeconds: 21600
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/component: backup
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/managed-by: Helm
+            app.kubernetes.io/name: postino
+            app.kubernetes.io/part-of: postino
+            app.kubernetes.io/version: 0.2.0
+        spec:
+          restartPolicy: Never
+          serviceAccountName: mail-postino-backup
+          automountServiceAccountToken: false
+          enableServiceLinks: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 10001
+            runAsGroup: 10001
+            fsGroup: 10001
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile:
+              type: RuntimeDefault
+          containers:
+            - name: backup
+              image: "localhost/postino:0.2.0"
+              imagePullPolicy: IfNotPresent
+              command: [bash, /scripts/backup.sh]
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities:
+                  drop: [ALL]
+              env:
+                - name: INCREMENTS
+                  value: "6"
+                - name: KEEP_COUNT
+                  value: "14"
+                - name: KEEP_DAYS
+                  value: "0"
+                - name: STORES
+                  value: "http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"
+                - name: VERIFY
+                  value: "yes"
+                - name: AWS_REGION
+                  value: eu-central-1
+                - name: BACKUPS
+                  value: s3://mail-backups
+                - name: KEY_FILES
+                  value: /etc/postino/encryption/key-2 /etc/postino/encryption/key
+                - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
+                - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
+                - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
+                - {name: POSTINO_TRUST_DOMAIN, value: postino.internal}
+              resources:
+                limits:
+                  memory: 1Gi
+                requests:
+                  cpu: 100m
+                  memory: 128Mi
+              volumeMounts:
+                - name: scripts
+                  mountPath: /scripts
+                  readOnly: true
+                # Where bash keeps a here-string that no pipe holds, such as the state of 70 shards.
+                - name: tmp
+                  mountPath: /tmp
+                - name: admin
+                  mountPath: /etc/postino/admin
+                  readOnly: true
+                - {name: encryption, mountPath: /etc/postino/encryption, readOnly: true}
+          volumes:
+            - name: scripts
+              configMap:
+                name: mail-postino-scripts
+            - name: tmp
+              emptyDir:
+                sizeLimit: 64Mi
+            - name: admin
+              secret:
+                secretName: mail-postino-grpc-admin
+                defaultMode: 0440
+            - name: encryption
+              secret:
+                defaultMode: 288
+                items:
+                - key: key-2
+                  path: key-2
+                - key: key
+                  path: key
+                secretName: keys
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: mail-postino-grpc-authority
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  secretName: mail-postino-grpc-authority
+  issuerRef: {name: mail-postino-grpc-root, kind: Issuer, group: cert-manager.io}
+  isCA: true
+  commonName: mail-postino-grpc authority
+  duration: 87600h
+  renewBefore: 8760h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    # With the same key, pods that have the old certificate of the authority and pods that have the new one
+    # trust each other.
+    rotationPolicy: Never
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: mail-postino-grpc-store
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  secretName: mail-postino-grpc-store
+  issuerRef:
+    group: cert-manager.io
+    kind: Issuer
+    name: mail-postino-grpc
+  commonName: store
+  # What counts.
+  uris: ["spiffe://postino.internal/store"]
+  usages: [digital signature, server auth, client auth]
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: mail-postino-grpc-routing
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  secretName: mail-postino-grpc-routing
+  issuerRef:
+    group: cert-manager.io
+    kind: Issuer
+    name: mail-postino-grpc
+  commonName: routing
+  # What counts.
+  uris: ["spiffe://postino.internal/routing"]
+  usages: [digital signature, server auth, client auth]
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: mail-postino-grpc-queue
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  secretName: mail-postino-grpc-queue
+  issuerRef:
+    group: cert-manager.io
+    kind: Issuer
+    name: mail-postino-grpc
+  commonName: queue
+  # What counts.
+  uris: ["spiffe://postino.internal/queue"]
+  usages: [digital signature, server auth, client auth]
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: mail-postino-grpc-ingress
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  secretName: mail-postino-grpc-ingress
+  issuerRef:
+    group: cert-manager.io
+    kind: Issuer
+    name: mail-postino-grpc
+  commonName: ingress
+  # What counts.
+  uris: ["spiffe://postino.internal/ingress"]
+  usages: [digital signature, server auth, client auth]
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: mail-postino-grpc-access
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  secretName: mail-postino-grpc-access
+  issuerRef:
+    group: cert-manager.io
+    kind: Issuer
+    name: mail-postino-grpc
+  commonName: access
+  # What counts.
+  uris: ["spiffe://postino.internal/access"]
+  usages: [digital signature, server auth, client auth]
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: mail-postino-grpc-admin
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  secretName: mail-postino-grpc-admin
+  issuerRef:
+    group: cert-manager.io
+    kind: Issuer
+    name: mail-postino-grpc
+  commonName: admin
+  # What counts.
+  uris: ["spiffe://postino.internal/admin"]
+  usages: [digital signature, server auth, client auth]
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+# An authority of this release's own: it issues nothing but the certificates that its pods show each other.
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: mail-postino-grpc-root
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  selfSigned: {}
+---
+# Source: postino/templates/objects.yaml
+# _grpc.yaml
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: mail-postino-grpc
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: grpc
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+spec:
+  ca:
+    secretName: mail-postino-grpc-authority
+---
+# Source: postino/templates/objects.yaml
+# _check.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-postino-check
+  namespace: post
+  labels:
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: check
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    # As for the guard.
+    openshift.io/required-scc: restricted-v2
+spec:
+  restartPolicy: Never
+  serviceAccountName: mail-postino
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: check
+      image: "localhost/postino:0.2.0"
+      imagePullPolicy: IfNotPresent
+      command: [bash, /scripts/check.sh]
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: GREETS
+          value: "imap=mail-postino-imap.post.svc.cluster.local:143=*_OK pop3=mail-postino-pop3.post.svc.cluster.local:110=+OK smtp=mail-postino-smtp.post.svc.cluster.local:25=220_mail.example.org submission=mail-postino-submission.post.svc.cluster.local:587=220_mail.example.org"
+        - name: STORES
+          value: "http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"
+        - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
+        - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
+        - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
+        - {name: POSTINO_TRUST_DOMAIN, value: postino.internal}
+      resources:
+        limits:
+          memory: 128Mi
+        requests:
+          cpu: 10m
+          memory: 32Mi
+      volumeMounts:
+        - name: scripts
+          mountPath: /scripts
+          readOnly: true
+        # Where bash keeps a here-string that no pipe holds, such as the state of 70 shards.
+        - name: tmp
+          mountPath: /tmp
+        - name: admin
+          mountPath: /etc/postino/admin
+          readOnly: true
+  volumes:
+    - name: scripts
+      configMap:
+        name: mail-postino-scripts
+    - name: tmp
+      emptyDir:
+        sizeLimit: 64Mi
+    - name: admin
+      secret:
+        secretName: mail-postino-grpc-admin
+        defaultMode: 0440
+---
+# Source: postino/templates/objects.yaml
+# _guard.yaml
+apiVersion: v1
+kind: Pod
+metadata:
+  name: mail-postino-guard-rollback
+  namespace: post
+  labels:
+    # The network policies that are there before the upgrade let this component through.
+    app.kubernetes.io/name: postino
+    app.kubernetes.io/instance: mail
+    app.kubernetes.io/component: check
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: postino
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: postino-0.2.0
+  annotations:
+    helm.sh/hook: pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+    # As other pods have it in OpenShift: what an administrator makes by himself could not read its certificate.
+    openshift.io/required-scc: restricted-v2
+spec:
+  restartPolicy: Never
+  serviceAccountName: mail-postino
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: guard
+      image: "localhost/postino:0.2.0"
+      imagePullPolicy: IfNotPresent
+      command:
+        - bash
+        - -c
+        - |
+          #!/usr/bin/env bash
+          # What `helm upgrade` and `helm rollback` run before they change anything: refuses what would harm the
+          # cluster. It is the build of the revision that is to come, and knows its settings.
+          #
+          # STORES   the gRPC endpoints of that revision's stores, separated by spaces
+          # BACK     yes: it is an earlier revision. That is often the repair, so the cluster need not be well.
+          # PATIENCE seconds for a store to answer, and again for the cluster to get well: leads move, and machines are busy [60]
+          set -uo pipefail
+          refuse() {
+              echo "REFUSED: $*"
+              echo "To skip this check: --no-hooks"
+              exit 1
+          }
+          
+          # Any store will do that belongs to the cluster.
+          find_member() {
+              member= silent=
+              for store in ${STORES:?}; do
+                  if ! answer=$(postino cluster status --json --endpoint "$store" 2>&1); then
+                      silent="$store does not answer: $answer"
+                  elif grep -q '"mail_shards":' <<<"$answer"; then
+                      member=$store
+                      return
+                  fi
+              done
+          }
+          find_member
+          # Network policies let a new pod through only after a moment.
+          while [ -z "$member" ] && [ -n "$silent" ] && [ $SECONDS -lt "${PATIENCE:-60}" ]; do
+              sleep 1
+              find_member
+          done
+          if [ -z "$member" ]; then
+              [ -z "$silent" ] || refuse "no member of the cluster answers; $silent"
+              echo "ok: there is no cluster yet"
+              exit 0
+          fi
+          
+          # Whether the cluster can take this build; "answer" names the nodes that belong to it.
+          takes_it() {
+              answer=$(postino upgrade check --json --endpoint "$member" 2>/dev/null) && return
+              # No repair is a build that does not know what is on the disks: "beyond this build", "too low for this build".
+              [ "${BACK:-}" = yes ] && grep -q '"order":' <<<"$answer" && ! grep -q ' this build"' <<<"$answer"
+          }
+          SECONDS=0
+          until takes_it; do
+              [ $SECONDS -lt "${PATIENCE:-60}" ] ||
+                  refuse "the cluster is not ready for this revision"$'\n'"$(postino upgrade check --endpoint "$member" 2>&1)"
+              sleep 1
+          done
+          
+          # Pods that are taken away take their votes with them.
+          for node in $(awk '$1 == "\"endpoint\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer"); do
+              [[ " $STORES " == *" $node "* ]] ||
+                  refuse "$node would be removed, but is a member of the cluster. First run postino cluster drain and postino cluster remove for its node"
+          done
+          echo "ok: the cluster is ready for this revision"
+          
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities:
+          drop: [ALL]
+      env:
+        - name: BACK
+          value: "yes"
+        - name: STORES
+          value: "http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090 http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"
+        - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
+        - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
+        - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
+        - {name: POSTINO_TRUST_DOMAIN, value: postino.internal}
+      resources:
+        limits:
+          memory: 128Mi
+        requests:
+          cpu: 10m
+          memory: 32Mi
+      volumeMounts:
+        # Where bash keeps a here-string that no pipe holds, such as the state of 70 shards.
+        - name: tmp
+          mountPath: /tmp
+        - name: admin
+          mountPath: /etc/postino/admin
+          readOnly: true
+  volumes:
+    - name: tmp
+      emptyDir:
+        sizeLimit: 64Mi
+    - name: admin
+      secret:
+        secretName: mail-postino-grpc-admin
+        defaultMode: 0440
