@@ -1,5 +1,6 @@
 //! Object storage, against SeaweedFS.
 
+mod backups;
 mod client;
 mod deletion;
 mod outages;
