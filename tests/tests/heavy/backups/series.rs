@@ -146,6 +146,13 @@ async fn a_series_in_a_bucket_shares_objects_and_prunes_only_unneeded_ones() -> 
     .await?;
     backup(&cluster, &format!("verify {}", location(&third)?)).await?;
 
+    // Two commands for one destination leave one whole backup.
+    let contested = s3.url("contested");
+    let create = format!("create {contested}");
+    let (one, other) = tokio::join!(backup(&cluster, &create), backup(&cluster, &create));
+    ensure!(one.is_ok() != other.is_ok(), "{one:?} {other:?}");
+    backup(&cluster, &format!("verify {contested}")).await?;
+
     // A backup elsewhere gets copies.
     let directory = TempDir::with_prefix("postino-backup-")?;
     let copy = directory.path().join("copy");

@@ -9,11 +9,11 @@ use std::collections::HashSet;
 
 use postino_client::Channels;
 use postino_clock::now_ms;
+use tonic::Code;
 
 use super::catalog::{self, DAMAGED, DELETED, Listed, OLD_DRAFT, State, Tombstone};
 use super::destination::{DRAFT, PROGRESS};
 use super::index::{CHUNKS, INDEX};
-use super::nodes::is_unknown_method;
 use super::retention::{Locks, Retention};
 use super::storage::{LOCK, PARTIAL, Storage};
 use super::{BackupError, Location, Tell, Told, blocking, in_parallel, manifest, pins};
@@ -62,7 +62,7 @@ pub async fn prune(
         let was_pinned = !tombstone.pin.is_empty();
         if was_pinned {
             match pins::unpin(channels, endpoints, &tombstone.pin).await {
-                Err(status) if tombstone.may_hold_packs && !is_unknown_method(&status) => {
+                Err(status) if tombstone.may_hold_packs && status.code() != Code::Unimplemented => {
                     let what = format!(
                         "{name} is deleted, but its pin is not released; repeat the prune with a \
                          running cluster"
@@ -177,7 +177,7 @@ fn needed(
             return Ok(None);
         }
         if let Some(problem) = backup.problem.as_ref().filter(|_| root.is_bucket())
-            && !root.child(&backup.name).is_empty_but(&[manifest::NAME])?
+            && !root.child(&backup.name).child(CHUNKS).is_empty_but(&[])?
         {
             return Err(BackupError::Refused(format!(
                 "no objects are deleted while it is unknown which ones {} needs; repair or remove \

@@ -51,16 +51,23 @@ impl Transfer {
     pub(super) async fn copy_bodies(&self, nodes: &Nodes, tell: &Tell) -> Result<u64, BackupError> {
         let mut replicas = nodes.replicas(self.shard);
         replicas.retain(|node| node.has_reader);
-        for node in replicas {
-            match self.bodies_from(nodes, &node.endpoint, tell).await {
-                Ok(()) => break,
-                Err(error @ BackupError::Node { .. }) => {
-                    tell(Told::Line(&format!("{error}; retrying")))
+        let position = || self.with(|writer| Ok(writer.upto()));
+        loop {
+            let before = position().await?;
+            for node in &replicas {
+                match self.bodies_from(nodes, &node.endpoint, tell).await {
+                    Ok(()) => return position().await,
+                    Err(error @ BackupError::Node { .. }) => {
+                        tell(Told::Line(&format!("{error}; retrying")));
+                    }
+                    Err(error) => return Err(error),
                 }
-                Err(error) => return Err(error),
+            }
+            // After progress, a replica that failed earlier may be back.
+            if position().await? == before {
+                return Ok(before);
             }
         }
-        self.with(|writer| Ok(writer.upto())).await
     }
 
     async fn bodies_from(

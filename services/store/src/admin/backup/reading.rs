@@ -190,7 +190,8 @@ impl BackupReader for Backups {
             self.refuse_plain()?;
         }
         let (shard, db) = (ShardId::new(shard), self.shards.db().clone());
-        self.shards.barrier(&self.shards.replica(shard)?).await?;
+        // No barrier: a replica that lags, or has no leader, only leaves more bodies to the cut.
+        self.shards.replica(shard)?;
         let limit = BODIES_FOR.min(self.config.backup.lifetime.get() / 2);
         let (sender, mut parts) = mpsc::channel(1);
         // A slow client would occupy one of the runtime's threads for long.
