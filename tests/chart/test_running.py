@@ -185,9 +185,10 @@ class Running(unittest.TestCase):
         os.makedirs(f"{backups}/lost+found")
         shutil.unpack_archive(f"{chart.TOP}/tests/releases/4ed8eb14.tar.gz", f"{scratch}/release")
         os.rename(f"{scratch}/release/backup", f"{backups}/{released}")
-        for wanted in ([(True, False), (False, False)], [(False, False), (False, True)]):
-            self.script("backup", self.processes, STORES=" ".join(self.processes.stores), BACKUPS=backups, INCREMENTS="6",
-                        KEEP_COUNT="2", KEEP_DAYS="0", VERIFY="yes")
+        for verify, wanted in (("no", [(True, False), (False, False)]), ("yes", [(False, False), (False, True)])):
+            log = self.script("backup", self.processes, STORES=" ".join(self.processes.stores), BACKUPS=backups, INCREMENTS="6",
+                        KEEP_COUNT="2", KEEP_DAYS="0", VERIFY=verify)
+            self.assertEqual("holds a verified backup" in log, verify == "yes")
             listed = json.loads(binary.run("backup", "list", backups, "--json"))
             self.assertEqual([(one["name"] == released, one["incremental"]) for one in listed], wanted)
         os.rmdir(f"{backups}/lost+found")

@@ -220,8 +220,8 @@ class Backups(Played):
             "backup list /backups"])
 
     def test_the_values_become_flags(self):
-        _, calls = self.backup(INCREMENTS="0", KEEP_COUNT="1", KEEP_DAYS="30", BACKUPS="s3://b/p", KEY_FILES="/new /old /older")
-        self.assertEqual(calls[1], "backup create s3://b/p --series --full-every 1 --keep 1 --keep-for 30d "
+        _, calls = self.backup(INCREMENTS="0", KEEP_COUNT="1", KEEP_DAYS="30", VERIFY="no", BACKUPS="s3://b/p", KEY_FILES="/new /old /older")
+        self.assertEqual(calls[1], "backup create s3://b/p --series --full-every 1 --no-verify --keep 1 --keep-for 30d "
                                    "--key-file /new --previous-key-file /old --previous-key-file /older --endpoint b")
 
     def test_only_a_failed_backup_fails_the_job(self):

@@ -1217,7 +1217,7 @@ data:
     keep=(--keep "$KEEP_COUNT")
     [ "$KEEP_DAYS" -eq 0 ] || keep+=(--keep-for "${KEEP_DAYS}d")
     series=(--series --full-every "$((INCREMENTS + 1))")
-    [ "$VERIFY" = yes ] || say "backup.verify is false, but a series verifies every backup"
+    [ "$VERIFY" = yes ] || series+=(--no-verify)
     
     # Pruning first lets a lower backup.keep free a full volume.
     postino backup prune "$root" "${keep[@]}" --endpoint "$member" || say "pruning failed; the backup is taken anyway"

@@ -61,6 +61,9 @@ pub struct CreateArgs {
     /// With --series: every Nth backup is a full one; 0: only the first [default: 7].
     #[arg(long, value_name = "N")]
     full_every: Option<u32>,
+    /// With --series: do not read the new backup back.
+    #[arg(long, requires = "series")]
+    no_verify: bool,
     #[command(flatten)]
     keep: KeepArgs,
     #[command(flatten)]
@@ -147,9 +150,14 @@ async fn create(arguments: CreateArgs, target: &Target) -> Result<(), AdminError
     let mut series = Series::new(destination);
     series.full_every = arguments.full_every.unwrap_or(Series::FULL_EVERY);
     (series.retention, series.keys) = (retention, keys);
+    series.verify = !arguments.no_verify;
     let name = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
     let (summary, pruned) = series.next(&channels, &endpoint, &name, TELL).await?;
-    report::backup(target, "holds a verified backup", &summary, Some(&pruned));
+    let what = match series.verify {
+        true => "holds a verified backup",
+        false => "holds a backup",
+    };
+    report::backup(target, what, &summary, Some(&pruned));
     Ok(())
 }
 

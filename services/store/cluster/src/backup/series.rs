@@ -24,6 +24,8 @@ pub struct Series {
     pub retention: Retention,
     /// The master keys of an encrypted series.
     pub keys: Option<Keyring>,
+    /// Whether each new backup is read back.
+    pub verify: bool,
 }
 
 impl Series {
@@ -37,6 +39,7 @@ impl Series {
             full_every: Self::FULL_EVERY,
             retention: Retention::default(),
             keys: None,
+            verify: true,
         }
     }
 
@@ -84,7 +87,7 @@ impl Series {
         }
         let backup = take(&mut nodes, plan, tell).await?;
         let (checked, storage) = (backup.clone(), root.child(&name));
-        blocking(move || {
+        let check = move || {
             // A bucket checks its own disks, and charges for reads.
             let depth = if storage.is_bucket() {
                 Depth::Written
@@ -99,8 +102,10 @@ impl Series {
                 ));
             }
             checked
-        })
-        .await?;
+        };
+        if self.verify {
+            blocking(check).await?;
+        }
         let pruned = match self.retention.is_set() {
             true => {
                 prune(
