@@ -317,11 +317,13 @@ impl Group {
         if size > limit {
             return Err(ProposeError::TooLarge { size, limit });
         }
-        if self.is_disconnected() {
+        let mut is_disconnected = self.is_disconnected();
+        if is_disconnected {
             tokio::time::sleep(RECONNECT).await;
+            is_disconnected = self.is_disconnected();
         }
         // Queued behind entries that cannot commit, its outcome would be unknown until the quorum returns.
-        if self.has_lost_quorum() {
+        if is_disconnected || self.is_cut_off() {
             return Err(ProposeError::NotLeader { leader: None });
         }
         let needed = size.saturating_add(OVERHEAD);
