@@ -43,6 +43,8 @@ pub(crate) struct Encryption {
     key: DataKey,
     codec: Codec,
     is_converting: AtomicBool,
+    /// The phase at the start. Values keep their mark after a conversion, for reads that began before its end.
+    writing: Phase,
     /// Writers share it during a conversion, which holds it alone to replace rows.
     gate: RwLock<()>,
 }
@@ -68,6 +70,7 @@ impl Encryption {
             keyring: keyring.clone(),
             key,
             is_converting: AtomicBool::new(phase == Phase::Converting),
+            writing: phase,
             gate: RwLock::default(),
         })
     }
@@ -242,15 +245,15 @@ impl Db {
         Ok(())
     }
 
-    fn sealing(&self, family: Family) -> Option<(&Codec, Phase)> {
-        let encryption = self.inner.encryption.as_ref()?;
-        (family != Family::Meta).then(|| (&encryption.codec, encryption.phase()))
+    fn sealing(&self, family: Family) -> Option<&Encryption> {
+        let encryption = self.inner.encryption.as_ref();
+        encryption.filter(|_| family != Family::Meta)
     }
 
     /// A value as it is stored.
     pub(crate) fn seal<'a>(&self, family: Family, key: &[u8], value: &'a [u8]) -> Cow<'a, [u8]> {
         match self.sealing(family).filter(|_| !value.is_empty()) {
-            Some((codec, phase)) => codec.seal(family.name(), key, value, phase).into(),
+            Some(it) => it.codec.seal(family.name(), key, value, it.writing).into(),
             None => value.into(),
         }
     }
@@ -259,7 +262,7 @@ impl Db {
         Opener {
             db: self,
             family,
-            sealed: self.sealing(family),
+            sealed: self.sealing(family).map(|it| (&it.codec, it.phase())),
         }
     }
 

@@ -324,6 +324,17 @@ fn a_body_that_imitates_a_sealed_value_is_returned_as_it_is() {
 }
 
 #[test]
+fn a_read_that_began_during_the_conversion_opens_a_value_from_after_it() {
+    let directory = tempdir().unwrap();
+    drop(plain(directory.path()));
+    let db = encrypted(directory.path());
+    let opener = db.opener(Family::Bodies);
+    convert(&db);
+    put(&db, b"key", SECRET);
+    assert_eq!(opener.copy(b"key", &stored(&db, b"key")).unwrap(), SECRET);
+}
+
+#[test]
 fn a_changed_moved_or_unsealed_value_is_damage() {
     let directory = tempdir().unwrap();
     drop(plain(directory.path()));
