@@ -209,6 +209,17 @@ async fn an_account_returns_from_its_shard_alone() -> Result<()> {
     let mut accounts = accounts.as_array().context("accounts")?.iter();
     let bob = accounts.find(|it| it["address"] == BOB).context("Bob")?;
     assert_eq!(bob["quota_size"], "1 GiB");
+
+    // Someone else gets the address.
+    json(cluster, &format!("account remove {BOB} --yes")).await?;
+    let users = directory.path().join("users");
+    fs::write(&users, format!("{BOB}:{{PLAIN}}the-next-owners-password\n"))?;
+    json(cluster, &format!("account import {}", users.display())).await?;
+    let refused = command(cluster, &restore).await?;
+    let says = refused.stderr.contains("is not the account in the backup");
+    assert!(refused.code == 1 && says, "{}", refused.stderr);
+    let anyway = format!("{restore} --to {BOB} --mailbox Old");
+    assert_eq!(counts(cluster, &anyway).await?, [1, 0]);
     Ok(())
 }
 

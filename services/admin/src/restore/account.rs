@@ -42,6 +42,9 @@ pub(super) async fn restore(
     let progress = Progress::new(Unit::Messages, 0);
     progress.step(&format!("looking for {address} in the backup"));
     let saved = SavedAccount::read(source, address, selection.mailbox.as_ref()).await?;
+    if let Some(entry) = entry.as_ref().filter(|_| selection.to.is_none()) {
+        recreate::check_owner(target, &saved, entry).await?;
+    }
     let mut run = Run {
         names: destinations(&saved.mailboxes, selection.into.as_ref())?,
         summary: Summary::new(to, source.taken_ms(), selection.dry_run),

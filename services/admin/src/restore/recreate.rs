@@ -34,6 +34,27 @@ pub(super) async fn look_up(
     Ok(found.await?.entry)
 }
 
+/// Fails if the address may belong to another person now. An account that a restore has created has a new
+/// id too, but the saved hash.
+pub(super) async fn check_owner(
+    target: &Target,
+    saved: &SavedAccount,
+    live: &Entry,
+) -> Result<(), AdminError> {
+    if !matches!(live, Entry::Account(live) if live.account != saved.id) {
+        return Ok(());
+    }
+    let live = target.admin()?.password_hash(&saved.address).await?;
+    if live.password_hash == saved.credential.password_hash {
+        return Ok(());
+    }
+    Err(AdminError::Input(format!(
+        "{0} is not the account in the backup: that one was removed, and the address was used \
+         again. To give it the saved mail anyway, add --to {0}",
+        saved.address
+    )))
+}
+
 /// Whether an interrupted restore has created the live account: it is another account with the same
 /// salted hash, and has never held a message.
 pub(super) async fn is_unfinished(
