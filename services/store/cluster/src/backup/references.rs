@@ -75,6 +75,11 @@ impl References {
         self.below.map(|from| Self::window(from, self.limit))
     }
 
+    /// The window from a place on, for a caller that has no use for the places before it.
+    pub(super) fn skipping_to(&self, place: Place) -> Self {
+        Self::window(place, self.limit)
+    }
+
     /// Takes the rows of a page.
     pub(super) fn page(&mut self, page: &Page) -> Result<(), String> {
         let mut rows = page.rows.rows.iter();
@@ -331,6 +336,18 @@ mod tests {
         assert!(whole.end().is_err());
         whole.body((9, 1), 7).unwrap();
         assert_eq!(whole.end(), Ok(()));
+    }
+
+    #[test]
+    fn a_window_can_skip_the_places_of_packed_bodies() {
+        let parts: Vec<BodyPart> = (0..100).map(|index| part(index, 1)).collect();
+        let mut window = References::window((0, 0), 8);
+        parts.iter().for_each(|part| window.note(part));
+        assert_eq!(window.wants((90, 1)), None);
+        window = window.skipping_to((90, 1));
+        parts.iter().for_each(|part| window.note(part));
+        assert_eq!(window.wants((90, 1)), Some(true));
+        assert_eq!(window.wants((90, 2)), Some(false));
     }
 
     #[test]

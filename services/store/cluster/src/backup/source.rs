@@ -232,11 +232,9 @@ impl ShardReader {
         };
         for row in std::mem::take(&mut page.rows.rows) {
             let place = references::place(&row.key).map_err(|error| self.rows.damaged(error))?;
-            while wanted.wants(place).is_none()
-                && let Some(window) = wanted.following()
-            {
+            if wanted.wants(place).is_none() {
                 // The references did not fit in memory at once.
-                *wanted = window;
+                *wanted = wanted.skipping_to(place);
                 let mut state = self.source.state(self.rows.head().shard)?;
                 while let Some(page) = state.next()? {
                     wanted.page(&page).map_err(|what| self.rows.damaged(what))?;
