@@ -96,6 +96,17 @@ async fn an_unchanged_cluster_costs_under_five_percent_and_a_series_keeps_its_ru
     ensure!(backup(&cluster, &next).await?["incremental"] == false);
     ensure!(column(&cluster, &root, "state").await? == "complete complete complete");
 
+    // As if the newest had been killed during its check.
+    let listed = column(&cluster, &root, "name").await?;
+    let unchecked = Path::new(&root).join(listed.rsplit(' ').next().context("a name")?);
+    fs::write(unchecked.join("unverified"), "\n")?;
+    let careful = backup(&cluster, &format!("prune {root} --keep 1 --dry-run")).await?;
+    ensure!(
+        careful["pruned"].as_array().map(Vec::len) == Some(1),
+        "{careful}"
+    );
+    fs::remove_file(unchecked.join("unverified"))?;
+
     let preview = backup(&cluster, &format!("prune {root} --keep 1 --dry-run")).await?;
     let kept = backup(&cluster, &format!("prune {root} --keep 1 --keep-for 1h")).await?;
     ensure!(kept["pruned"] == serde_json::json!([]), "{kept}");

@@ -21,6 +21,8 @@ use super::{BackupError, Location, Summary, blocking};
 
 pub(super) const DELETED: &str = "deleted.json";
 pub(super) const DAMAGED: &str = "damaged";
+/// Written before the manifest of a backup in a series, and deleted after its check.
+pub(super) const UNVERIFIED: &str = "unverified";
 /// Marks an unfinished backup of formats 1 and 2.
 pub(super) const OLD_DRAFT: &str = "manifest.json.new";
 
@@ -67,6 +69,8 @@ pub struct Listed {
     pub summary: Option<Summary>,
     /// Why it is unreadable.
     pub problem: Option<String>,
+    /// Whether its series was interrupted before the check ended.
+    pub(super) is_unverified: bool,
     pub(super) indexed: Option<Arc<Indexed>>,
     pub(super) draft: Option<Draft>,
     pub(super) tombstone: Option<Tombstone>,
@@ -109,6 +113,7 @@ impl Listed {
             time_ms: 0,
             summary: None,
             problem: None,
+            is_unverified: false,
             indexed: None,
             draft: None,
             tombstone: None,
@@ -140,6 +145,7 @@ impl Listed {
             } else {
                 State::Complete
             };
+            self.is_unverified = storage.get(UNVERIFIED)?.is_some();
             (self.id, self.time_ms) = (summary.id.clone(), summary.taken_ms);
             (self.summary, self.indexed) = (Some(summary), indexed.map(Arc::new));
         } else if let Some(draft) = draft? {

@@ -205,6 +205,9 @@ impl Destination {
         };
         let file = index.to_file(&self.codec, &volatile);
         self.storage.put(&Index::file_name(taken_ms), file)?;
+        if self.draft.is_series {
+            self.storage.put(catalog::UNVERIFIED, "\n".into())?;
+        }
         self.storage.sync("")?;
         self.check_owner()?;
         if !self

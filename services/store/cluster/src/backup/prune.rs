@@ -11,7 +11,7 @@ use postino_client::Channels;
 use postino_clock::now_ms;
 use tonic::Code;
 
-use super::catalog::{self, DAMAGED, DELETED, Listed, OLD_DRAFT, State, Tombstone};
+use super::catalog::{self, DAMAGED, DELETED, Listed, OLD_DRAFT, State, Tombstone, UNVERIFIED};
 use super::destination::{DRAFT, PROGRESS};
 use super::index::{CHUNKS, INDEX};
 use super::retention::{Locks, Retention};
@@ -230,6 +230,15 @@ fn is_backup_file(name: &str) -> bool {
         name.strip_prefix(*prefix)
             .is_some_and(|rest| !rest.is_empty() && rest.chars().all(is_digit))
     };
-    [manifest::NAME, OLD_DRAFT, DRAFT, DELETED, DAMAGED, LOCK].contains(&name)
+    [
+        manifest::NAME,
+        OLD_DRAFT,
+        DRAFT,
+        DELETED,
+        DAMAGED,
+        UNVERIFIED,
+        LOCK,
+    ]
+    .contains(&name)
         || [CHUNKS, PROGRESS, INDEX, "shard-"].iter().any(is_numbered)
 }

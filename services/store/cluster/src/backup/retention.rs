@@ -66,7 +66,7 @@ impl Retention {
             } else if let Some(draft) = &backup.draft {
                 bases.extend(&draft.bases);
             }
-            newer += u32::from(backup.state == State::Complete);
+            newer += u32::from(backup.state == State::Complete && !backup.is_unverified);
         }
         expired.retain(|backup| !bases.contains(&&backup.name));
         expired.reverse();
@@ -81,17 +81,18 @@ mod tests {
 
     const DAY_MS: u64 = 24 * 3_600_000;
 
-    /// One backup a day, the last one today. `U` is unfinished and builds on the first.
+    /// One backup a day, the last one today. `c` is unverified; `U` is unfinished and builds on the first.
     fn expired(states: &str, rule: Retention, locks: Locks) -> String {
-        let backup = |(day, state): (u64, char)| {
-            let state = match state {
-                'C' => State::Complete,
+        let backup = |(day, letter): (u64, char)| {
+            let state = match letter {
+                'C' | 'c' => State::Complete,
                 'U' => State::Unfinished,
                 'D' => State::Damaged,
                 _ => State::Unreadable,
             };
             let mut backup = Listed::new(&day.to_string(), state);
             backup.time_ms = day * DAY_MS;
+            backup.is_unverified = letter == 'c';
             backup.draft = (state == State::Unfinished).then(|| Draft {
                 bases: vec!["0".to_owned()],
                 ..Draft::default()
@@ -113,6 +114,8 @@ mod tests {
             ("CCCC", None, days(1), "01"),
             ("CCCC", Some(3), days(1), "0"),
             ("CCCC", Some(1), days(2), "0"),
+            ("CCc", Some(1), None, "0"),
+            ("CcC", Some(1), None, "01"),
             ("CCDD", None, days(0), "0"),
             ("CDCD", Some(2), None, "1"),
             ("?CC?", Some(1), None, "1"),

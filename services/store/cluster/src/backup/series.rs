@@ -4,13 +4,13 @@ use bytes::Bytes;
 use postino_client::Channels;
 use postino_seal::Keyring;
 
-use super::catalog::{self, DAMAGED, Listed, State};
+use super::catalog::{self, DAMAGED, Listed, State, UNVERIFIED};
 use super::create::{open_earlier, take};
 use super::destination::Plan;
 use super::nodes::Nodes;
 use super::storage::Storage;
 use super::verify::{self, Depth};
-use super::{BackupError, Location, Retention, Summary, Tell, Told, blocking, prune};
+use super::{BackupError, Location, Retention, Source, Summary, Tell, Told, blocking, prune};
 
 /// The settings of a series.
 #[derive(Debug, Clone)]
@@ -87,25 +87,15 @@ impl Series {
         }
         let backup = take(&mut nodes, plan, tell).await?;
         let (checked, storage) = (backup.clone(), root.child(&name));
-        let check = move || {
-            // A bucket checks its own disks, and charges for reads.
-            let depth = if storage.is_bucket() {
-                Depth::Written
-            } else {
-                Depth::All
-            };
-            let checked = verify::read_all(&checked, depth, tell);
-            if let Err(damage @ BackupError::Damaged { .. }) = &checked {
-                storage.put(DAMAGED, Bytes::from(format!("{damage}\n")))?;
-                tell(Told::Line(
-                    "the next backup of the series will be a full one",
-                ));
-            }
-            checked
+        let is_base = |backup: &Listed| Some(&backup.name) == base;
+        let inherits_unverified = all.iter().any(|it| is_base(it) && it.is_unverified);
+        // A bucket checks its own disks, and charges for reads.
+        let depth = match storage.is_bucket() && !inherits_unverified {
+            true => Depth::Written,
+            false => Depth::All,
         };
-        if self.verify {
-            blocking(check).await?;
-        }
+        let depth = self.verify.then_some(depth);
+        blocking(move || check(&checked, &storage, depth, tell)).await?;
         let pruned = match self.retention.is_set() {
             true => {
                 prune(
@@ -129,6 +119,23 @@ impl Series {
         let is_due = self.full_every > 0 && increments >= self.full_every - 1;
         (newest.state == State::Complete && !is_due).then_some(&newest.name)
     }
+}
+
+/// Reads a new backup back, unless `depth` is `None`, and records the result in it.
+fn check(
+    backup: &Source,
+    storage: &Storage,
+    depth: Option<Depth>,
+    tell: &Tell,
+) -> Result<(), BackupError> {
+    let checked = depth.map_or(Ok(()), |depth| verify::read_all(backup, depth, tell));
+    if let Err(damage @ BackupError::Damaged { .. }) = &checked {
+        storage.put(DAMAGED, Bytes::from(format!("{damage}\n")))?;
+        tell(Told::Line(
+            "the next backup of the series will be a full one",
+        ));
+    }
+    checked.and_then(|()| storage.delete(UNVERIFIED))
 }
 
 /// `name`, with a number if a backup has it already.
