@@ -85,7 +85,8 @@ pub async fn run(action: BucketAction, target: Target) -> Result<(), AdminError>
                 0 => "this cluster owns all its objects already".to_owned(),
                 bytes => format!(
                     "adopted {} of objects; backups of the original cluster that are newer than \
-                     the restored one are no longer protected, so take a new backup",
+                     the restored one are no longer protected, so take a new backup. Then release the \
+                     pins of backups that no longer exist; see postino bucket status",
                     HumanBytes(bytes)
                 ),
             };

@@ -55,18 +55,22 @@ impl Claims {
 
     /// Once this is false for a dead pack, it stays false: a later pin starts after the tombstone.
     fn pins(&self, pack: &Pack) -> bool {
-        let covers = |pin: &PackPin| {
-            pack.dead_index > pin.from
-                && (pin.upto == 0 || pack.begun_index <= pin.upto)
-                // A restored backup has its own pin still open, but needs no pack of this cluster.
-                && (pin.cluster == self.cluster || pack.cluster != self.cluster)
-        };
-        pack.size > 0 && self.pins.iter().any(covers)
+        self.pins.iter().any(|pin| self.covers(pin, pack))
     }
 
-    /// Whether the shard or a backup needs the pack's object.
+    fn covers(&self, pin: &PackPin, pack: &Pack) -> bool {
+        pack.size > 0
+            && pack.dead_index > pin.from
+            && (pin.upto == 0 || pack.begun_index <= pin.upto)
+            // A restored backup has its own pin still open, but needs no pack of this cluster.
+            && (pin.cluster == self.cluster || pack.cluster != self.cluster)
+    }
+
+    /// Whether the pack's object must exist, for the shard or for a backup of this cluster. A restored pin
+    /// may be of a backup that the original has pruned since, with its objects.
     pub(crate) fn needs(&self, pack: &Pack) -> bool {
-        pack.live_bodies > 0 || self.pins(pack)
+        let mut own = self.pins.iter().filter(|pin| pin.cluster == self.cluster);
+        pack.live_bodies > 0 || own.any(|pin| self.covers(pin, pack))
     }
 }
 
@@ -185,6 +189,8 @@ mod tests {
             ..dead("own")
         };
         assert!(!claims(&[("own", 5, 0)]).needs(&abandoned));
+        assert!(claims(&[("own", 5, 0)]).needs(&dead("other")));
+        assert!(!claims(&[("other", 5, 0)]).needs(&dead("other")));
     }
 
     #[test]

@@ -5,6 +5,7 @@
 //! | nodes, replicas, moves, shard count | left out: the new cluster has its own                          |
 //! | leases                       | nobody holds them; the epochs go on                            |
 //! | uploads and their chunks     | left out, bodies included: whoever sent them is gone           |
+//! | adoptions of packs           | left out: the cluster that adopted them may still run          |
 //! | marks of appends             | left out: they name UIDVALIDITYs of before                     |
 //! | mailboxes                    | new UIDVALIDITYs, since UIDs were given since that are not here|
 //! | accounts, document states    | JMAP states jump ahead, and earlier ones are no longer valid   |
@@ -23,7 +24,7 @@ use postino_store_state::levels;
 use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::spool::{self, BodyPart, LeaseRow, ShardRow};
-use postino_store_state::model::{decode, directory, documents, encode, last_u64, layout};
+use postino_store_state::model::{decode, directory, documents, encode, last_u64, layout, packs};
 use postino_types::ShardId;
 
 use super::references::place;
@@ -75,6 +76,7 @@ impl Renewal {
                 Some(&directory::NODE | &directory::REPLICAS | &directory::MOVE),
             )
             | (Family::Dedupe, Some(&spool::APPENDED | &spool::APPENDED_AT))
+            | (Family::Email, Some(&packs::ADOPTED))
             | (Family::Spool, Some(&spool::UPLOAD)) => Ok(None),
             (Family::Directory, _) if layout::is_shard_count_row(key) => Ok(None),
             (Family::Spool, Some(&spool::CHUNK)) => {
@@ -147,5 +149,21 @@ impl Renewal {
             }
             _ => Ok(value),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restored_cluster_keeps_the_packs_but_does_not_own_them() {
+        let mut renewal = Renewal::new(ShardId::new(1), 0);
+        let mut is_kept = |tag| {
+            let row = renewal.row(Family::Email, &[tag, b'c'], Bytes::from_static(b"\x01"));
+            row.unwrap().is_some()
+        };
+        assert!(is_kept(packs::PACK) && is_kept(packs::PACKED));
+        assert!(!is_kept(packs::ADOPTED));
     }
 }

@@ -117,7 +117,7 @@ pub(super) fn pin(commit: &mut Commit<'_>, command: PinPacksCommand) -> Outcome 
     let (from, upto) = match (step, &known) {
         (Step::Unspecified, _) => return Err(refuse(RefusalKind::Invalid, "the step is missing")),
         (Step::Open, _) => (known.map_or(commit.index, |pin| pin.from), 0),
-        (Step::Close, Some(pin)) if pin.upto > 0 => return Ok(DONE),
+        // A repeated one extends the pin: the first may have been a late one of an earlier attempt.
         // Without a row, the feature level rose during the backup.
         (Step::Close, _) if packs::any(&commit.rows, space)? => {
             (known.map_or(0, |pin| pin.from), commit.index)

@@ -15,7 +15,7 @@ use super::{Range, Rows, decode};
 pub const PACKED: u8 = 7;
 pub const PACK: u8 = 8;
 pub(super) const PIN: u8 = 9;
-pub(super) const ADOPTED: u8 = 10;
+pub const ADOPTED: u8 = 10;
 
 pub(crate) fn packed(space: Space, id: BodyId) -> Key {
     space.key().u8(PACKED).u64(id.index).u32(id.number)

@@ -165,7 +165,7 @@ fn a_pin_spans_its_backups_snapshot() {
     for (step, expected) in [
         (Step::Open, Some((from, 0))),
         (Step::Close, Some((from, from + 1))),
-        (Step::Close, Some((from, from + 1))),
+        (Step::Close, Some((from, from + 2))),
         (Step::Open, Some((from, 0))),
         (Step::Release, None),
         (Step::Close, Some((0, from + 5))),
