@@ -138,10 +138,12 @@ impl Objects {
                 &self.problems,
             );
             output::line(&"");
-            output::line(
-                &"not all objects in the bucket are known to be intact; restore a missing or \
-                  damaged one from the bucket's earlier versions or its replica",
-            );
+            output::line(&match self.problems.iter().all(|it| it.object.is_empty()) {
+                true => "not all objects in the bucket could be checked; see postino bucket status",
+                false => {
+                    "restore the missing or damaged objects from the bucket's earlier versions or its replica"
+                }
+            });
         } else if self.checked > 0 {
             let (count, size) = (self.checked, HumanBytes(self.bytes));
             output::line(&format_args!(

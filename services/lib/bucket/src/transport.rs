@@ -82,6 +82,10 @@ impl HttpConnector for Transport {
 #[async_trait::async_trait]
 impl HttpService for Transport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let is_listing = request
+            .uri()
+            .query()
+            .is_some_and(|it| it.contains("list-type=2"));
         let upload = Duration::from_secs(request.body().content_length() as u64 / SLOWEST_UPLOAD);
         let response = tokio::time::timeout(self.timeout + upload, self.client.request(request));
         let response = response.await.map_err(|_| silent())?;
@@ -89,13 +93,17 @@ impl HttpService for Transport {
             true => failure(HttpErrorKind::Connect, &error),
             false => failure(HttpErrorKind::Request, &error),
         })?;
-        Ok(response.map(|body| {
-            HttpResponseBody::new(Watched {
-                body,
-                timeout: self.timeout,
-                waiting: None,
-            })
-        }))
+        let (head, body) = response.into_parts();
+        let mut body = HttpResponseBody::new(Watched {
+            body,
+            timeout: self.timeout,
+            waiting: None,
+        });
+        // object_store retries a listing only if this call fails.
+        if is_listing {
+            body = body.bytes().await?.into();
+        }
+        Ok(HttpResponse::from_parts(head, body))
     }
 }
 

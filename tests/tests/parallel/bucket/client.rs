@@ -167,6 +167,9 @@ async fn single_faults_are_retried(s3: &S3) -> Result<()> {
         let read = bucket.get_range(&name, 10..90_000).await?;
         assert!(read == content[10..90_000], "{fault:?}");
         assert!(s3.proxy.take_requests().len() >= 3, "{fault:?}");
+        s3.proxy.inject(fault, Share::Next(1));
+        let listed: Vec<_> = bucket.list("").try_collect().await?;
+        assert!(listed.iter().any(|it| it.name == name), "{fault:?}");
     }
     s3.proxy.heal()
 }
