@@ -91,6 +91,10 @@ impl Link {
                     }
                     let _ = timeout(PROBE_WHEN_UP, outage.wait_for(Option::is_some)).await;
                 }
+                Err(BucketError::NotFound(_)) => {
+                    let name = format!("the bucket {}", self.bucket.url().bucket());
+                    self.begin_outage(&BucketError::NotFound(name));
+                }
                 Err(error) => self.begin_outage(&error),
             }
             sleep(PROBE_WHEN_DOWN).await;

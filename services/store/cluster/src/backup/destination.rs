@@ -115,7 +115,12 @@ impl Destination {
         // Before the lock too, which would leave a file in a foreign directory.
         resumable(&storage)?;
         storage.make()?;
-        let running = || not_empty(&storage, "a backup that is being written");
+        let running = || {
+            BackupError::Refused(format!(
+                "{} is being written by another command; wait until that has ended",
+                storage.location()
+            ))
+        };
         let lock = storage.lock()?.ok_or_else(running)?;
         let known = resumable(&storage)?;
         let codec = match (&known, &plan.earlier) {
