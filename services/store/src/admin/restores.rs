@@ -101,6 +101,7 @@ impl RestoreAdmin {
         let usable = free.saturating_sub(reserve.saturating_add(reserve / 4));
         Ok(RestoreTarget {
             zone: self.config.zone.clone(),
+            encrypted: self.cluster.db().is_encrypted(),
             replicas: self.config.placement.replicas,
             // Compaction needs an eighth on top.
             capacity: usable / 9 * 8,

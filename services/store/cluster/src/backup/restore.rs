@@ -73,6 +73,15 @@ pub async fn restore_from(
     let Some(nodes) = nodes::inspect(channels, members).await? else {
         return first_node::restore(channels, source, members, skip, tell).await;
     };
+    if source.summary().is_encrypted {
+        for node in nodes.iter().filter(|node| !node.target.encrypted) {
+            tell(Told::Line(&format!(
+                "warning: the backup is encrypted, but {} has no encryption.key_file, and will store \
+                 the mail unencrypted",
+                node.address
+            )));
+        }
+    }
     let mut targets: Vec<_> = nodes.iter().map(|node| node.target.clone()).collect();
     for target in targets.iter_mut().filter(|_| skip.space_check) {
         // Larger disks are still preferred.
