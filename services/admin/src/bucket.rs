@@ -74,7 +74,8 @@ pub async fn run(action: BucketAction, target: Target) -> Result<(), AdminError>
             }
             let result = json!({ "unpinned": backup });
             let unpin = async |request| client.clone().unpin(request).await;
-            patiently(ANSWER, UnpinRequest { backup }, unpin).await?;
+            let location = String::new();
+            patiently(ANSWER, UnpinRequest { backup, location }, unpin).await?;
             output::done(target.json, "the backup's objects are released", &result);
             Ok(())
         }

@@ -90,8 +90,8 @@ impl Bucket for Packs {
         &self,
         request: Request<UnpinRequest>,
     ) -> Result<Response<UnpinResponse>, Status> {
-        self.change_pin(Step::Release, request.into_inner().backup, "")
-            .await?;
+        let UnpinRequest { backup, location } = request.into_inner();
+        self.change_pin(Step::Release, backup, &location).await?;
         Ok(Response::new(UnpinResponse {}))
     }
 

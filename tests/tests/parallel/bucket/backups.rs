@@ -55,6 +55,9 @@ async fn objects_stay_for_backups_and_for_the_original_cluster() -> Result<()> {
     let mut pins = list(&status, "pins").iter();
     let newer = pins.find(|other| other["backup"] != pin["backup"]);
     let newer = text(&newer.context("a second pin")?["backup"])?;
+    prune_a_copy(&original, directory.path()).await?;
+    let status = original.until_status("a status", |_| true).await?;
+    assert!(has_two(&status), "a copy has released the pin: {status}");
     original.done(&["bucket", "unpin", &newer]).await?;
     original
         .until_objects("the unpinned pack is deleted", |names| names == pinned)
@@ -72,6 +75,19 @@ async fn objects_stay_for_backups_and_for_the_original_cluster() -> Result<()> {
         .until_objects("the adopted pack is deleted", <[_]>::is_empty)
         .await?;
     restored.cluster.down().await
+}
+
+/// Deletes the older backup in a copy of `root`.
+async fn prune_a_copy(site: &Site<'_>, root: &std::path::Path) -> Result<()> {
+    let elsewhere = tempfile::tempdir()?;
+    let copy = elsewhere.path().join("copy");
+    let (from, to) = (root.to_string_lossy(), copy.to_string_lossy());
+    postino_tests::program::run("cp", &["-a", &from, &to])
+        .await?
+        .success()?;
+    site.done(&["backup", "prune", &to, "--keep", "1"]).await?;
+    assert!(!copy.join("backup").exists() && copy.join("second").exists());
+    Ok(())
 }
 
 /// Proves that the leader has deleted what it may, and that `kept` is still there.

@@ -8,6 +8,7 @@ use tonic::Status;
 
 use super::destination::Destination;
 use super::nodes::{Nodes, is_unknown_method, on_any};
+use super::storage::Storage;
 use super::{BackupError, asked};
 
 /// When a pin is set.
@@ -26,7 +27,7 @@ pub(super) async fn pin(
     let call = |channel| {
         let request = asked(PinRequest {
             backup: destination.draft.id.clone(),
-            location: destination.storage.location().to_string(),
+            location: location_of(&destination.storage),
             closed: moment == Moment::AfterCut,
         });
         async move { BucketClient::new(channel).pin(request).await.map(drop) }.boxed()
@@ -40,14 +41,28 @@ pub(super) async fn pin(
     }
 }
 
+/// Where a backup is, however the operator has spelled it.
+fn location_of(storage: &Storage) -> String {
+    let real = match storage {
+        Storage::Directory(path) => path.canonicalize().ok(),
+        Storage::Bucket { .. } => None,
+    };
+    real.map_or_else(
+        || storage.location().to_string(),
+        |it| it.display().to_string(),
+    )
+}
+
+/// Releases the pin only if the backup was taken to `storage`: the original of a copy still needs it.
 pub(super) async fn unpin(
     channels: &Channels,
     endpoints: &[String],
     backup: &str,
+    storage: &Storage,
 ) -> Result<(), Status> {
     let call = |channel| {
-        let backup = backup.to_owned();
-        let request = asked(UnpinRequest { backup });
+        let (backup, location) = (backup.to_owned(), location_of(storage));
+        let request = asked(UnpinRequest { backup, location });
         async move { BucketClient::new(channel).unpin(request).await.map(drop) }.boxed()
     };
     on_any(channels, endpoints, &call).await

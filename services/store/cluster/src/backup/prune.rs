@@ -59,9 +59,10 @@ pub async fn prune(
     let storage = root.clone();
     let mut failure = None;
     for (name, mut tombstone, is_swept) in blocking(move || sweep_all(&storage)).await? {
+        let storage = root.child(&name);
         let was_pinned = !tombstone.pin.is_empty();
         if was_pinned {
-            match pins::unpin(channels, endpoints, &tombstone.pin).await {
+            match pins::unpin(channels, endpoints, &tombstone.pin, &storage).await {
                 Err(status) if tombstone.may_hold_packs && status.code() != Code::Unimplemented => {
                     let what = format!(
                         "{name} is deleted, but its pin is not released; repeat the prune with a \
@@ -73,7 +74,6 @@ pub async fn prune(
                 _ => tombstone = Tombstone::default(),
             }
         }
-        let storage = root.child(&name);
         let close = move || match is_swept {
             true => storage.delete(DELETED).map(|()| storage.remove_if_empty()),
             false if was_pinned => write_tombstone(&storage, &tombstone),

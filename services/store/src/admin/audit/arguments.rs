@@ -37,7 +37,7 @@ arguments! {
     AddDomainRequest { domain };
     RemoveDomainRequest { domain };
     RenewCertificateRequest {};
-    UnpinRequest { backup };
+    UnpinRequest { backup, location };
     AdoptRequest {};
     ReadPackedRequest {} secret { pack, bodies };
     GenerateDkimKeyRequest { domain, algorithm, selector };

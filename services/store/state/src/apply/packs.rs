@@ -122,6 +122,10 @@ pub(super) fn pin(commit: &mut Commit<'_>, command: PinPacksCommand) -> Outcome 
         (Step::Close, _) if packs::any(&commit.rows, space)? => {
             (known.map_or(0, |pin| pin.from), commit.index)
         }
+        // A copy of the backup was deleted.
+        (Step::Release, Some(pin)) if !["", &pin.location].contains(&&*command.location) => {
+            return Ok(DONE);
+        }
         // A backup of a shard without packs needs no object.
         (Step::Close | Step::Release, _) => {
             commit.rows.delete(Family::Email, key);
