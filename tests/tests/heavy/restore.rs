@@ -57,8 +57,8 @@ async fn check(cluster: &Cluster, mail: &Mail) -> Result<()> {
     Ok(())
 }
 
-/// Restores to stores that each have a disk of this size.
-async fn restore(backup: &Path, stores: usize, disk: usize) -> Result<(Cluster, Vec<Disk>)> {
+/// Restores to stores that each have a disk of this size. Drop the cluster first: its pid files are on the disks.
+async fn restore(backup: &Path, stores: usize, disk: usize) -> Result<(Vec<Disk>, Cluster)> {
     let directory = TempDir::with_prefix("postino-cluster-")?;
     let mount = |n| Disk::mount(&directory.path().join(format!("store-{n}")), disk as u64);
     let disks = (1..=stores).map(mount).collect::<Result<_>>()?;
@@ -70,7 +70,8 @@ async fn restore(backup: &Path, stores: usize, disk: usize) -> Result<(Cluster, 
         .set("store.database.reserve", "4MiB")
         .set("store.database.ballast", "1MiB")
         .set("store.database.write_buffer", "2MiB");
-    Ok((cluster.start().await?, disks))
+    let cluster = cluster.start().await?;
+    Ok((disks, cluster))
 }
 
 #[tokio::test]
@@ -83,7 +84,7 @@ async fn a_cluster_larger_than_any_disk_is_restored() -> Result<()> {
     let refused = format!("{:#}", refused.context("three disks are too small")?);
     assert!(refused.contains("does not fit"), "{refused}");
 
-    let (cluster, _disks) = restore(backup.path(), 6, DISK).await?;
+    let (_disks, cluster) = restore(backup.path(), 6, DISK).await?;
     let settled = |status: &Value| is_settled(status, 14, 3);
     until_status(&cluster, "store-1", "all is in place", settled).await?;
     check(&cluster, &mail).await?;
