@@ -120,8 +120,8 @@ impl Manifest {
         match storage.get(NAME)? {
             Some(text) => Self::parse(&text, &storage.path(NAME)),
             None => Err(BackupError::Refused(format!(
-                "{0} has no manifest.json: it is no backup, or an unfinished one; if it holds a series, \
-                 postino backup list {0} names its backups",
+                "{0} has no manifest.json: it holds no backup, or one that was not finished; if it holds \
+                 a series, postino backup list {0} names its backups",
                 storage.location()
             ))),
         }
