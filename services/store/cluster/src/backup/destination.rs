@@ -117,7 +117,7 @@ impl Destination {
         storage.make()?;
         let running = || {
             BackupError::Refused(format!(
-                "{} is being written by another command; wait until that has ended",
+                "{} is not empty: a backup is being written there; wait until it has ended",
                 storage.location()
             ))
         };
