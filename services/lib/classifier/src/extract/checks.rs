@@ -1,0 +1,57 @@
+//! The results of other checks, from the fields that ingress puts in front of a message.
+
+use super::token::{Place, Tokens};
+
+const AUTHENTICATION: Place = Place::new("auth");
+const REPUTATION: Place = Place::new("reputation");
+
+/// Other methods are left out, because some servers report a spam filter's verdict as a method.
+const METHODS: [&str; 5] = ["spf", "dkim", "dmarc", "arc", "iprev"];
+
+/// Adds the `method=result` pairs of `Authentication-Results` (RFC 8601 section 2.2) and the test
+/// names of `X-Spam-Reputation`. The arguments are the fields' values.
+pub(super) fn add_tokens(tokens: &mut Tokens, authentication: &[u8], reputation: &[u8]) {
+    let authentication = without_comments(authentication);
+    let results = pairs(&authentication)
+        .filter(|(method, _)| {
+            METHODS
+                .iter()
+                .any(|m| m.as_bytes().eq_ignore_ascii_case(method))
+        })
+        .map(|(method, result)| (AUTHENTICATION, [method, result].join(&b'=')));
+    let tests = pairs(reputation)
+        .filter(|(name, _)| !name.eq_ignore_ascii_case(b"score"))
+        .map(|(name, _)| (REPUTATION, name.to_vec()));
+    tokens.add_checks(results.chain(tests));
+}
+
+/// The leading `name=word` of each element of a list that semicolons separate.
+fn pairs(list: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    list.split(|byte| *byte == b';').filter_map(|element| {
+        let (name, rest) = element.split_at(memchr::memchr(b'=', element)?);
+        let word = rest[1..]
+            .trim_ascii_start()
+            .split(u8::is_ascii_whitespace)
+            .next()?;
+        Some((name.trim_ascii(), word))
+    })
+}
+
+/// Removes comments and quoted strings, which can hold text that the sender chose.
+fn without_comments(value: &[u8]) -> Vec<u8> {
+    let mut kept = Vec::with_capacity(value.len());
+    let (mut depth, mut is_quoted) = (0_u32, false);
+    let mut bytes = value.iter();
+    while let Some(&byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' if depth == 0 => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            b'(' => depth += 1,
+            b')' => depth = depth.saturating_sub(1),
+            _ if depth == 0 => kept.push(byte),
+            _ => {}
+        }
+    }
+    kept
+}

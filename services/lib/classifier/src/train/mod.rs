@@ -1,0 +1,88 @@
+//! Training a model from all samples.
+
+mod checks;
+mod influence;
+mod regression;
+mod threshold;
+
+use crate::extract::Hash;
+use crate::features::SLOTS;
+use crate::model::{PREVALENCE_ONE, quantize};
+use crate::{Features, Label, Model, Sample};
+use regression::Regression;
+
+/// A sample, prepared for training.
+struct Example<'a> {
+    features: &'a Features,
+    fingerprint: u64,
+    label: Label,
+    /// The factor on its loss.
+    influence: f32,
+}
+
+impl Model {
+    /// Trains a new model. The same samples in any order give the same model.
+    ///
+    /// Each account's influence is capped, and both labels count equally. The threshold comes from
+    /// cross-validation on the samples. Samples without features are ignored. The call can take
+    /// seconds of CPU time, so it does not belong on an async worker.
+    pub fn train(samples: &[Sample]) -> Self {
+        let examples = examples(samples);
+        let mut model = Self::default();
+        if examples.is_empty() {
+            return model;
+        }
+        for example in &examples {
+            model.samples[example.label.index()] += 1;
+        }
+        let threshold = threshold::estimate(&examples);
+        let fitted = Regression::fit(&examples.iter().collect::<Vec<_>>());
+        model.bias = quantize(fitted.bias - threshold);
+        model.weights = fitted.weights().map(quantize).collect();
+        for (stored, weight) in model.weights.iter_mut().zip(checks::weights(&examples)) {
+            *stored = quantize(weight);
+        }
+        model.prevalence = prevalence(&examples);
+        model
+    }
+}
+
+/// The samples that have features, in an order that depends only on their content.
+fn examples(samples: &[Sample]) -> Vec<Example<'_>> {
+    let usable = samples
+        .iter()
+        .filter(|sample| !sample.features().is_empty());
+    let mut samples: Vec<&Sample> = usable.collect();
+    samples.sort_unstable_by_key(|sample| (sample.label(), sample.source(), sample.features()));
+    let influences = influence::of_samples(&samples);
+    let example = |(sample, influence)| {
+        let features = Sample::features(sample);
+        Example {
+            features,
+            fingerprint: features.fingerprint(),
+            label: sample.label(),
+            influence,
+        }
+    };
+    samples.into_iter().zip(influences).map(example).collect()
+}
+
+/// See [`Model::prevalence`].
+fn prevalence(examples: &[Example<'_>]) -> Box<[u16]> {
+    let mut totals = [f32::MIN_POSITIVE; 2];
+    let mut counts = vec![[0.0_f32; 2]; SLOTS];
+    for example in examples {
+        totals[example.label.index()] += example.influence;
+        for slot in example.features.content() {
+            counts[*slot as usize][example.label.index()] += example.influence;
+        }
+    }
+    let share = |[spam, ham]: [f32; 2]| (spam / totals[0]).max(ham / totals[1]).min(1.0);
+    let stored = |count| (share(count) * f32::from(PREVALENCE_ONE)) as u16;
+    counts.into_iter().map(stored).collect()
+}
+
+/// A reproducible pseudo-random number for a value.
+fn shuffle_key(value: u64, round: u64) -> u64 {
+    Hash::EMPTY.join(value).join(round).finish() >> 16
+}
