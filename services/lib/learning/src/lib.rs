@@ -1,0 +1,16 @@
+//! How the spam filter's model gets from the samples to each ingress process.
+//!
+//! One queue process runs the [`Trainer`]. It follows the samples in the store, and publishes the model
+//! in records, whose layout `layout` describes. Each ingress process follows those with a [`LiveModel`].
+
+mod layout;
+mod live;
+#[cfg(test)]
+mod memory;
+mod read;
+mod store;
+mod trainer;
+
+pub use live::LiveModel;
+pub use read::{ModelError, read_model};
+pub use trainer::Trainer;
