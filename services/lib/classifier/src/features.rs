@@ -2,9 +2,10 @@
 
 use crate::extract::{self, Hash, Tokens};
 use crate::format::{FormatError, Kind, Reader, Writer, check};
+use crate::section::{Section, Vector};
 
 /// The bits of a slot number.
-pub(crate) const SLOT_BITS: u32 = 20;
+const SLOT_BITS: u32 = 20;
 /// The number of slots that tokens are hashed to.
 pub(crate) const SLOTS: usize = 1 << SLOT_BITS;
 /// The first slots hold the results of other checks. All later slots hold content.
@@ -79,15 +80,36 @@ impl Features {
         &self.slots[..self.slots.partition_point(|slot| *slot < CHECK_SLOTS)]
     }
 
-    /// The slots of the header's and the body's tokens.
+    /// The slots of all sections.
     pub(crate) fn content(&self) -> &[u32] {
         &self.slots[self.checks().len()..]
     }
 
-    /// The value of each content token. It gives the vector unit length, so that long and short
-    /// messages have comparable scores.
-    pub(crate) fn token_value(&self) -> f32 {
-        1.0 / (self.content().len().max(1) as f32).sqrt()
+    pub(crate) fn vector(&self, section: Section) -> Vector<'_> {
+        let position = |limit| self.slots.partition_point(|slot| *slot < limit);
+        let slots = &self.slots[position(section.slots().start)..position(section.slots().end)];
+        Vector {
+            slots,
+            value: 1.0 / (slots.len().max(1) as f32).sqrt(),
+        }
+    }
+
+    /// The vectors that a score sums. Two sections make up for an absent third: mail that comes
+    /// straight from its sender has no route.
+    pub(crate) fn scored_vectors(&self) -> [Vector<'_>; Section::ALL.len()] {
+        let vectors = Section::ALL.map(|section| self.vector(section));
+        let present = vectors.iter().filter(|it| !it.slots.is_empty()).count();
+        let factor = vectors.len() as f32 / present.max(2) as f32;
+        vectors.map(|vector| Vector {
+            value: vector.value * factor,
+            ..vector
+        })
+    }
+
+    /// Each slot of the content with its value in a score.
+    pub(crate) fn values(&self) -> impl Iterator<Item = (u32, f32)> {
+        let vectors = self.scored_vectors().into_iter();
+        vectors.flat_map(|Vector { slots, value }| slots.iter().map(move |slot| (*slot, value)))
     }
 }
 

@@ -45,18 +45,17 @@ impl Model {
 
     /// Puts into `update` the step that moves the sample's score by up to `shortfall`.
     fn plan_step(&self, sample: &Sample, shortfall: f32, update: &mut Update) {
-        let (slots, value) = (sample.features().content(), sample.features().token_value());
+        let features = sample.features();
         let prevalence =
-            |slot: &u32| f32::from(self.prevalence[*slot as usize]) / f32::from(PREVALENCE_ONE);
-        let rate = |slot: &u32| RARE / (RARE + prevalence(slot));
+            |slot: u32| f32::from(self.prevalence[slot as usize]) / f32::from(PREVALENCE_ONE);
+        let rate = |slot: u32| RARE / (RARE + prevalence(slot));
         // The effects of a step of size 1.
-        let gain = value * slots.iter().map(rate).sum::<f32>();
-        let drift = value
-            * slots
-                .iter()
-                .map(|slot| rate(slot) * prevalence(slot))
-                .sum::<f32>();
-        let fastest = slots.iter().map(rate).fold(0.0, f32::max);
+        let (mut gain, mut drift, mut fastest) = (0.0, 0.0, 0.0_f32);
+        for (slot, value) in features.values() {
+            gain += value * rate(slot);
+            drift += value * rate(slot) * prevalence(slot);
+            fastest = fastest.max(rate(slot));
+        }
 
         let mut size = (shortfall / gain).min(MAX_WEIGHT_STEP / fastest);
         if sample.source() != OPERATOR && drift > 0.0 {
@@ -71,12 +70,12 @@ impl Model {
             *used = used.saturating_add((size * drift * WEIGHT_ONE).ceil() as u16);
             update.drifts.insert(sample.source(), drifts);
         }
-        for slot in slots {
+        for &slot in features.content() {
             let step = quantize(sample.label().sign() * size * rate(slot));
             if step != 0 {
                 update
                     .weights
-                    .insert(*slot, self.weights[*slot as usize].saturating_add(step));
+                    .insert(slot, self.weights[slot as usize].saturating_add(step));
             }
         }
     }

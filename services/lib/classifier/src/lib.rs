@@ -29,6 +29,9 @@ mod format;
 mod learn;
 mod model;
 mod sample;
+mod section;
+#[cfg(test)]
+mod tests;
 mod train;
 mod update;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::extract::{self, Tokens};
-use crate::features::{CHECK_SLOTS, SLOTS};
+use crate::features::SLOTS;
 use crate::format::{FormatError, Kind, Reader, Writer, check};
 use crate::{Features, Label};
 
@@ -86,21 +86,21 @@ impl Model {
     /// Each is printable text such as `subject:free`, with its part of the score in log-odds.
     /// A positive value indicates spam.
     pub fn explain(&self, prefix: &[u8], count: usize) -> Vec<(String, f32)> {
-        let mut tokens = Tokens::named();
-        extract::message(prefix, &mut tokens);
-        let mut named = tokens.into_named();
-        named.sort_by_key(|(slot, _)| *slot);
-        named.dedup_by_key(|(slot, _)| *slot);
-        let value = Features::of_slots(named.iter().map(|(slot, _)| *slot).collect()).token_value();
-        let part = |slot| self.sum(&[slot]) * if slot < CHECK_SLOTS { 1.0 } else { value };
-        let mut parts: Vec<_> = named
-            .into_iter()
-            .map(|(slot, name)| (name, part(slot)))
+        let features = Features::of_message(prefix);
+        let checks = features.checks().iter().map(|slot| (*slot, 1.0));
+        let mut parts: Vec<_> = checks
+            .chain(features.values())
+            .map(|(slot, value)| (slot, self.sum(&[slot]) * value))
             .collect();
         parts.retain(|(_, part)| *part != 0.0);
         parts.sort_by(|(_, a), (_, b)| b.abs().total_cmp(&a.abs()));
         parts.truncate(count);
-        parts
+        // A second pass is cheaper than the text of every token.
+        let mut tokens = Tokens::named(parts.iter().map(|(slot, _)| *slot).collect());
+        extract::message(prefix, &mut tokens);
+        let mut names = BTreeMap::from_iter(tokens.into_named());
+        let named = |(slot, part)| Some((names.remove(&slot)?, part));
+        parts.into_iter().filter_map(named).collect()
     }
 
     /// The stored form. It lists only the slots in use, at about 4 bytes each.
@@ -136,7 +136,11 @@ impl Model {
     }
 
     pub(crate) fn score(&self, features: &Features) -> f32 {
-        let content = self.sum(features.content()) * features.token_value();
+        let content: f32 = features
+            .scored_vectors()
+            .iter()
+            .map(|vector| self.sum(vector.slots) * vector.value)
+            .sum();
         let checks = self
             .sum(features.checks())
             .clamp(-MAX_CHECK_SCORE, MAX_CHECK_SCORE);

@@ -3,10 +3,11 @@
 use postino_message::decode::TextDecoder;
 use postino_message::{Field, Kind, Limits, PartFields, Scanner};
 
-use super::header::add_shape;
+use super::style::add_shape;
 use super::token::{Place, Tokens};
-use super::words::add_phrases;
+use super::words::add_words;
 use super::{html, link};
+use crate::section::Section;
 
 /// The bytes of the body that are read, counted with LF line ends. Even with CRLF they fit in the
 /// prefix behind a header of 16 KiB, so added fields do not move the end.
@@ -18,12 +19,12 @@ const MAX_LINK_TOKENS: usize = 100;
 /// The bytes of a plain text part that are decoded.
 const MAX_PLAIN_BYTES: usize = 8 << 10;
 
-const BODY: Place = Place::new("body");
-const TYPE: Place = Place::new("type");
-const CHARSET: Place = Place::new("charset");
-const ENCODING: Place = Place::new("encoding");
-const BOUNDARY: Place = Place::new("boundary");
-const ATTACHMENT: Place = Place::new("attachment");
+const BODY: Place = Place::new(Section::Body, "body");
+const TYPE: Place = Place::new(Section::Header, "type");
+const CHARSET: Place = Place::new(Section::Header, "charset");
+const ENCODING: Place = Place::new(Section::Header, "encoding");
+const BOUNDARY: Place = Place::new(Section::Header, "boundary");
+const ATTACHMENT: Place = Place::new(Section::Header, "attachment");
 
 /// Adds the tokens of a body. `content_fields` are the header fields that describe it.
 pub(super) fn add_tokens<'a>(
@@ -112,7 +113,7 @@ fn add_text(tokens: &mut Tokens, fields: &PartFields, content: &[u8]) {
         });
         text
     };
-    tokens.at_most(MAX_TEXT_TOKENS, |tokens| add_phrases(tokens, BODY, &text));
+    tokens.at_most(MAX_TEXT_TOKENS, |tokens| add_words(tokens, BODY, &text));
 }
 
 fn decode(fields: &PartFields, content: &[u8]) -> String {

@@ -1,9 +1,10 @@
 //! The results of other checks, from the fields that ingress puts in front of a message.
 
 use super::token::{Place, Tokens};
+use crate::section::Section;
 
-const AUTHENTICATION: Place = Place::new("auth");
-const REPUTATION: Place = Place::new("reputation");
+const AUTHENTICATION: Place = Place::new(Section::Header, "auth");
+const REPUTATION: Place = Place::new(Section::Header, "reputation");
 
 /// Other methods are left out, because some servers report a spam filter's verdict as a method.
 const METHODS: [&str; 5] = ["spf", "dkim", "dmarc", "arc", "iprev"];

@@ -1,22 +1,24 @@
 //! The tokens of the header.
 //!
-//! Only the fields in [`RULES`] are read. They are written by the sender or by a mailing list, so
-//! trace fields, filters' verdicts and clients' flags never become features, whatever their names.
+//! Only `Received` and the fields in [`RULES`] are content. Those are written by the sender or by a
+//! mailing list, so filters' verdicts and clients' flags never become features, whatever their names.
+
+use std::borrow::Cow;
 
 use postino_message::decode::decode_text;
 use postino_message::{Field, fields};
 
 use super::token::{Place, Tokens};
 use super::words::{add_phrases, add_words};
+use super::{route, style};
+use crate::section::Section;
 
 /// The most bytes that are read of a field's value.
 const MAX_VALUE: usize = 512;
 /// The most tokens of one field.
 const MAX_FIELD_TOKENS: usize = 48;
-/// The most characters of a shape.
-const MAX_SHAPE: usize = 24;
 
-const FIELD: Place = Place::new("field");
+const FIELD: Place = Place::new(Section::Header, "field");
 
 /// The use of a field's value. The presence of a field is always a token.
 #[derive(Clone, Copy)]
@@ -24,22 +26,25 @@ enum Use {
     Presence,
     Words,
     Phrases,
+    Addresses,
+    Date,
     Subject,
     MessageId,
 }
 
 const fn rule(name: &'static str, usage: Use) -> (&'static str, Place, Use) {
-    (name, Place::new(name), usage)
+    (name, Place::new(Section::Header, name), usage)
 }
 
-const RULES: [(&str, Place, Use); 27] = [
+const RULES: [(&str, Place, Use); 28] = [
     rule("content-type", Use::Presence),
     rule("content-transfer-encoding", Use::Words),
     rule("subject", Use::Subject),
-    rule("from", Use::Phrases),
-    rule("to", Use::Phrases),
-    rule("cc", Use::Words),
-    rule("reply-to", Use::Words),
+    rule("from", Use::Addresses),
+    rule("to", Use::Addresses),
+    rule("cc", Use::Addresses),
+    rule("reply-to", Use::Addresses),
+    rule("date", Use::Date),
     rule("sender", Use::Words),
     rule("message-id", Use::MessageId),
     rule("in-reply-to", Use::Presence),
@@ -64,9 +69,10 @@ const RULES: [(&str, Place, Use); 27] = [
 /// The first rules are those of the fields that say how to decode the body.
 const CONTENT_RULES: usize = 2;
 
-/// The topmost field of each name that the filter reads.
+/// The fields that the filter reads: the topmost of each name, and the route.
 pub(super) struct Header<'a> {
     found: [Option<Field<'a>>; RULES.len()],
+    hops: Vec<Field<'a>>,
     authentication: Option<&'a [u8]>,
     reputation: Option<&'a [u8]>,
     body: &'a [u8],
@@ -76,6 +82,7 @@ impl<'a> Header<'a> {
     pub(super) fn parse(message: &'a [u8]) -> Self {
         let mut header = Self {
             found: [None; RULES.len()],
+            hops: Vec::new(),
             authentication: None,
             reputation: None,
             body: &[],
@@ -85,6 +92,10 @@ impl<'a> Header<'a> {
             end = field.range.end as usize;
             if let Some(index) = RULES.iter().position(|(name, ..)| field.is(name)) {
                 header.found[index].get_or_insert(field);
+            } else if field.is("Received") {
+                if header.hops.len() < route::MAX_HOPS && !route::is_own(field.raw) {
+                    header.hops.push(field);
+                }
             } else if field.is("Authentication-Results") {
                 header.authentication.get_or_insert(field.raw);
             } else if field.is("X-Spam-Reputation") {
@@ -122,6 +133,10 @@ impl<'a> Header<'a> {
     }
 
     pub(super) fn add_tokens(&self, tokens: &mut Tokens) {
+        for hop in &self.hops {
+            route::add_tokens(tokens, &text(&hop.unfolded()));
+        }
+        style::add_order(tokens, self.found.iter().flatten());
         for (field, (name, place, usage)) in self.found.iter().zip(RULES) {
             if let Some(field) = field {
                 tokens.add(FIELD, name.as_bytes());
@@ -133,29 +148,39 @@ impl<'a> Header<'a> {
     }
 }
 
+/// The decoded start of an unfolded value.
+fn text(value: &[u8]) -> Cow<'_, str> {
+    let value = &value[..value.len().min(MAX_VALUE)];
+    match str::from_utf8(value) {
+        Ok(text) if memchr::memchr(b'?', value).is_none() => text.into(),
+        _ => decode_text(value).into(),
+    }
+}
+
 fn add_value(tokens: &mut Tokens, place: Place, usage: Use, field: &Field<'_>) {
     if matches!(usage, Use::Presence) {
         return;
     }
     let value = field.unfolded();
-    let value = &value[..value.len().min(MAX_VALUE)];
-    let decoded;
-    let text = match str::from_utf8(value) {
-        Ok(text) if memchr::memchr(b'?', value).is_none() => text,
-        _ => {
-            decoded = decode_text(value);
-            &decoded
-        }
-    };
+    let text = &*text(&value);
     match usage {
         Use::Presence => {}
         Use::Words => add_words(tokens, place, text),
         Use::Phrases => add_phrases(tokens, place, text),
-        Use::Subject => add_phrases(tokens, place, without_verdict(text)),
+        Use::Addresses => {
+            style::add_addresses(tokens, place, text);
+            add_phrases(tokens, place, text);
+        }
+        Use::Date => style::add_date(tokens, place, text),
+        Use::Subject => {
+            let text = without_verdict(text);
+            add_phrases(tokens, place, text);
+            style::add_emphasis(tokens, place, text);
+        }
         Use::MessageId => {
             // The left side often holds a time. Its shape identifies the sending program.
             let (left, domain) = text.rsplit_once('@').unwrap_or((text, ""));
-            add_shape(tokens, place, left.as_bytes());
+            style::add_shape(tokens, place, left.as_bytes());
             add_words(tokens, place, domain);
         }
     }
@@ -181,22 +206,4 @@ fn without_verdict(mut subject: &str) -> &str {
         }
         subject = rest.trim_start_matches(['*', ' ', ':']);
     }
-}
-
-/// Adds the punctuation of an identifier, with `x` for each run of letters and digits.
-pub(super) fn add_shape(tokens: &mut Tokens, place: Place, text: &[u8]) {
-    let mut shape = [0; MAX_SHAPE];
-    let mut length = 0;
-    for &byte in text {
-        let class = if byte.is_ascii_alphanumeric() {
-            b'x'
-        } else {
-            byte
-        };
-        if length < MAX_SHAPE && shape[..length].last() != Some(&class) {
-            shape[length] = class;
-            length += 1;
-        }
-    }
-    tokens.add(place, &shape[..length]);
 }

@@ -4,8 +4,9 @@ use memchr::{memchr, memchr2, memmem};
 
 use super::link;
 use super::token::{Place, Tokens};
+use crate::section::Section;
 
-const TAG: Place = Place::new("html");
+const TAG: Place = Place::new(Section::Body, "html");
 /// The tags whose name and links become tokens.
 const MAX_TAGS: usize = 150;
 /// The most tokens of one tag.
@@ -103,6 +104,7 @@ fn reference<'a>(rest: &'a str, text: &mut String) -> &'a str {
     let Some(length) = rest
         .bytes()
         .take(MAX_REFERENCE)
+        .take_while(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'#' | b';'))
         .position(|byte| byte == b';')
     else {
         separate(text);

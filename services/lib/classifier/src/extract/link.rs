@@ -1,8 +1,9 @@
 //! The tokens of URLs.
 
 use super::token::{Place, Tokens};
+use crate::section::Section;
 
-const LINK: Place = Place::new("link");
+const LINK: Place = Place::new(Section::Body, "link");
 /// The most bytes of a host name (RFC 1035 section 2.3.4).
 const MAX_HOST: usize = 255;
 

@@ -5,6 +5,8 @@ mod checks;
 mod header;
 mod html;
 mod link;
+mod route;
+mod style;
 mod token;
 mod words;
 

@@ -1,6 +1,7 @@
 //! Hashing and collecting tokens.
 
-use crate::features::{CHECK_SLOTS, MAX_TOKENS, SLOT_BITS};
+use crate::features::{CHECK_SLOTS, MAX_TOKENS};
+use crate::section::Section;
 
 /// A stable hash, built one character at a time.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,13 +46,18 @@ impl Hash {
 pub(super) struct Place {
     name: &'static str,
     hash: Hash,
+    first_slot: u32,
+    slots: u32,
 }
 
 impl Place {
-    pub(super) const fn new(name: &'static str) -> Self {
+    pub(super) const fn new(section: Section, name: &'static str) -> Self {
+        let slots = section.slots();
         Self {
             name,
             hash: Hash::of(name.as_bytes()),
+            first_slot: slots.start,
+            slots: slots.end - slots.start,
         }
     }
 }
@@ -59,8 +65,9 @@ impl Place {
 /// The tokens found so far. Tokens beyond the limit are dropped.
 pub(crate) struct Tokens {
     slots: Vec<u32>,
-    /// The text of each element of `slots`, if the caller wants it.
-    names: Option<Vec<String>>,
+    /// The sorted slots whose text the caller wants.
+    wanted: Vec<u32>,
+    names: Vec<(u32, String)>,
     limit: usize,
 }
 
@@ -75,15 +82,17 @@ impl Tokens {
     pub(crate) fn hashed() -> Self {
         Self {
             slots: Vec::with_capacity(MAX_TOKENS),
-            names: None,
+            wanted: Vec::new(),
+            names: Vec::new(),
             limit: MAX_TOKENS - MAX_CHECKS,
         }
     }
 
-    /// Collects slots and their text.
-    pub(crate) fn named() -> Self {
+    /// Also collects the text of the wanted slots.
+    pub(crate) fn named(mut wanted: Vec<u32>) -> Self {
+        wanted.sort_unstable();
         Self {
-            names: Some(Vec::new()),
+            wanted,
             ..Self::hashed()
         }
     }
@@ -93,10 +102,7 @@ impl Tokens {
     }
 
     pub(crate) fn into_named(self) -> Vec<(u32, String)> {
-        self.slots
-            .into_iter()
-            .zip(self.names.unwrap_or_default())
-            .collect()
+        self.names
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -124,14 +130,16 @@ impl Tokens {
         if self.is_full() {
             return;
         }
-        let slot = (place.hash.join(hash.0).finish() >> (64 - SLOT_BITS)) as u32;
-        self.slots.push(if slot < CHECK_SLOTS {
-            slot + CHECK_SLOTS
-        } else {
-            slot
-        });
-        if let Some(names) = &mut self.names {
-            names.push(printable(place, &text()));
+        let fraction = place.hash.join(hash.0).finish() >> 32;
+        let offset = (fraction * u64::from(place.slots)) >> 32;
+        self.push(place, place.first_slot + offset as u32, text);
+    }
+
+    #[inline]
+    fn push(&mut self, place: Place, slot: u32, text: impl FnOnce() -> String) {
+        self.slots.push(slot);
+        if self.wanted.binary_search(&slot).is_ok() {
+            self.names.push((slot, printable(place, &text())));
         }
     }
 
@@ -139,10 +147,9 @@ impl Tokens {
     pub(super) fn add_checks(&mut self, results: impl Iterator<Item = (Place, impl AsRef<[u8]>)>) {
         for (place, text) in results.take(MAX_CHECKS) {
             let hash = place.hash.join(Hash::of(text.as_ref()).0).finish();
-            self.slots.push((hash >> 32) as u32 % CHECK_SLOTS);
-            if let Some(names) = &mut self.names {
-                names.push(printable(place, &String::from_utf8_lossy(text.as_ref())));
-            }
+            self.push(place, (hash >> 32) as u32 % CHECK_SLOTS, || {
+                String::from_utf8_lossy(text.as_ref()).into_owned()
+            });
         }
     }
 }

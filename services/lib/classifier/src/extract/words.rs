@@ -82,18 +82,17 @@ const fn date_index(hash: Hash) -> usize {
     (hash.bits() >> 55) as usize % 512
 }
 
-/// Adds each word.
+/// Adds each word. In scripts without spaces, adds each character and each pair of neighbours.
 pub(super) fn add_words(tokens: &mut Tokens, place: Place, text: &str) {
-    for word in Words::of(text) {
-        if tokens.is_full() {
-            break;
-        }
-        tokens.add_hash(place, word.hash, || word.name());
-    }
+    add(tokens, place, text, |word| word.is_single());
 }
 
-/// Adds each word, and each pair of neighbours. In scripts without spaces, a word is a character.
+/// Adds each word, and each pair of neighbours.
 pub(super) fn add_phrases(tokens: &mut Tokens, place: Place, text: &str) {
+    add(tokens, place, text, |_| true);
+}
+
+fn add(tokens: &mut Tokens, place: Place, text: &str, starts_pair: impl Fn(&Word<'_>) -> bool) {
     let mut previous: Option<Word<'_>> = None;
     for word in Words::of(text) {
         if tokens.is_full() {
@@ -106,7 +105,7 @@ pub(super) fn add_phrases(tokens: &mut Tokens, place: Place, text: &str) {
                 format!("{} {}", previous.name(), word.name())
             });
         }
-        previous = Some(word);
+        previous = Some(word).filter(&starts_pair);
     }
 }
 
@@ -117,6 +116,11 @@ struct Word<'a> {
 }
 
 impl Word<'_> {
+    /// Whether the word is one character from U+0800 on, where the scripts without spaces are.
+    fn is_single(&self) -> bool {
+        matches!(self.text, [0xe0..=0xef, _, _] | [0xf0..=0xff, _, _, _])
+    }
+
     fn name(&self) -> String {
         match self.hash {
             LONG_WORD => "(long word)".to_owned(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::Example;
 use crate::sample::OPERATOR;
 use crate::{Label, Sample};
 
@@ -11,6 +12,10 @@ const BASE_CAP: f32 = 50.0;
 const SHARE_CAP: f32 = 0.05;
 /// The most influence of one sample. The average is 1 where nothing is capped.
 const MAX_INFLUENCE: f32 = 8.0;
+/// An account's samples that contradict the other samples can have this much influence per label.
+const BASE_DISSENT: f32 = 1.0;
+/// They can also have this share of the influence of the account's remaining samples.
+const SHARE_DISSENT: f32 = 0.05;
 
 /// The influence of each sample. Accounts are capped, and both labels get the same total.
 ///
@@ -53,4 +58,36 @@ fn shares(counts: &BTreeMap<u64, f32>) -> BTreeMap<u64, f32> {
     let total = total(cap);
     let share = |(&source, &count)| (source, capped(source, count, cap) / count / total);
     counts.iter().map(share).collect()
+}
+
+/// Caps each account's samples whose cross-validated `scores` contradict their label. Returns
+/// whether any influence changed.
+///
+/// Otherwise an account that labels much spam as ham lowers the scores of all spam, and also raises
+/// the threshold. A true correction needs little influence, because no other sample opposes it.
+pub(super) fn cap_dissent(examples: &mut [Example<'_>], scores: &[Option<f32>]) -> bool {
+    let mut scored: Vec<_> = examples
+        .iter_mut()
+        .zip(scores)
+        .filter(|(example, _)| example.source != OPERATOR)
+        .collect();
+    let mut has_changed = false;
+    for account in scored.chunk_by_mut(|(a, _), (b, _)| (a.label, a.source) == (b.label, b.source))
+    {
+        let total: f32 = account.iter().map(|(example, _)| example.influence).sum();
+        let dissenting: Vec<_> = account
+            .iter_mut()
+            .filter(|(example, score)| score.is_some_and(|it| it * example.label.sign() < 0.0))
+            .map(|(example, _)| &mut example.influence)
+            .collect();
+        let dissent: f32 = dissenting.iter().map(|influence| **influence).sum();
+        let cap = BASE_DISSENT.max(SHARE_DISSENT * (total - dissent));
+        if dissent > cap {
+            for influence in dissenting {
+                *influence *= cap / dissent;
+            }
+            has_changed = true;
+        }
+    }
+    has_changed
 }

@@ -4,6 +4,7 @@ mod checks;
 mod influence;
 mod regression;
 mod threshold;
+mod validation;
 
 use crate::extract::Hash;
 use crate::features::SLOTS;
@@ -16,6 +17,7 @@ struct Example<'a> {
     features: &'a Features,
     fingerprint: u64,
     label: Label,
+    source: u64,
     /// The factor on its loss.
     influence: f32,
 }
@@ -27,7 +29,7 @@ impl Model {
     /// cross-validation on the samples. Samples without features are ignored. The call can take
     /// seconds of CPU time, so it does not belong on an async worker.
     pub fn train(samples: &[Sample]) -> Self {
-        let examples = examples(samples);
+        let mut examples = examples(samples);
         let mut model = Self::default();
         if examples.is_empty() {
             return model;
@@ -35,9 +37,13 @@ impl Model {
         for example in &examples {
             model.samples[example.label.index()] += 1;
         }
-        let threshold = threshold::estimate(&examples);
+        let mut scores = validation::scores(&examples);
+        if influence::cap_dissent(&mut examples, &scores) {
+            scores = validation::scores(&examples);
+        }
+        let threshold = threshold::estimate(&examples, &scores);
         let fitted = Regression::fit(&examples.iter().collect::<Vec<_>>());
-        model.bias = quantize(fitted.bias - threshold);
+        model.bias = quantize(-threshold);
         model.weights = fitted.weights().map(quantize).collect();
         for (stored, weight) in model.weights.iter_mut().zip(checks::weights(&examples)) {
             *stored = quantize(weight);
@@ -47,7 +53,7 @@ impl Model {
     }
 }
 
-/// The samples that have features, in an order that depends only on their content.
+/// The samples that have features, sorted by label, source and content.
 fn examples(samples: &[Sample]) -> Vec<Example<'_>> {
     let usable = samples
         .iter()
@@ -61,6 +67,7 @@ fn examples(samples: &[Sample]) -> Vec<Example<'_>> {
             features,
             fingerprint: features.fingerprint(),
             label: sample.label(),
+            source: sample.source(),
             influence,
         }
     };

@@ -2,30 +2,38 @@
 //!
 //! The method needs no learning rate. Each token is scaled by how unevenly it occurs in the two
 //! labels, which regularizes uninformative tokens more strongly.
+//!
+//! Nearly any labels can be fitted, so a small factor on an example's loss hardly limits its effect.
+//! A capped example therefore also gets *slack*: a token of its own, which takes up part of its
+//! error and is then discarded.
 
 use super::Example;
 use crate::Features;
 use crate::features::SLOTS;
 use crate::model::logistic;
+use crate::section::{Section, Vector};
 
 /// The inverse strength of regularization.
-const COST: f32 = 30.0;
+const COST: f32 = 100.0;
 /// The count that is added to each token's count in each label.
 const SMOOTHING: f32 = 1.0;
 /// The scale of a token that is equally frequent in both labels, squared.
 const BASE_SCALE: f32 = 0.1;
-/// The value of the constant feature, squared.
-const BIAS_SCALE: f32 = 0.1;
+/// The factor on the squared scale of a token that is more frequent in ham. It protects wanted
+/// advertising, which has few signs of ham among many of spam.
+const HAM_SCALE: f32 = 3.0;
+/// The squared scale of the slack of an example that is capped to half its influence.
+const SLACK: f32 = 1.0;
 /// Passes over the examples. Larger sets need fewer.
 const MIN_PASSES: usize = 4;
 const MAX_PASSES: usize = 12;
 /// The number of example visits that decides between those limits.
 const VISITS: usize = 100_000;
+const SECTIONS: f32 = Section::ALL.len() as f32;
 
 /// A fitted linear function of the content's tokens.
 pub(super) struct Regression {
     slots: Vec<Slot>,
-    pub(super) bias: f32,
 }
 
 #[derive(Clone, Copy)]
@@ -39,43 +47,55 @@ impl Regression {
     pub(super) fn fit(examples: &[&Example<'_>]) -> Self {
         let mut fitted = Self {
             slots: scaled_slots(examples),
-            bias: 0.0,
         };
-        let mut duals = vec![0.0; examples.len()];
+        let mut uncapped = [0.0_f32; 2];
+        for example in examples {
+            let most = &mut uncapped[example.label.index()];
+            *most = most.max(example.influence);
+        }
+        let mut duals = vec![[0.0; Section::ALL.len()]; examples.len()];
         let mut order: Vec<usize> = (0..examples.len()).collect();
         for pass in 0..(VISITS / examples.len().max(1)).clamp(MIN_PASSES, MAX_PASSES) {
             order.sort_by_cached_key(|index| super::shuffle_key(*index as u64, pass as u64));
             for index in &order {
-                fitted.step(examples[*index], &mut duals[*index]);
+                let example = examples[*index];
+                let slack = SLACK * (uncapped[example.label.index()] / example.influence - 1.0);
+                for (section, dual) in Section::ALL.into_iter().zip(&mut duals[*index]) {
+                    fitted.step(example, section, slack, dual);
+                }
             }
         }
         fitted
     }
 
     pub(super) fn weights(&self) -> impl Iterator<Item = f32> {
-        self.slots.iter().map(|slot| slot.weight)
+        self.slots.iter().map(|slot| slot.weight / SECTIONS)
     }
 
     pub(super) fn score(&self, features: &Features) -> f32 {
-        self.score_and_norm(features).0
+        let scores = features
+            .scored_vectors()
+            .map(|vector| self.score_and_norm(vector).0);
+        scores.iter().sum::<f32>() / SECTIONS
     }
 
     /// The score, and the squared length of the scaled vector.
-    fn score_and_norm(&self, features: &Features) -> (f32, f32) {
+    fn score_and_norm(&self, vector: Vector<'_>) -> (f32, f32) {
         let (mut sum, mut norm) = (0.0, 0.0);
-        for slot in features.content() {
+        for slot in vector.slots {
             let slot = self.slots[*slot as usize];
             sum += slot.weight;
             norm += slot.scale;
         }
-        let value = features.token_value();
-        (self.bias + sum * value, BIAS_SCALE + norm * value * value)
+        (sum * vector.value, norm * vector.value * vector.value)
     }
 
-    /// Optimizes one example's dual variable, which is between 0 and 1.
-    fn step(&mut self, example: &Example<'_>, dual: &mut f32) {
+    /// Optimizes the dual variable of one section of one example, which is between 0 and 1.
+    fn step(&mut self, example: &Example<'_>, section: Section, slack: f32, dual: &mut f32) {
+        let vector = example.features.vector(section);
         let (sign, cost) = (example.label.sign(), COST * example.influence);
-        let (score, norm) = self.score_and_norm(example.features);
+        let (score, norm) = self.score_and_norm(vector);
+        let (score, norm) = (score + sign * cost * *dual * slack, norm + slack);
         // At the optimum, the variable equals the probability of the wrong label after the step.
         let (mut low, mut high) = (-20.0, 20.0);
         for _ in 0..16 {
@@ -92,9 +112,8 @@ impl Regression {
             return;
         }
         *dual = optimum;
-        self.bias += change * BIAS_SCALE;
-        let change = change * example.features.token_value();
-        for slot in example.features.content() {
+        let change = change * vector.value;
+        for slot in vector.slots {
             let slot = &mut self.slots[*slot as usize];
             slot.weight += change * slot.scale;
         }
@@ -115,11 +134,11 @@ fn scaled_slots(examples: &[&Example<'_>]) -> Vec<Slot> {
         } else {
             ((spam + SMOOTHING) / (ham + SMOOTHING)).ln()
         };
+        let favour = if ratio < 0.0 { HAM_SCALE } else { 1.0 };
         Slot {
             weight: 0.0,
-            scale: BASE_SCALE + ratio.abs().powf(POWER),
+            scale: favour * (BASE_SCALE + ratio * ratio * ratio.abs()),
         }
     };
     counts.into_iter().map(slot).collect()
 }
-const POWER: f32 = 1.0;
