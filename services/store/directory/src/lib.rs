@@ -2,6 +2,7 @@
 //!
 //! [`saga`] creates and removes accounts. [`mover`] drives their moves, and `transfer` copies their mail.
 //! [`bulk`] creates many at once. [`DirectoryReader`] serves the caches of other processes.
+//! `status` has the steps of legal holds and restorable removals.
 
 pub mod accounts;
 mod alias_index;
@@ -12,6 +13,7 @@ pub mod mover;
 mod reads;
 pub mod saga;
 mod service;
+mod status;
 mod transfer;
 
 use std::sync::Arc;

@@ -14,16 +14,17 @@ use postino_store_db::Family;
 use postino_store_raft::Group;
 use postino_store_request::accounts::{Owner, credential_of};
 use postino_store_state::model::directory::{self, AccountRow, ControlRow};
-use postino_store_state::model::{Flow, Rows, last_u64};
+use postino_store_state::model::{Flow, Rows, account_status, last_u64};
 use postino_types::{AccountId, ShardId};
 use tonic::{Code, Status};
 
 use super::accounts::Accounts;
+use super::status::Step;
 
 /// Goes through all accounts that are under way.
 pub(crate) async fn advance_all(context: &Accounts) {
     let under_way = context.shards.look(ShardId::CONTROL, |snapshot, space| {
-        let mut ids = Vec::new();
+        let mut ids = account_status::all_pending(snapshot, space).map_err(broken)?;
         let range = directory::sagas(space);
         let visited = snapshot.visit(Family::Directory, &range, &mut |key, _| {
             ids.push(last_u64(key)?);
@@ -84,13 +85,17 @@ pub fn under_way(entry: &AccountEntry, status: &Status) -> Status {
 /// Takes an account through the steps that are left.
 #[postino_boxed::boxed]
 pub async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
-    let row = context
+    // One snapshot: without its step, a restorable removal would look like an erasure.
+    let found = context
         .shards
         .look(ShardId::CONTROL, move |snapshot, space| {
-            directory::find_account(snapshot, space, id).map_err(broken)
+            let row = directory::find_account(snapshot, space, id).map_err(broken)?;
+            Ok((Step::find(snapshot, space, id).map_err(broken)?, row))
         });
-    let Some(row) = row.await? else {
-        return Ok(());
+    let row = match found.await? {
+        (Some(step), _) => return step.take(context).await,
+        (None, Some(row)) => row,
+        (None, None) => return Ok(()),
     };
     if row.state == i32::from(AccountState::Creating) {
         return create(context, id, row).await;
@@ -132,6 +137,7 @@ async fn remove(context: &Accounts, id: u64, shard: ShardId) -> Result<(), Statu
     let drop = Kind::DropAccount(DropAccountCommand { account: id });
     let dropped = context.shards.propose_anywhere(shard, drop).await?;
     context.reaper.notify_waiters();
+    postino_store_request::samples::forget_account(&context.shards, id);
     let last_uid_validity = match dropped.answer {
         Answer::Dropped(dropped) => dropped.last_uid_validity,
         // Below the level that brings that.

@@ -49,7 +49,7 @@ where
     F: FnOnce(&Snapshot<'_>, Space) -> Result<T, Status> + Send + 'static,
 {
     let read = shards.read(group, move |snapshot, space| {
-        check_standing(account::standing(snapshot, space, id).map_err(broken)?)?;
+        check_readable(snapshot, space, id)?;
         read(snapshot, space)
     });
     read.await
@@ -67,10 +67,21 @@ where
     F: FnOnce(&Snapshot<'_>, Space) -> Result<T, Status> + Clone + Send + 'static,
 {
     let read = shards.read_small(group, move |snapshot, space| {
-        check_standing(account::standing(snapshot, space, id).map_err(broken)?)?;
+        check_readable(snapshot, space, id)?;
         read(snapshot, space)
     });
     read.await
+}
+
+/// Fails for an account that belongs elsewhere, and for a removed one that still has its rows.
+pub fn check_readable(rows: &impl Rows, space: Space, id: u64) -> Result<(), Status> {
+    if check_standing(account::standing(rows, space, id).map_err(broken)?)?.is_some() {
+        return Ok(());
+    }
+    match account::row(rows, space, id).map_err(broken)? {
+        Some(row) if row.is_restorable() => Err(no_account()),
+        _ => Ok(()),
+    }
 }
 
 /// The credential of an account, from this node's replica.

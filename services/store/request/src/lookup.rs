@@ -5,7 +5,7 @@ use postino_proto::store::v1::*;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
-use postino_store_state::model::{Rows, directory};
+use postino_store_state::model::{Rows, account_status, directory};
 use postino_types::{AccountId, Domain, ShardId};
 use tonic::Status;
 
@@ -66,6 +66,7 @@ pub fn account_entry(
     id: u64,
 ) -> Result<Option<AccountEntry>, DbError> {
     let row = directory::find_account(rows, space, id)?;
+    let held = row.is_some() && account_status::find(rows, space, id)?.hold.is_some();
     Ok(row.map(|row| AccountEntry {
         account: id,
         shard: row.shard,
@@ -76,6 +77,7 @@ pub fn account_entry(
         quota_messages: row.quota_messages,
         disabled: row.disabled,
         forward: None,
+        held,
     }))
 }
 

@@ -22,22 +22,29 @@ use postino_proto::admin::v1::backup_reader_server::BackupReader;
 use postino_proto::admin::v1::backup_server::Backup;
 use postino_proto::admin::v1::bucket_server::Bucket;
 use postino_proto::admin::v1::bulk_server::Bulk;
+use postino_proto::admin::v1::deleted_mail_server::DeletedMail;
+use postino_proto::admin::v1::discovery_server::Discovery;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::formation_server::Formation;
 use postino_proto::admin::v1::forwards_server::Forwards;
 use postino_proto::admin::v1::growth_server::Growth;
+use postino_proto::admin::v1::legal_holds_server::LegalHolds;
 use postino_proto::admin::v1::nodes_server::Nodes;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
+use postino_proto::admin::v1::removed_accounts_server::RemovedAccounts;
 use postino_proto::admin::v1::restores_server::Restores;
+use postino_proto::admin::v1::retention_server::Retention;
 use postino_proto::admin::v1::sieve_server::Sieve;
+use postino_proto::admin::v1::spam_server::Spam;
 use postino_proto::admin::v1::tracking_server::Tracking;
 use postino_proto::admin::v1::*;
 use postino_proto::admin::v1::{AdoptRequest, AdoptResponse};
 use postino_proto::cluster::v1::placement_server::Placement;
 use postino_proto::cluster::v1::*;
 use postino_proto::store::v1::{
-    ChangeScriptsResponse, CompareRequest, CompareResponse, EventPage, GetScriptResponse,
-    ReadEventsRequest, ScriptSet,
+    AddSamplesResponse, BodyChunk, ChangeScriptsResponse, CompareRequest, CompareResponse,
+    EventPage, GetRecordResponse, GetScriptResponse, ListKeptResponse, PurgeKeptResponse,
+    ReadEventsRequest, RestoreKeptResponse, ScriptSet,
 };
 use postino_store_request::pages::Pages;
 use tonic::{Request, Response, Status, Streaming};
@@ -45,7 +52,8 @@ use tonic::{Request, Response, Status, Streaming};
 use super::AdminServices;
 use act::Act;
 pub(super) use act::{AuditLog, How};
-pub(super) use arguments::Arguments;
+use arguments::Paged;
+pub(super) use arguments::{Arguments, LIMIT as ARGUMENT_LIMIT};
 pub(super) use caller::Caller;
 
 /// The services of operators, with every act recorded.
@@ -93,6 +101,10 @@ impl Audited {
         &self.0.filter
     }
 
+    fn spam(&self) -> &super::spam::SpamAdmin {
+        &self.0.spam
+    }
+
     fn placer(&self) -> &postino_store_placement::Context {
         &self.0.nodes.placer
     }
@@ -108,7 +120,7 @@ impl Audited {
 
 /// Implements a service by handing each call on to who `by` gives: one of `acts` is recorded each time,
 /// one of `polls` once for each connection, since it is made over and over for one purpose; one of `pages`
-/// each time that it begins, and not where it goes on after a queue-id; `others` change nothing that
+/// each time that it begins, and not for its later pages; `others` change nothing that
 /// operators decide on.
 macro_rules! audited {
     ($service:ident by $server:ident {
@@ -149,7 +161,7 @@ macro_rules! audited {
                     request: Request<$page_asked>,
                 ) -> Result<Response<$page_answer>, Status> {
                     let name = (stringify!($service), stringify!($page));
-                    let how = match request.get_ref().after_queue_id.is_empty() {
+                    let how = match request.get_ref().is_first_page() {
                         true => How::Anew,
                         false => How::Once,
                     };
@@ -314,6 +326,91 @@ audited! {
         others {
             get_forward(GetForwardRequest) -> GetForwardResponse;
             list_domain_aliases(ListDomainAliasesRequest) -> ListDomainAliasesResponse;
+        }
+    }
+}
+
+audited! {
+    DeletedMail by directory {
+        type ReadDeletedMailStream = Pages<BodyChunk>;
+        acts {}
+        polls {
+            list_deleted_mail(ListDeletedMailRequest) -> ListKeptResponse;
+            read_deleted_mail(ReadDeletedMailRequest) -> Self::ReadDeletedMailStream;
+        }
+        pages {
+            recover_mail(RecoverMailRequest) -> RestoreKeptResponse;
+            purge_deleted_mail(PurgeDeletedMailRequest) -> PurgeKeptResponse;
+        }
+        others {}
+    }
+}
+
+audited! {
+    RemovedAccounts by directory {
+        acts {
+            restore_removed_account(RemovedAccountRequest) -> RemovedAccount;
+            purge_removed_account(RemovedAccountRequest) -> PurgeRemovedAccountResponse;
+            erase_account(EraseAccountRequest) -> EraseAccountResponse;
+        }
+        polls {}
+        others {
+            list_removed_accounts(ListRemovedAccountsRequest) -> ListRemovedAccountsResponse;
+        }
+    }
+}
+
+audited! {
+    Retention by directory {
+        acts {
+            set_retention(SetRetentionRequest) -> SetRetentionResponse;
+            remove_retention(RemoveRetentionRequest) -> RemoveRetentionResponse;
+        }
+        polls {}
+        others {
+            list_retention(ListRetentionRequest) -> ListRetentionResponse;
+            preview_retention(PreviewRetentionRequest) -> PreviewRetentionResponse;
+            preview_shard(PreviewShardRequest) -> PreviewRetentionResponse;
+        }
+    }
+}
+
+audited! {
+    LegalHolds by directory {
+        acts {
+            add_hold(AddHoldRequest) -> AddHoldResponse;
+            lift_hold(LiftHoldRequest) -> LiftHoldResponse;
+        }
+        polls {}
+        others {
+            list_holds(ListHoldsRequest) -> ListHoldsResponse;
+        }
+    }
+}
+
+audited! {
+    Discovery by directory {
+        acts {
+            begin_search(DiscoveryRequest) -> DiscoveryResponse;
+            begin_export(DiscoveryRequest) -> DiscoveryResponse;
+        }
+        polls {}
+        others {}
+    }
+}
+
+audited! {
+    Spam by spam {
+        acts {
+            set_spam_filter(SetSpamFilterRequest) -> SetSpamFilterResponse;
+            reset_spam_filter(ResetSpamFilterRequest) -> ResetSpamFilterResponse;
+        }
+        polls {
+            train_spam_filter(TrainSpamFilterRequest) -> AddSamplesResponse;
+        }
+        others {
+            get_spam_status(GetSpamStatusRequest) -> SpamStatus;
+            get_spam_model_record(GetSpamModelRecordRequest) -> GetRecordResponse;
         }
     }
 }

@@ -8,17 +8,23 @@ mod backup;
 mod bulk;
 pub(crate) mod checksums;
 pub(crate) mod console;
+mod deleted_mail;
 mod disabling;
 mod dkim;
+mod expiry;
 mod forwards;
+mod holds;
 mod imports;
 mod nodes;
 mod queue_control;
 mod queue_survey;
 mod removal;
+mod removed_accounts;
 mod reports;
 mod restores;
+mod retention;
 mod service;
+mod spam;
 mod suspensions;
 mod trace;
 mod tracking;
@@ -40,17 +46,23 @@ use postino_proto::admin::v1::backup_reader_server::BackupReaderServer;
 use postino_proto::admin::v1::backup_server::BackupServer;
 use postino_proto::admin::v1::bucket_server::BucketServer;
 use postino_proto::admin::v1::bulk_server::BulkServer;
+use postino_proto::admin::v1::deleted_mail_server::DeletedMailServer;
+use postino_proto::admin::v1::discovery_server::DiscoveryServer;
 use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
 use postino_proto::admin::v1::forwards_server::ForwardsServer;
 use postino_proto::admin::v1::growth_server::GrowthServer;
 use postino_proto::admin::v1::imports_server::ImportsServer;
+use postino_proto::admin::v1::legal_holds_server::LegalHoldsServer;
 use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
 use postino_proto::admin::v1::queue_control_server::QueueControlServer;
+use postino_proto::admin::v1::removed_accounts_server::RemovedAccountsServer;
 use postino_proto::admin::v1::reports_server::ReportsServer;
 use postino_proto::admin::v1::restores_server::RestoresServer;
+use postino_proto::admin::v1::retention_server::RetentionServer;
 use postino_proto::admin::v1::sieve_server::SieveServer;
+use postino_proto::admin::v1::spam_server::SpamServer;
 use postino_proto::admin::v1::tracking_server::TrackingServer;
 use postino_proto::admin::v1::usage_server::UsageServer;
 use postino_proto::admin::v1::web_server::WebServer;
@@ -101,6 +113,9 @@ pub(crate) struct AdminServices {
     backups: Backups,
     identity: IdentityService,
     filter: FilterService,
+    spam: spam::SpamAdmin,
+    /// Held while the console takes an administrator's access away.
+    demotions: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// The parts of a node that operators act on.
@@ -136,12 +151,19 @@ impl AdminServices {
                 identity: parts.identity.clone(),
                 queue: queue.clone(),
                 credential_cost: CredentialCost::default(),
+                everywhere: parts.everywhere.clone(),
+                clock_ms: Arc::default(),
             },
             mail: MailAdmin {
                 everywhere: parts.everywhere.clone(),
                 audit: audit.clone(),
                 work: parts.work,
             },
+            spam: spam::SpamAdmin {
+                shards: shards.clone(),
+                everywhere: parts.everywhere.clone(),
+            },
+            demotions: Arc::default(),
             restores: RestoreAdmin {
                 config: Arc::clone(&config),
                 cluster: shards.cluster().clone(),
@@ -173,6 +195,12 @@ impl AdminServices {
         }
     }
 
+    /// Purges removed accounts and applies retention rules, until the future is dropped.
+    pub(crate) async fn expire(self) {
+        let admin = &self.directory;
+        tokio::join!(expiry::run(admin), retention::job::run(admin));
+    }
+
     /// Adds the admin services. `auth` sets the credential cost that they report to clients.
     pub(crate) fn add_routes(&self, router: &mut Router, auth: &AuthConfig) {
         let scram = auth.scram.then_some(auth.scram_iterations);
@@ -189,6 +217,8 @@ impl AdminServices {
         add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
         add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
         add_routes!(router, audited => BackupReaderServer, GrowthServer, RestoresServer);
+        add_routes!(router, audited => DeletedMailServer, RemovedAccountsServer, RetentionServer);
+        add_routes!(router, audited => DiscoveryServer, LegalHoldsServer, SpamServer);
         add_routes!(router, self.nodes.placer => BalancerServer);
         add_routes!(router, self.mail => MailboxesServer, ImportsServer);
         add_routes!(router, self.directory => DomainsServer, UsageServer, WebServer);

@@ -2,8 +2,9 @@
 //! control group hands it on to the one that does.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
-use postino_client::Channel;
+use postino_client::{Channel, StoreClient};
 use postino_proto::admin::v1::admin_client::AdminClient;
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::*;
@@ -44,6 +45,9 @@ pub(crate) struct DirectoryAdmin {
     pub(super) identity: IdentityService,
     pub(super) queue: QueueAdmin,
     pub(super) credential_cost: CredentialCost,
+    pub(super) everywhere: StoreClient,
+    /// The last reading of the clock in `expiry`; 0 before the first.
+    pub(super) clock_ms: Arc<AtomicU64>,
 }
 
 impl DirectoryAdmin {
@@ -79,7 +83,7 @@ pub(super) fn credential(credential: Option<Credential>) -> Result<Credential, S
 }
 
 impl DirectoryAdmin {
-    async fn control(&self, group: &Group, kind: Kind) -> Result<Answer, Status> {
+    pub(super) async fn control(&self, group: &Group, kind: Kind) -> Result<Answer, Status> {
         let committed = self.shards.propose(group, kind, None).await?;
         Ok(committed.answer)
     }
@@ -232,21 +236,8 @@ impl Admin for DirectoryAdmin {
         request: Request<RemoveAccountRequest>,
     ) -> Result<Response<RemoveAccountResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.remove_account);
-        let folded = address(&request.address)?;
-        let command = CloseAccountCommand {
-            domain: folded.domain,
-            local_part: folded.local_part,
-        };
-        let entry = match self.control(&group, Kind::CloseAccount(command)).await? {
-            Answer::Account(entry) => entry,
-            answer => return unexpected(&answer),
-        };
-        // Whoever asked once more could find no such account.
-        saga::advance(&self.accounts, entry.account)
-            .await
-            .map_err(|status| saga::under_way(&entry, &status))?;
-        in_force().await;
-        Ok(Response::new(RemoveAccountResponse {}))
+        let expires_ms = self.remove_restorably(&group, &request.address).await?;
+        Ok(Response::new(RemoveAccountResponse { expires_ms }))
     }
 
     async fn set_password(

@@ -9,8 +9,10 @@ use postino_proto::store::v1::script_key::Key;
 use postino_proto::store::v1::{ReadEventsRequest, ScriptChange, ScriptKey};
 use tonic::Streaming;
 
+use crate::admin::holds::{CONDITIONS, NAME_LIMIT};
+
 /// Characters of one argument that are kept.
-const LIMIT: usize = 500;
+pub(in crate::admin) const LIMIT: usize = 500;
 
 /// A request whose arguments can be recorded.
 pub(in crate::admin) trait Arguments {
@@ -45,6 +47,20 @@ arguments! {
     RetireDkimKeyRequest { domain, selector, force };
     AddAccountRequest { address } secret { credential };
     RemoveAccountRequest { address };
+    EraseAccountRequest { address };
+    RemovedAccountRequest { address, account };
+    // No secrets, but all pages and messages share one record.
+    ListDeletedMailRequest { address, since_ms, mailbox, all_reasons } secret { cursor };
+    ReadDeletedMailRequest { address } secret { id };
+    RecoverMailRequest { address, since_ms, mailbox, into } secret { cursor };
+    PurgeDeletedMailRequest { address } secret { continued };
+    SetRetentionRequest { domain, role, age_ms };
+    RemoveRetentionRequest { domain, role };
+    AddHoldRequest { address, reason };
+    LiftHoldRequest { address };
+    SetSpamFilterRequest { enabled };
+    ResetSpamFilterRequest {};
+    TrainSpamFilterRequest {} secret { samples };
     SetPasswordRequest { address, revoke_app_passwords } secret { credential };
     SetQuotaRequest { address, octets, messages };
     SetDisabledRequest { address, disabled };
@@ -96,6 +112,42 @@ arguments! {
     StartRestoredRequest {} secret { cluster_id };
     InitRequest { shard_count };
     AddMemberRequest { endpoint };
+}
+
+/// A request for one page of an action.
+pub(super) trait Paged {
+    fn is_first_page(&self) -> bool;
+}
+
+/// Names the field that is unset on the first page.
+macro_rules! paged {
+    ($($message:ident.$cursor:ident;)*) => {
+        $(
+            impl Paged for $message {
+                fn is_first_page(&self) -> bool {
+                    self.$cursor == Self::default().$cursor
+                }
+            }
+        )*
+    };
+}
+
+paged! {
+    RemoveLettersRequest.after_queue_id;
+    ControlMessagesRequest.after_queue_id;
+    SuspensionRequest.after_queue_id;
+    RecoverMailRequest.cursor;
+    PurgeDeletedMailRequest.continued;
+}
+
+impl Arguments for DiscoveryRequest {
+    fn arguments(&self) -> Vec<AuditArgument> {
+        let shown = |condition: &AuditArgument| {
+            let name: String = condition.name.chars().take(NAME_LIMIT).collect();
+            argument(&name, &condition.value)
+        };
+        self.query.iter().take(CONDITIONS).map(shown).collect()
+    }
 }
 
 impl Arguments for AddAccountsRequest {

@@ -11,6 +11,8 @@
 //! | CREATING | REMOVING | CloseAccount                                              |
 //! | ACTIVE   | REMOVING | CloseAccount                                              |
 //! | REMOVING | (none)   | ForgetAccount, after DropAccount on the account's shard   |
+//!
+//! `account_status` has the removal that keeps an account's data.
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
@@ -23,7 +25,7 @@ use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use crate::model::directory::{self, AccountRow, AddressRow, ControlRow, DomainRow, NodeRow};
-use crate::model::{Rows, fixed};
+use crate::model::{Rows, account_status, fixed};
 
 impl Commit<'_> {
     pub(super) fn domain(&self, domain: &str) -> Outcome<DomainRow> {
@@ -87,6 +89,7 @@ pub(super) fn add_domain(commit: &mut Commit<'_>, command: &AddDomainCommand) ->
     }
     let key = directory::domain(commit.space(), &command.domain);
     commit.put(Family::Directory, key, &DomainRow::default());
+    super::account_status::start_domain(commit, &command.domain)?;
     Ok(Answer::Done(Done {}))
 }
 
@@ -110,6 +113,9 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
     super::grants::forget_domain(commit, &command.domain)?;
     super::records::delete(commit, RecordKind::Dkim, &command.domain)?;
     super::records::delete(commit, RecordKind::Sieve, &command.domain)?;
+    super::records::delete(commit, RecordKind::Retention, &command.domain)?;
+    let start = account_status::domain_start(commit.space(), &command.domain);
+    commit.rows.delete(Family::Directory, start);
     Ok(Answer::Done(Done {}))
 }
 
@@ -131,10 +137,6 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
         address: command.address.clone(),
         forward: None,
     };
-    let key = directory::address(space, &command.domain, &command.local_part);
-    commit.put(Family::Directory, key, &address);
-    commit.count_address(&command.domain, |count| count + 1)?;
-    commit.count_load(shard, |count| count + 1)?;
     let row = AccountRow {
         address: command.address,
         domain: command.domain,
@@ -147,11 +149,26 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
         moving: None,
         disabled: false,
     };
-    commit.put(Family::Directory, directory::account(space, id), &row);
+    insert(commit, &address, &row)?;
     commit
         .rows
         .put(Family::Directory, directory::saga(space, id), fixed(&[]));
     Ok(entry(id, row))
+}
+
+/// Writes the rows of an account at a free address, and counts it.
+pub(super) fn insert(
+    commit: &mut Commit<'_>,
+    address: &AddressRow,
+    row: &AccountRow,
+) -> Outcome<()> {
+    let space = commit.space();
+    let key = directory::address(space, &row.domain, &row.local_part);
+    commit.put(Family::Directory, key, address);
+    let key = directory::account(space, address.account);
+    commit.put(Family::Directory, key, row);
+    commit.count_address(&row.domain, |count| count + 1)?;
+    commit.count_load(row.shard, |count| count + 1)
 }
 
 pub(super) fn entry(id: u64, row: AccountRow) -> Answer {
@@ -164,7 +181,7 @@ pub(super) fn entry(id: u64, row: AccountRow) -> Answer {
         quota_octets: row.quota_octets,
         quota_messages: row.quota_messages,
         disabled: row.disabled,
-        forward: None,
+        ..AccountEntry::default()
     })
 }
 
@@ -230,12 +247,24 @@ pub(super) fn activate_account(
 
 /// Hides an account from mail and logins, so that it can be removed.
 pub(super) fn close_account(commit: &mut Commit<'_>, command: &CloseAccountCommand) -> Outcome {
-    let (id, mut row) = commit.account_at(&command.domain, &command.local_part)?;
+    let (id, row) = commit.account_at(&command.domain, &command.local_part)?;
+    close(commit, id, row)
+}
+
+/// Refuses an account that is moving or on legal hold.
+pub(super) fn check_removable(commit: &Commit<'_>, id: u64, row: &AccountRow) -> Outcome<()> {
     if row.moving.is_some() {
         let why = "the account is moving to another shard: wait for the move to finish (postino account \
             moves)";
         return Err(refuse(RefusalKind::FailedPrecondition, why));
     }
+    super::account_status::check_not_held(commit, id)
+}
+
+/// Begins to erase an account.
+pub(super) fn close(commit: &mut Commit<'_>, id: u64, mut row: AccountRow) -> Outcome {
+    check_removable(commit, id, &row)?;
+    super::account_status::forget(commit, id)?;
     row.state = AccountState::Removing.into();
     row.credential = None;
     let space = commit.space();
@@ -257,25 +286,34 @@ pub(super) fn forget_account(commit: &mut Commit<'_>, command: &ForgetAccountCom
             "the account is not being removed",
         ));
     }
+    delete(commit, command.account, &row, command.last_uid_validity)?;
+    Ok(Answer::Done(Done {}))
+}
+
+/// Deletes an account's rows and grant, which frees its address.
+pub(super) fn delete(
+    commit: &mut Commit<'_>,
+    id: u64,
+    row: &AccountRow,
+    last_uid_validity: u32,
+) -> Outcome<()> {
     let space = commit.space();
-    if command.last_uid_validity > 0 {
+    if last_uid_validity > 0 {
         let mut control = commit.control()?;
-        control.last_uid_validity = control.last_uid_validity.max(command.last_uid_validity);
+        control.last_uid_validity = control.last_uid_validity.max(last_uid_validity);
         commit.put(Family::Directory, directory::control(space), &control);
     }
     let key = directory::address(space, &row.domain, &row.local_part);
     commit.rows.delete(Family::Directory, key);
-    commit.rows.delete(
-        Family::Directory,
-        directory::account(space, command.account),
-    );
     commit
         .rows
-        .delete(Family::Directory, directory::saga(space, command.account));
-    super::grants::forget_account(commit, command.account)?;
+        .delete(Family::Directory, directory::account(space, id));
+    commit
+        .rows
+        .delete(Family::Directory, directory::saga(space, id));
+    super::grants::forget_account(commit, id)?;
     commit.count_address(&row.domain, |count| count.saturating_sub(1))?;
-    commit.count_load(row.shard, |count| count.saturating_sub(1))?;
-    Ok(Answer::Done(Done {}))
+    commit.count_load(row.shard, |count| count.saturating_sub(1))
 }
 
 /// Records what an account may store: whoever looks it up knows whether its shard has to be asked.

@@ -14,6 +14,10 @@ pub(super) fn put(commit: &mut Commit<'_>, command: PutRecordRequest) -> Outcome
     if crate::model::layout::is_shard_count(&command) {
         super::hold::check(commit)?;
     }
+    // Rules that raced with the domain's removal would apply to the next domain of that name.
+    if command.kind() == RecordKind::Retention {
+        commit.domain(&command.key)?;
+    }
     let (space, now_ms) = (commit.space(), commit.now_ms());
     for name in records::expired(&commit.rows, space, now_ms, SWEPT)? {
         remove(commit, &name)?;
