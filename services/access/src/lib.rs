@@ -75,7 +75,7 @@ impl AccessListeners {
 pub struct ExtraListeners {
     /// ManageSieve, with STARTTLS.
     pub managesieve: Option<TcpListener>,
-    /// Copies and moves that JMAP has made in this process, for spam training.
+    /// Copies, moves and replies that JMAP has made in this process, for spam training.
     pub copies: Option<tokio::sync::mpsc::Receiver<Copied>>,
 }
 
@@ -151,10 +151,9 @@ pub async fn run_with(
         requests: NetworkRate::per_minute(rates.network_requests, &rates.exempt),
         metrics: page::Metrics::new(&registry),
     });
-    let trainer = training::Trainer::start(config.training, &registry);
-    // Without a trainer, this drops the receiver, which tells the sender.
-    if let Some((trainer, copies)) = trainer.clone().zip(extra.copies) {
-        tokio::spawn(trainer.follow(clients.store.clone(), copies));
+    let trainer = training::Trainer::start(config.training, &clients.store, &registry);
+    if let Some(copies) = extra.copies {
+        tokio::spawn(trainer.clone().follow(clients.store.clone(), copies));
     }
     let logins: Arc<dyn Logins> = Arc::new(PasswordLogins {
         authenticator: Arc::new(clients.authenticator),

@@ -1,40 +1,40 @@
-//! Trains rspamd with the messages that users move or copy into or out of Junk.
+//! Trains the spam filters with the messages that users move or copy into or out of Junk. The built-in
+//! filter also learns from those that they reply to.
 //!
-//! One background task works through a bounded queue, so an IMAP command never waits for rspamd, and
-//! a correction is learned after the mistake. Training is best effort: nothing is retried.
+//! Each filter has its own bounded queues and background tasks, so no command waits for it. Training is
+//! best effort: nothing is retried.
 
 mod config;
-
-use std::time::Duration;
+mod rspamd;
+mod samples;
 
 use postino_client::StoreClient;
-use postino_config::{SecretError, SecretRef};
-use postino_message::ByteRange;
+use postino_proto::spam::ACCOUNT_SAMPLES;
 use postino_proto::store::v1::{CopyMessagesRequest, CopyMessagesResponse, SpecialUse, UidPair};
-use postino_rspamd::{Class, Endpoint, Learned, Lesson};
+use postino_rspamd::Class;
+use postino_telemetry::Registry;
 use postino_telemetry::metric::{Counter, Family, Labels};
-use postino_telemetry::{Registry, Role, role};
-use postino_types::{AccountId, MailboxName, ShardId, Uid};
+use postino_types::{AccountId, MailboxName, ShardId};
 use tokio::sync::mpsc;
 
 use crate::account::{MailAccount, Purpose};
 use crate::store_error::StoreError;
 
 pub use config::TrainingConfig;
+use rspamd::Rspamd;
+use samples::{Event, Samples};
 
 /// The most commands that wait for training.
 const QUEUE: usize = 1000;
-/// The most messages that are learned from one command: those with the highest UIDs.
-const MAX_MESSAGES: usize = 100;
-/// Larger messages are not learned. In bytes.
-const MAX_SIZE: u64 = 10 << 20;
-/// The limit of each wait for rspamd.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// A command that marks more messages as answered comes from a synchronisation tool.
+const MAX_REPLIES: usize = 10;
 
-/// Messages that were copied or moved outside IMAP, in the form of the store's call.
+/// Messages that were copied or moved outside IMAP, in the form of the store's call. Without a target,
+/// they were marked as answered.
 pub type Copied = (CopyMessagesRequest, CopyMessagesResponse);
 
 /// The messages of one MOVE or COPY command.
+#[derive(Clone)]
 struct Transfer {
     account: MailAccount,
     source: u64,
@@ -44,14 +44,24 @@ struct Transfer {
     uids: Vec<u32>,
 }
 
-#[derive(Debug, thiserror::Error)]
-enum TrainingError {
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error(transparent)]
-    Rspamd(#[from] postino_rspamd::Error),
-    #[error(transparent)]
-    Password(#[from] SecretError),
+impl Transfer {
+    /// The id of the target, and the class that the transfer implies, if any.
+    async fn lesson(&self) -> Result<Option<(u64, Class)>, StoreError> {
+        let account = &self.account;
+        let target = account.open_mailbox(&self.target, Purpose::Status).await?;
+        // Deleting spam does not make it ham.
+        if target.special_use() == SpecialUse::Trash || target.uid_validity != self.target_validity
+        {
+            return Ok(None);
+        }
+        let source = account.mailbox_state(self.source).await?;
+        Ok(match (source.special_use(), target.special_use()) {
+            (SpecialUse::Junk, SpecialUse::Junk) => None,
+            (SpecialUse::Junk, _) => Some((target.mailbox, Class::Ham)),
+            (_, SpecialUse::Junk) => Some((target.mailbox, Class::Spam)),
+            _ => None,
+        })
+    }
 }
 
 #[derive(Clone)]
@@ -63,40 +73,32 @@ impl Outcomes {
     }
 }
 
-/// The queue of the training task. The task ends when the last clone is dropped.
+/// The queues of the training tasks. The tasks end when the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Trainer {
-    queue: mpsc::Sender<Transfer>,
-    outcomes: Outcomes,
+    rspamd: Option<Rspamd>,
+    samples: Samples,
 }
 
 impl Trainer {
-    /// Starts the task; `None` if training is off.
-    pub(crate) fn start(config: TrainingConfig, registry: &Registry) -> Option<Self> {
-        let endpoint = config.url?;
-        let outcomes = Outcomes(registry.register(
-            Role::Access,
-            "spam_training",
-            "Messages sent to rspamd for training, and commands whose training failed or was dropped",
-            Family::default(),
-        ));
-        let worker = Worker {
-            endpoint,
-            password: config.password,
-            outcomes: outcomes.clone(),
-        };
-        let (queue, transfers) = mpsc::channel(QUEUE);
-        tokio::spawn(role(Role::Access, worker.run(transfers)));
-        Some(Self { queue, outcomes })
+    /// Starts the tasks.
+    pub(crate) fn start(config: TrainingConfig, store: &StoreClient, registry: &Registry) -> Self {
+        Self {
+            rspamd: Rspamd::start(config, registry),
+            samples: Samples::start(store, registry),
+        }
     }
 
     /// Queues what arrives, until the senders are gone.
     pub(crate) async fn follow(self, store: StoreClient, mut copies: mpsc::Receiver<Copied>) {
         while let Some((request, response)) = copies.recv().await {
             let (owner, target) = (request.account.unwrap_or_default(), request.target);
-            if let Ok(target) = target.parse::<MailboxName>() {
-                let id = AccountId::new(owner.account);
-                let account = MailAccount::new(store.clone(), id, ShardId::new(owner.shard));
+            let id = AccountId::new(owner.account);
+            let account = MailAccount::new(store.clone(), id, ShardId::new(owner.shard));
+            if target.is_empty() {
+                let uids = response.copied.iter().map(|pair| pair.source);
+                self.answered(&account, request.mailbox, uids.collect());
+            } else if let Ok(target) = target.parse::<MailboxName>() {
                 let validity = response.target_uid_validity;
                 self.transferred(
                     &account,
@@ -118,7 +120,7 @@ impl Trainer {
         target_validity: u32,
         pairs: &[UidPair],
     ) {
-        let newest = &pairs[pairs.len().saturating_sub(MAX_MESSAGES)..];
+        let newest = newest(pairs, ACCOUNT_SAMPLES as usize);
         let transfer = Transfer {
             account: account.clone(),
             source,
@@ -126,93 +128,25 @@ impl Trainer {
             target_validity,
             uids: newest.iter().map(|pair| pair.target).collect(),
         };
-        if self.queue.try_send(transfer).is_err() {
-            self.outcomes.count("dropped");
+        if let Some(rspamd) = &self.rspamd {
+            rspamd.queue(transfer.clone());
+        }
+        self.samples.queue(Event::Transfer(transfer));
+    }
+
+    /// Queues the messages that one command has marked as answered.
+    pub(crate) fn answered(&self, account: &MailAccount, mailbox: u64, uids: Vec<u32>) {
+        if (1..=MAX_REPLIES).contains(&uids.len()) {
+            self.samples.queue(Event::Reply {
+                account: account.clone(),
+                mailbox,
+                uids,
+            });
         }
     }
 }
 
-struct Worker {
-    endpoint: Endpoint,
-    password: Option<SecretRef>,
-    outcomes: Outcomes,
-}
-
-impl Worker {
-    async fn run(self, mut transfers: mpsc::Receiver<Transfer>) {
-        while let Some(transfer) = transfers.recv().await {
-            match self.train(&transfer).await {
-                // The user has deleted the mailbox or the messages meanwhile.
-                Ok(()) | Err(TrainingError::Store(StoreError::NotFound)) => {}
-                Err(error) => {
-                    tracing::warn!(%error, "spam training failed");
-                    self.outcomes.count("failed");
-                }
-            }
-        }
-    }
-
-    async fn train(&self, transfer: &Transfer) -> Result<(), TrainingError> {
-        let account = &transfer.account;
-        let source = account.mailbox_state(transfer.source).await?;
-        let target = account
-            .open_mailbox(&transfer.target, Purpose::Status)
-            .await?;
-        let class = class(source.special_use(), target.special_use());
-        let Some(class) = class.filter(|_| target.uid_validity == transfer.target_validity) else {
-            return Ok(());
-        };
-        for &uid in &transfer.uids {
-            let outcome = match (self.learn(account, target.mailbox, uid, class).await, class) {
-                (Ok(Learned::Yes), Class::Spam) => "spam",
-                (Ok(Learned::Yes), Class::Ham) => "ham",
-                (Ok(Learned::Skipped) | Err(TrainingError::Store(StoreError::NotFound)), _) => {
-                    "skipped"
-                }
-                (Err(error), _) => return Err(error),
-            };
-            self.outcomes.count(outcome);
-        }
-        Ok(())
-    }
-
-    async fn learn(
-        &self,
-        account: &MailAccount,
-        mailbox: u64,
-        uid: u32,
-        class: Class,
-    ) -> Result<Learned, TrainingError> {
-        let only = postino_proto::store::v1::UidRange {
-            first: uid,
-            last: uid,
-        };
-        let (rows, _) = account.list_messages(mailbox, vec![only]).await?;
-        let size = rows.first().map_or(0, |row| row.size);
-        let (Ok(uid), 1..=MAX_SIZE) = (Uid::new(uid), size) else {
-            return Ok(Learned::Skipped);
-        };
-        let password = self.password.as_ref().map(SecretRef::read).transpose()?;
-        let whole = ByteRange {
-            start: 0,
-            end: size,
-        };
-        let mut chunks = account.read_message(mailbox, uid, whole).await?;
-        let mut lesson = Lesson::start(&self.endpoint, class, password.as_ref(), TIMEOUT)?;
-        while let Some(chunk) = chunks.message().await? {
-            lesson.send(chunk.data).await?;
-        }
-        Ok(lesson.finish().await?)
-    }
-}
-
-/// The class that a transfer between mailboxes of these uses implies.
-fn class(source: SpecialUse, target: SpecialUse) -> Option<Class> {
-    match (source, target) {
-        // Deleting spam does not make it ham.
-        (SpecialUse::Junk, SpecialUse::Junk | SpecialUse::Trash) => None,
-        (SpecialUse::Junk, _) => Some(Class::Ham),
-        (_, SpecialUse::Junk) => Some(Class::Spam),
-        _ => None,
-    }
+/// The last `count` of a command's messages.
+fn newest<T>(messages: &[T], count: usize) -> &[T] {
+    &messages[messages.len().saturating_sub(count)..]
 }

@@ -4,11 +4,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
-use postino_client::{Channels, QueueClient, Tracker};
+use postino_client::{Channels, QueueClient, StoreClient, Tracker};
 use postino_config::SettingError;
 use postino_config::outbound::OutboundConfig;
 use postino_config::smart_host::OutboundSection;
+use postino_learning::Trainer;
 use postino_net::{ClientTls, ClientTlsError, Shutdown};
+use postino_proto::spam;
 use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
 use tokio::sync::{Semaphore, watch};
@@ -68,6 +70,7 @@ pub struct DeliveryQueue {
     desk: Arc<Desk>,
     view: watch::Sender<Peers>,
     metrics: Metrics,
+    trainer: Option<Trainer>,
 }
 
 /// How long a process that stops tries to tell its peers.
@@ -204,7 +207,15 @@ impl DeliveryQueue {
             desk,
             view,
             metrics,
+            trainer: None,
         })
+    }
+
+    /// Trains the spam filter while this process holds the lease of the shard with the samples.
+    #[must_use]
+    pub fn with_spam_trainer(self, store: StoreClient) -> Self {
+        let trainer = Some(Trainer::new(store));
+        Self { trainer, ..self }
     }
 
     /// Lets `reporter` count this queue's sessions, if it sends TLS reports.
@@ -272,11 +283,17 @@ impl DeliveryQueue {
     fn leases(&self) -> Leases {
         let active = Arc::new(Semaphore::new(self.config.active_letters));
         let (desk, settings) = (Arc::clone(&self.desk), self.shard_settings());
-        let metrics = self.metrics.clone();
+        let (metrics, trainer) = (self.metrics.clone(), self.trainer.clone());
         let work: Work = Arc::new(move |lease, leave| {
             let (desk, active) = (Arc::clone(&desk), Arc::clone(&active));
             let held = Held::new(&metrics);
+            let trainer = trainer.clone().filter(|_| lease.shard == spam::SHARD);
             async move {
+                // Aborted when the work on the shard ends.
+                let mut training = JoinSet::new();
+                if let Some(trainer) = trainer {
+                    training.spawn(role(Role::Queue, async move { trainer.run().await }));
+                }
                 work_shard(desk, active, settings, lease, leave).await;
                 drop(held);
             }

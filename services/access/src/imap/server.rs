@@ -61,8 +61,9 @@ impl Server {
         }
     }
 
-    /// Passes the results of MOVE and COPY to the trainer.
-    pub(crate) fn with_trainer(self, trainer: Option<Trainer>) -> Self {
+    /// Passes the results of MOVE, COPY and STORE to the trainer.
+    pub(crate) fn with_trainer(self, trainer: Trainer) -> Self {
+        let trainer = Some(trainer);
         Self { trainer, ..self }
     }
 

@@ -36,14 +36,16 @@ impl Memory {
         self.0.lock().unwrap()
     }
 
-    /// Stores a sample in the slot of its fingerprint.
+    /// Stores a sample in place of the account's earlier one of that message.
     pub(crate) fn add(&self, mut sample: SpamSample) {
         let mut state = self.state();
         state.summary.sequence += 1;
-        (sample.sequence, sample.slot) = (state.summary.sequence, sample.fingerprint);
-        state
-            .samples
-            .retain(|old| (old.account, old.slot) != (sample.account, sample.slot));
+        sample.sequence = state.summary.sequence;
+        let key = |it: &SpamSample| (it.account, it.fingerprint);
+        let old = state.samples.iter().position(|it| key(it) == key(&sample));
+        if old.is_some_and(|at| state.samples.remove(at).spam != sample.spam) {
+            state.summary.revoked = sample.sequence;
+        }
         state.samples.push(sample);
     }
 
@@ -51,6 +53,8 @@ impl Memory {
         let mut state = self.state();
         state.samples.clear();
         state.summary.epoch += 1;
+        state.summary.sequence += 1;
+        state.summary.revoked = state.summary.sequence;
     }
 }
 
@@ -61,10 +65,11 @@ impl State {
         SamplePage {
             samples: later.by_ref().take(PAGE).cloned().collect(),
             more: later.next().is_some(),
+            corrections: Vec::new(),
             summary: Some(SampleSummary {
                 spam: count(true),
                 ham: count(false),
-                ..self.summary.clone()
+                ..self.summary
             }),
         }
     }

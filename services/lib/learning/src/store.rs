@@ -11,10 +11,8 @@ use postino_proto::store::v1::{
 };
 use postino_proto::{FEATURE_LEVEL, spam};
 
-/// The pause between two looks at the feature level of a cluster that is not upgraded yet.
-const UPGRADE_POLL: Duration = Duration::from_secs(5);
-/// The pause after a failure to read the feature level.
-const RETRY: Duration = Duration::from_millis(250);
+/// The first and the longest pause between two looks at the feature level.
+const UPGRADE_POLL: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(5)];
 
 pub(crate) type Answer<'a, T> = BoxFuture<'a, Result<T, CallError>>;
 
@@ -67,14 +65,13 @@ impl Store for StoreClient {
 /// Waits until the cluster has the filter's feature level. Older stores refuse the filter's calls, and
 /// would log each refusal.
 pub(crate) async fn upgraded(store: &StoreClient) {
-    let level = |record: Record| str::from_utf8(&record.value).ok()?.parse::<u32>().ok();
+    let [mut pause, longest] = UPGRADE_POLL;
     loop {
         let found = store.record(RecordKind::Cluster, FEATURE_LEVEL).await;
-        let pause = match found.map(|record| record.and_then(level)) {
-            Ok(Some(spam::LEVEL..)) => return,
-            Ok(_) | Err(CallError::Refused { .. }) => UPGRADE_POLL,
-            Err(_) => RETRY,
-        };
+        if found.is_ok_and(|record| spam::has_level(record.as_ref())) {
+            return;
+        }
         tokio::time::sleep(pause).await;
+        pause = longest.min(pause * 5 / 4);
     }
 }

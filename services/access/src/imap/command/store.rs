@@ -9,7 +9,7 @@ use postino_imap::request::Store;
 use postino_imap::response::{Code, FetchWriter, UidSet};
 use postino_imap::{Expunges, Selection};
 use postino_proto::store::v1::{self, UidRange};
-use postino_types::Uid;
+use postino_types::{Flag, Uid};
 
 use crate::cache::{Delta, Row};
 use crate::imap::failure::{Done, Failure, Outcome};
@@ -115,6 +115,13 @@ impl Change {
         let flags = &self.store.flags;
         let storing = account.store_flags(mailbox, uids, operation, flags, unchanged_since);
         let stored = session.link.during(storing).await??;
+        if let Some(trainer) = &session.server.trainer
+            && self.store.operation != FlagOperation::Remove
+            && flags.contains(&Flag::Answered)
+        {
+            let uids = stored.messages.iter().map(|row| row.uid);
+            trainer.answered(&account, mailbox, uids.collect());
+        }
         let delta = Delta::of_flags(&stored)?;
         let selected = session.selected()?;
         let told = selected.view.mod_seq().get();

@@ -106,7 +106,8 @@ impl Learner {
         }
         let is_bulk = is_bulk(news);
         let is_complete = !is_bulk && news.latest.len() == (news.spam + news.ham) as usize;
-        self.is_stale |= !is_complete || self.has_lost_samples(news);
+        // Only a training forgets a sample. Those that newer ones have displaced can wait for the next.
+        self.is_stale |= !is_complete || summary.revoked > self.included.sequence;
         let mut updates = Vec::new();
         let online = news
             .latest
@@ -126,16 +127,6 @@ impl Learner {
             self.included = summary.into();
         }
         pack(&updates)
-    }
-
-    /// Whether a sample that the model includes was replaced or deleted. Those that only aged out do not count.
-    fn has_lost_samples(&self, news: &News) -> bool {
-        let (old, summary) = (self.included, &news.summary);
-        // A label with a floor has been at its limit, where each new sample displaces the oldest.
-        let expected = |old: u32, new: u32, floor: u64| if floor == 0 { old + new } else { old };
-        summary.epoch != old.epoch
-            || summary.spam < expected(old.spam, news.spam, summary.spam_floor)
-            || summary.ham < expected(old.ham, news.ham, summary.ham_floor)
     }
 
     fn becomes_ready(&self, added: Label) -> bool {

@@ -70,7 +70,7 @@ pub(super) struct Corpus {
 
 impl Corpus {
     pub(super) async fn read(store: &dyn Store) -> Result<Self, CallError> {
-        let mut slots = HashMap::<(u64, u64), SpamSample>::new();
+        let mut latest = HashMap::<(u64, u64), SpamSample>::new();
         let (mut after, mut epoch) = (0, None);
         loop {
             let page = store.samples(after).await?;
@@ -79,14 +79,14 @@ impl Corpus {
                 .replace(summary.epoch)
                 .is_some_and(|old| old != summary.epoch)
             {
-                slots.clear();
+                latest.clear();
                 after = 0;
                 continue;
             }
             let is_last = !page.more || page.samples.is_empty();
             for sample in page.samples {
                 after = sample.sequence;
-                slots.insert((sample.account, sample.slot), sample);
+                latest.insert((sample.account, sample.fingerprint), sample);
             }
             let floor = |spam| {
                 if spam {
@@ -95,9 +95,9 @@ impl Corpus {
                     summary.ham_floor
                 }
             };
-            slots.retain(|_, sample| sample.sequence > floor(sample.spam));
+            latest.retain(|_, sample| sample.sequence > floor(sample.spam));
             if is_last {
-                let mut samples: Vec<_> = slots.into_values().collect();
+                let mut samples: Vec<_> = latest.into_values().collect();
                 samples.sort_unstable_by_key(|sample| sample.sequence);
                 return Ok(Self { summary, samples });
             }

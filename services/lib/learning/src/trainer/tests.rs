@@ -412,14 +412,15 @@ impl Store for Pages {
 
 #[tokio::test]
 async fn a_corpus_drops_samples_that_go_while_it_is_read() {
-    // Each sample is a sequence number and a slot.
+    // Each sample is a sequence number and a fingerprint.
     let page = |samples: &[(u64, u64)], epoch, ham_floor, more| SamplePage {
-        samples: Vec::from_iter(samples.iter().map(|&(sequence, slot)| SpamSample {
+        samples: Vec::from_iter(samples.iter().map(|&(sequence, fingerprint)| SpamSample {
             sequence,
-            slot,
+            fingerprint,
             ..SpamSample::default()
         })),
         more,
+        corrections: Vec::new(),
         summary: Some(SampleSummary {
             epoch,
             ham_floor,

@@ -1,19 +1,69 @@
-//! Reports emails that users put into Junk or take out of it, for the spam filter to learn.
+//! Reports emails that users put into Junk, take out of it or reply to, for the spam filters to learn.
 
 use std::collections::BTreeMap;
 
 use postino_proto::store::v1::{CopyMessagesRequest, CopyMessagesResponse, EmailUpdate, UidPair};
 
 use crate::call::Call;
+use crate::index::keywords::Keyword;
 use crate::index::{Index, Role};
 
-/// Reports the updates that were just made to `before`, as the IMAP copies that they equal. Best effort.
+/// `$answered` in `EmailFlags::system_flags`.
+const ANSWERED: u32 = 2;
+
+/// Reports the updates that were just made to `before`. Best effort.
 pub(super) async fn report(call: &Call, before: &Index, updates: &[EmailUpdate]) {
+    if !call.server.copies.is_closed() {
+        report_moves(call, before, updates).await;
+        report_replies(call, before, updates).await;
+    }
+}
+
+/// Reports newly answered emails as copies without a target.
+async fn report_replies(call: &Call, before: &Index, updates: &[EmailUpdate]) {
+    let answered = Keyword::parse("$answered").expect("a valid keyword");
+    let location = |index: &Index, id| {
+        let email = index.email(id).filter(|it| it.keywords.has(&answered))?;
+        email.locations().first().map(|at| (at.mailbox, at.uid))
+    };
+    let is_reply = |update: &&EmailUpdate| {
+        let added = update.add_flags.as_ref().map_or(0, |it| it.system_flags);
+        added & ANSWERED != 0 && location(before, update.email).is_none()
+    };
+    let replies: Vec<_> = updates.iter().filter(is_reply).collect();
+    if replies.is_empty() {
+        return;
+    }
+    let Ok(after) = call.index().await else {
+        return;
+    };
+    let mut mailboxes: BTreeMap<u64, CopyMessagesResponse> = BTreeMap::new();
+    for (mailbox, source) in replies.iter().filter_map(|it| location(&after, it.email)) {
+        let same = mailboxes.entry(mailbox).or_default();
+        same.copied.push(UidPair { source, target: 0 });
+    }
+    for (mailbox, response) in mailboxes {
+        let request = CopyMessagesRequest {
+            account: Some(call.account()),
+            mailbox,
+            ..CopyMessagesRequest::default()
+        };
+        let _ = call.server.copies.try_send((request, response));
+    }
+}
+
+/// Reports moves as the IMAP copies that they equal.
+async fn report_moves(call: &Call, before: &Index, updates: &[EmailUpdate]) {
     let copies = &call.server.copies;
     let Some(junk) = before.with_role(Role::Junk).map(|junk| junk.number) else {
         return;
     };
-    if copies.is_closed() || updates.iter().all(|is| is.add_mailboxes.is_empty()) {
+    let involves_junk = |update: &EmailUpdate| {
+        let was_junk = before.email(update.email).is_some_and(|it| it.is_in(junk));
+        let mut added = update.add_mailboxes.iter();
+        added.any(|mailbox| was_junk != (*mailbox == junk))
+    };
+    if !updates.iter().any(involves_junk) {
         return;
     }
     let Ok(after) = call.index().await else {

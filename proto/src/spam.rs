@@ -1,0 +1,68 @@
+//! The spam filter's place in the store, and its limits.
+
+use postino_types::ShardId;
+
+use crate::store::v1::Record;
+
+/// The feature level that brings the filter.
+pub const LEVEL: u32 = 9;
+
+/// The shard with the samples and the `RecordKind::Spam` records. Every cluster has it.
+pub const SHARD: ShardId = ShardId::new(1);
+
+/// The key of the `RecordKind::Spam` record with the `SpamModelHead`.
+pub const MODEL: &str = "model";
+/// The key of the `RecordKind::Spam` record with the `SpamProtection`.
+pub const PROTECTION: &str = "protection";
+/// The key of the `RecordKind::Cluster` record with the operator's choice: [`ON`] or [`OFF`].
+pub const SWITCH: &str = "spam-filter";
+/// A value of [`SWITCH`].
+pub const ON: &str = "on";
+/// A value of [`SWITCH`].
+pub const OFF: &str = "off";
+
+/// The most samples in one call.
+pub const BATCH_SAMPLES: usize = 100;
+/// The most bytes in a sample's features.
+pub const FEATURE_BYTES: usize = 8 << 10;
+/// The samples of each label that the filter needs before it classifies content.
+pub const NEEDED_SAMPLES: u32 = 200;
+/// The most samples of each label. Apply enforces it, so a change needs a feature level.
+pub const LABEL_SAMPLES: u32 = 10_000;
+/// The same for one account.
+pub const ACCOUNT_SAMPLES: u32 = 1_000;
+
+/// Whether a record with a feature level in decimal has at least [`LEVEL`].
+pub fn has_level(record: Option<&Record>) -> bool {
+    let level = record.and_then(|record| str::from_utf8(&record.value).ok()?.parse::<u32>().ok());
+    level >= Some(LEVEL)
+}
+
+/// Whether the filter is on. Without a switch, it is on in clusters that were created with it.
+pub fn is_on(switch: Option<&Record>, created_at_level: Option<&Record>) -> bool {
+    switch.map_or_else(|| has_level(created_at_level), |switch| switch.value == ON)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_filter_is_on_in_new_clusters_unless_the_switch_says_otherwise() {
+        for (switch, created, expected) in [
+            (None, None, false),
+            (None, Some("8"), false),
+            (None, Some("9"), true),
+            (None, Some("10"), true),
+            (Some("off"), Some("9"), false),
+            (Some("on"), Some("8"), true),
+        ] {
+            let record = |value: &'static str| Record {
+                value: value.into(),
+                ..Record::default()
+            };
+            let found = is_on(switch.map(record).as_ref(), created.map(record).as_ref());
+            assert_eq!(found, expected, "{switch:?}, {created:?}");
+        }
+    }
+}

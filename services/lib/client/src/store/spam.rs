@@ -1,0 +1,32 @@
+//! The spam filter's samples and its switch.
+
+use postino_proto::store::v1::samples_client::SamplesClient;
+use postino_proto::store::v1::{
+    AddSamplesRequest, AddSamplesResponse, ListSamplesRequest, RecordKind, SamplePage,
+};
+use postino_proto::{CREATED_AT_LEVEL, spam};
+
+use super::{Place, StoreClient, timed, unary};
+use crate::CallError;
+use crate::retry::Repeat;
+
+unary! { SamplesClient, quick:
+    /// Stores samples, in a synced commit.
+    add_samples(AddSamplesRequest) -> AddSamplesResponse, Always, Place::Shard(|_| Ok(spam::SHARD));
+    /// A page of samples, oldest first.
+    list_samples(ListSamplesRequest) -> SamplePage, Always, Place::Shard(|_| Ok(spam::SHARD));
+}
+
+impl StoreClient {
+    /// Whether the built-in spam filter is on, from the directory's cache. If so, all stores know its calls.
+    #[postino_boxed::boxed]
+    pub async fn is_spam_filter_on(&self) -> Result<bool, CallError> {
+        let switch = match self.cached_record(RecordKind::Cluster, spam::SWITCH).await {
+            // Stores of earlier releases do not show cluster records to the access role.
+            Err(CallError::Refused { .. }) => return Ok(false),
+            switch => switch?,
+        };
+        let created = self.cached_record(RecordKind::Cluster, CREATED_AT_LEVEL);
+        Ok(spam::is_on(switch.as_ref(), created.await?.as_ref()))
+    }
+}
