@@ -6,8 +6,8 @@ use postino_client::AdminClient;
 use postino_client::credential::Params;
 use postino_config::{ByteSize, ByteSizeError};
 use postino_proto::admin::v1::{
-    AccountUsage, AddAccountRequest, RemoveAccountRequest, ResetTotpRequest, SetDisabledRequest,
-    SetPasswordRequest, SetQuotaRequest,
+    AccountUsage, AddAccountRequest, ResetTotpRequest, SetDisabledRequest, SetPasswordRequest,
+    SetQuotaRequest,
 };
 use postino_proto::store::v1::{AccountEntry, AccountState};
 use postino_types::Secret;
@@ -21,7 +21,7 @@ use super::next_step::{ACCOUNTS, ADDRESSES, APP_PASSWORDS, DOMAINS};
 use super::pages;
 use super::provision::{self, AccountImportArgs};
 use super::target::Target;
-use super::{AdminError, account_move, alias_members, app_password, output, password, usage};
+use super::{AdminError, account_move, account_removal, app_password, output, password, usage};
 
 /// The subcommands of `postino account`.
 #[derive(Debug, Subcommand)]
@@ -42,7 +42,7 @@ pub enum AccountAction {
         #[arg(long, value_parser = NonEmptyStringValueParser::new())]
         domain: Option<String>,
     },
-    /// Remove an account with all its mail.
+    /// Remove an account with all its mail. It can be restored during the recovery period.
     Remove {
         /// The account's address.
         address: String,
@@ -191,14 +191,10 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
         AccountAction::List { domain } => show(admin, domain.unwrap_or_default(), json).await?,
         AccountAction::Remove { address, yes } => {
             if !yes && confirmation::is_interactive(target) {
-                confirmation::account(target, &address).await?;
+                let period = account_removal::period(admin).await?;
+                confirmation::account(target, &address, period).await?;
             }
-            let request = RemoveAccountRequest {
-                address: address.clone(),
-            };
-            admin.remove_account(request).await?;
-            told(json, &format!("removed {address}"), &address);
-            output::warnings(&alias_members::problems_without(admin, &address).await);
+            account_removal::remove(admin, &address, json).await?;
         }
         AccountAction::Disable { address } => {
             admin.set_disabled(set_disabled(&address, true)).await?;

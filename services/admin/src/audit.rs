@@ -134,14 +134,22 @@ fn acts(records: Vec<AuditRecord>) -> Vec<Row> {
 
 fn row(at_ms: u64, act: AuditAct) -> Row {
     let at = i64::try_from(at_ms).map(Timestamp::from_millisecond);
-    let arguments = act.arguments.into_iter();
+    let mut arguments = BTreeMap::<String, String>::new();
+    // A discovery query can repeat a name.
+    for one in act.arguments {
+        let more = |values: &mut String| values.extend([", ", &one.value]);
+        arguments
+            .entry(one.name)
+            .and_modify(more)
+            .or_insert(one.value);
+    }
     Row {
         at: match at {
             Ok(Ok(at)) => at.to_string(),
             _ => String::new(),
         },
         method: act.method,
-        arguments: arguments.map(|one| (one.name, one.value)).collect(),
+        arguments,
         administrator: act.administrator,
         parties: act.parties,
         certificate: act.certificate,

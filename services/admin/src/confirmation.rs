@@ -1,9 +1,9 @@
-//! The question before an account or a domain is removed at a terminal.
+//! The question before a command deletes data at a terminal.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
 use postino_client::AdminClient;
-use postino_config::ByteSize;
+use postino_config::{ByteSize, Duration};
 use postino_proto::admin::v1::ListAccountsRequest;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
@@ -24,8 +24,13 @@ pub(crate) fn is_interactive(target: &Target) -> bool {
         && io::stderr().is_terminal()
 }
 
-/// Shows what removing the account deletes, and fails unless the user agrees.
-pub(crate) async fn account(target: &Target, address: &str) -> Result<(), AdminError> {
+/// Shows what removing the account deletes, and fails unless the user agrees. `period` is the
+/// time for which it can be restored.
+pub(crate) async fn account(
+    target: &Target,
+    address: &str,
+    period: Option<Duration>,
+) -> Result<(), AdminError> {
     let parsed = address.parse::<EmailAddress>();
     let parsed = parsed.map_err(|error| AdminError::Input(format!("{address}: {error}")))?;
     let mail = target.mailboxes()?;
@@ -43,9 +48,18 @@ pub(crate) async fn account(target: &Target, address: &str) -> Result<(), AdminE
         Ok(mailboxes) => totals(&mailboxes),
         Err(error) => format!("all its mail (not counted: {error})"),
     };
+    let (deletes, advice) = match period {
+        Some(period) => (
+            "deletes",
+            format!("\"postino account restore\" undoes this for {period}."),
+        ),
+        None => (
+            "permanently deletes",
+            "\"postino export\" saves the mail first.".to_owned(),
+        ),
+    };
     output::aside(&format_args!(
-        "Removing {address} permanently deletes:\n  {mail}\n  its password, app passwords and \
-         forwarding\n\"postino export\" saves the mail first."
+        "Removing {address} {deletes}:\n  {mail}\n  its password, app passwords and forwarding\n{advice}"
     ));
     match aliases(&target.admin()?, &parsed).await {
         Ok(aliases) if aliases.is_empty() => {}
@@ -134,12 +148,27 @@ fn totals(mailboxes: &[MailboxState]) -> String {
 }
 
 fn ask(name: &str) -> Result<(), AdminError> {
+    match agrees(&format!("Remove {name}?"))? {
+        true => Ok(()),
+        false => Err(AdminError::Input(format!("{name} was not removed"))),
+    }
+}
+
+/// Fails unless the user answers yes.
+pub(crate) fn confirm(question: &str) -> Result<(), AdminError> {
+    match agrees(question)? {
+        true => Ok(()),
+        false => Err(AdminError::Input("nothing was changed".to_owned())),
+    }
+}
+
+fn agrees(question: &str) -> Result<bool, AdminError> {
     let mut answer = String::new();
-    write!(io::stderr(), "Remove {name}? [y/N] ")
+    write!(io::stderr(), "{question} [y/N] ")
         .and_then(|()| io::stdin().read_line(&mut answer))
         .map_err(|error| AdminError::Input(format!("the terminal: {error}")))?;
-    match answer.trim().to_ascii_lowercase().as_str() {
-        "y" | "yes" => Ok(()),
-        _ => Err(AdminError::Input(format!("{name} was not removed"))),
-    }
+    Ok(matches!(
+        answer.trim().to_ascii_lowercase().as_str(),
+        "y" | "yes"
+    ))
 }

@@ -6,7 +6,7 @@ use clap::Args;
 use futures::StreamExt;
 use jiff::Timestamp;
 use postino_client::{AdminClient, CallError, EventJson};
-use postino_proto::store::v1::{ReadEventsRequest, TrackingEvent};
+use postino_proto::store::v1::{ReadEventsRequest, TrackingEvent, TrackingKind};
 
 use crate::audit::since;
 use crate::target::Target;
@@ -113,7 +113,12 @@ pub(crate) fn summary(event: &TrackingEvent) -> String {
         part("(attempt ", &attempt.unwrap_or_default(), ")"),
     ]);
     let next = part("; next retry ", &output::time(event.next_attempt_ms), "");
-    format!("{what}: {}{next}", event.reason)
+    // A delivery has the recipient's own verdict, which a sender list can change.
+    let spam = match event.kind() {
+        TrackingKind::Delivered => part("; spam: ", &event.spam, ""),
+        _ => String::new(),
+    };
+    format!("{what}: {}{next}{spam}", event.reason)
 }
 
 fn joined<const N: usize>(parts: [String; N]) -> String {

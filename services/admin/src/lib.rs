@@ -1,7 +1,9 @@
 //! The commands that change and show a running system, one file each.
 
 pub mod account;
+pub mod account_command;
 mod account_move;
+mod account_removal;
 pub mod acme;
 pub mod administrator;
 pub mod alias;
@@ -19,11 +21,14 @@ mod cluster_status;
 mod cluster_verify;
 mod cluster_wait;
 mod confirmation;
+mod deleted_mail;
+pub mod discovery;
 pub mod dkim;
 pub mod domain;
 pub mod domain_alias;
 pub mod events;
 pub mod forward;
+pub mod hold;
 mod knock;
 pub mod lock;
 pub mod migrate;
@@ -40,8 +45,10 @@ mod queue_survey;
 mod removal;
 pub mod reports;
 pub mod restore;
+pub mod retention;
 pub mod setup;
 pub mod sieve;
+pub mod spam;
 pub mod target;
 pub mod trace;
 pub mod upgrade;

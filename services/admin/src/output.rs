@@ -192,7 +192,8 @@ fn print_json(value: &Value) {
     line(&format_args!("{value:#}"));
 }
 
-fn cell(value: &Value) -> String {
+/// A value as one line of text.
+pub(crate) fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::String(text) => harmless(text),

@@ -76,6 +76,15 @@ pub(crate) fn rounded(bytes: u64) -> String {
     }
 }
 
+/// A number of messages with their size, such as `2 messages (1.5 KiB)`.
+pub(crate) fn amount(messages: u64, bytes: u64) -> String {
+    format!(
+        "{} ({})",
+        output::counted(messages, "message", "messages"),
+        rounded(bytes)
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

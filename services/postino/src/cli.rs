@@ -7,25 +7,29 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
-use postino_admin::account::AccountAction;
+use postino_admin::account_command::AccountCommand;
 use postino_admin::acme::AcmeAction;
 use postino_admin::administrator::AdministratorAction;
 use postino_admin::alias::AliasCommand;
-use postino_admin::archive::{ExportArgs, ImportArgs};
+use postino_admin::archive::{ExportArgs, ImportCommand};
 use postino_admin::audit::AuditAction;
 use postino_admin::backup::BackupCommand;
 use postino_admin::bucket::BucketAction;
 use postino_admin::bucket_verify::ClusterLine;
 use postino_admin::certificates::CertificatesArgs;
+use postino_admin::discovery::DiscoveryAction;
 use postino_admin::domain::DomainCommand;
 use postino_admin::events::EventsArgs;
+use postino_admin::hold::HoldAction;
 use postino_admin::migrate::MigrateAction;
 use postino_admin::provision::ApplyArgs;
 use postino_admin::queue::QueueAction;
 use postino_admin::reports::ReportsArgs;
 use postino_admin::restore::RestoreCommand;
+use postino_admin::retention::RetentionAction;
 use postino_admin::setup::SetupArgs;
 use postino_admin::sieve::SieveAction;
+use postino_admin::spam::SpamAction;
 use postino_admin::target::Target;
 use postino_admin::trace::TraceArgs;
 use postino_admin::upgrade::UpgradeAction;
@@ -85,10 +89,10 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
-    /// Manage accounts, their passwords and quotas.
+    /// Manage accounts, their passwords and quotas, and recover deleted mail.
     Account {
         #[command(subcommand)]
-        action: AccountAction,
+        action: AccountCommand,
         #[command(flatten)]
         target: Target,
     },
@@ -110,6 +114,34 @@ pub(crate) enum Command {
     Sieve {
         #[command(subcommand)]
         action: SieveAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Manage, train and test the built-in spam filter.
+    Spam {
+        #[command(subcommand)]
+        action: SpamAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Manage the rules that delete old mail, such as Trash after 30 days.
+    Retention {
+        #[command(subcommand)]
+        action: RetentionAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Manage legal holds, which keep all mail of an account.
+    Hold {
+        #[command(subcommand)]
+        action: HoldAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Search or export mail across accounts, including deleted and held mail. Each query is audited.
+    Discovery {
+        #[command(subcommand)]
+        action: DiscoveryAction,
         #[command(flatten)]
         target: Target,
     },
@@ -139,7 +171,7 @@ pub(crate) enum Command {
     Export(ExportArgs),
     /// Import mail from Maildir, mbox, Thunderbird, Google Takeout, Apple Mail or .eml files, also in a
     /// zip or tar archive. Repeating an import stores nothing twice.
-    Import(ImportArgs),
+    Import(ImportCommand),
     /// Copy accounts from another mail server.
     Migrate {
         #[command(subcommand)]

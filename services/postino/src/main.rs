@@ -72,9 +72,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             target.json,
             admin::domain::run_command(action, target).await,
         ),
-        Command::Account { action, target } => {
-            (target.json, admin::account::run(action, target).await)
-        }
+        Command::Account { action, target } => (target.json, action.run(target).await),
         Command::Admin { action, target } => {
             (target.json, admin::administrator::run(action, target).await)
         }
@@ -108,10 +106,15 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             let exported = admin::archive::export(&address, &directory, format, target).await;
             (json, exported)
         }
-        Command::Import(arguments) => (
-            arguments.target.json,
-            admin::archive::import(arguments).await,
-        ),
+        Command::Import(command) => (command.is_json(), command.run().await),
+        Command::Spam { action, target } => (target.json, admin::spam::run(action, target).await),
+        Command::Retention { action, target } => {
+            (target.json, admin::retention::run(action, target).await)
+        }
+        Command::Hold { action, target } => (target.json, admin::hold::run(action, target).await),
+        Command::Discovery { action, target } => {
+            (target.json, admin::discovery::run(action, target).await)
+        }
         Command::Sieve { action, target } => (target.json, admin::sieve::run(action, target).await),
         Command::Migrate { action, target } => {
             (target.json, admin::migrate::run(action, target).await)

@@ -48,6 +48,7 @@ fn records(said: &Value) -> Vec<&str> {
 async fn the_records_that_it_prints_are_those_that_it_wants() -> Result<()> {
     let name = ["--hostname", "mail.new.test"];
     let postino = Postino::builder().arguments(name).start().await?;
+    postino.until_risen().await?;
     let smtp = postino.smtp().to_string();
     let empty = Dns::start(&[]).await?;
     let at = ["--address", ADDRESS];
@@ -68,6 +69,16 @@ async fn the_records_that_it_prints_are_those_that_it_wants() -> Result<()> {
     // The printed lines, entered as they are, are all that is missing.
     let text = setup(&postino, &empty, &smtp, &at).await?;
     assert!(text.starts_with("new.test already exists\n\n"), "{text}");
+    let (_, spam) = text.split_once("Spam protection:").context("a section")?;
+    for part in [
+        "built-in filter: on",
+        "reverse DNS",
+        "block lists: none",
+        "ingress.spam.dns_lists",
+    ] {
+        assert!(spam.contains(part), "{spam}");
+    }
+    assert_eq!(said["spam"]["ready"], false);
     let lines = text.lines().filter(|line| line.contains(" 3600 IN "));
     let mut zone: Vec<&str> = lines
         .filter_map(|line| Some(line.split_once("  ; ")?.0))

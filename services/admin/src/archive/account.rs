@@ -10,8 +10,8 @@ use postino_proto::store::v1::{
 use postino_types::{AccountId, EmailAddress, ShardId};
 use tonic::{Code, Response, Status, Streaming};
 
-use crate::AdminError;
 use crate::target::{ANSWER, Target, patiently};
+use crate::{AdminError, pages};
 
 /// An account, and who reads and files its mail.
 pub(crate) struct MailAccount {
@@ -23,11 +23,51 @@ pub(crate) struct MailAccount {
 impl MailAccount {
     /// Finds the account with this address.
     pub(crate) async fn find(target: &Target, address: &str) -> Result<Self, AdminError> {
+        Self::look_up(target.mailboxes()?, address).await
+    }
+
+    /// Finds several accounts over one connection.
+    pub(crate) async fn find_all(
+        target: &Target,
+        addresses: &[String],
+    ) -> Result<Vec<Self>, AdminError> {
+        if addresses.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (mail, mut accounts) = (target.mailboxes()?, Vec::new());
+        for address in addresses {
+            accounts.push(Self::look_up(mail.clone(), address).await?);
+        }
+        Ok(accounts)
+    }
+
+    /// The accounts of a domain, or of all domains if it is empty.
+    pub(crate) async fn list(target: &Target, domain: &str) -> Result<Vec<Self>, AdminError> {
+        let mail = target.mailboxes()?;
+        let entries = pages::accounts(&target.admin()?, domain).await?.into_iter();
+        let active = entries.filter(|entry| entry.state() == AccountState::Active);
+        let accounts = active.map(|entry| {
+            let address = entry.address.parse::<EmailAddress>();
+            let invalid = |error| AdminError::Input(format!("{}: {error}", entry.address));
+            Ok(Self {
+                mail: mail.clone(),
+                address: address.map_err(invalid)?,
+                account: Account::on(AccountId::new(entry.account), ShardId::new(entry.shard)),
+            })
+        });
+        accounts.collect()
+    }
+
+    /// The account's id.
+    pub(crate) fn id(&self) -> u64 {
+        self.account.account
+    }
+
+    async fn look_up(mail: MailboxesClient<Channel>, address: &str) -> Result<Self, AdminError> {
         let wrong = |why: &str| AdminError::Input(format!("{address}: {why}"));
         let parsed: EmailAddress = address
             .parse()
             .map_err(|error: postino_types::AddressError| wrong(&error.to_string()))?;
-        let mail = target.mailboxes()?;
         let request = LookupRequest {
             address: parsed.folded(),
         };

@@ -130,7 +130,7 @@ pub async fn export(
     Ok(())
 }
 
-fn make_empty(directory: &Path) -> io::Result<()> {
+pub(crate) fn make_empty(directory: &Path) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     match fs::read_dir(directory)?.next() {
         None => Ok(()),
@@ -305,7 +305,7 @@ impl Sink {
     }
 }
 
-pub(super) fn at(path: &Path, error: &io::Error) -> AdminError {
+pub(crate) fn at(path: &Path, error: &io::Error) -> AdminError {
     AdminError::Input(format!("{}: {error}", path.display()))
 }
 

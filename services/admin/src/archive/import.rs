@@ -21,6 +21,7 @@ use super::sink::{self, Folder, Sink, SourceUids};
 use crate::AdminError;
 use crate::progress::{Progress, Unit};
 use crate::sieve::{AccountScripts, copy, files};
+use crate::spam::{self, imported::SpamTraining};
 use crate::target::Target;
 use summary::Summary;
 
@@ -52,9 +53,40 @@ pub struct ImportArgs {
     pub target: Target,
 }
 
+/// All arguments of `postino import`. The released [`ImportArgs`] cannot get fields.
+#[derive(Debug, Args)]
+pub struct ImportCommand {
+    #[command(flatten)]
+    arguments: ImportArgs,
+    /// Afterwards, train the spam filter from the account's Junk folder and read mail.
+    #[arg(long)]
+    train_spam: bool,
+}
+
+impl ImportCommand {
+    /// Whether the command prints JSON.
+    pub fn is_json(&self) -> bool {
+        self.arguments.target.json
+    }
+
+    /// Does what [`import`] does, and trains the spam filter if asked to.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self) -> Result<(), AdminError> {
+        run(self).await
+    }
+}
+
 /// Imports the mail at a path and prints a summary. Fails after the summary if mail was left behind.
 #[postino_boxed::boxed(local)]
 pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
+    run(ImportCommand {
+        arguments,
+        train_spam: false,
+    })
+    .await
+}
+
+async fn run(command: ImportCommand) -> Result<(), AdminError> {
     let ImportArgs {
         address,
         path,
@@ -62,7 +94,10 @@ pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
         dry_run,
         pop3_uidl_format,
         target,
-    } = arguments;
+    } = command.arguments;
+    if command.train_spam && !dry_run {
+        spam::status::require(&target.admin()?).await?;
+    }
     let sink = match dry_run {
         true => None,
         false => Some(Sink::connect(&target, &address).await?),
@@ -102,6 +137,15 @@ pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
     let address = sink
         .as_ref()
         .map_or(address, |sink| sink.address().to_string());
+    let addresses = std::slice::from_ref(&address);
+    import.summary.spam_training = match command.train_spam {
+        _ if dry_run || imported.is_err() => None,
+        true => Some(SpamTraining::run(&target, addresses).await),
+        false => import
+            .summary
+            .has_junk()
+            .then(|| SpamTraining::offer(addresses)),
+    };
     import.summary.print(&address, imported, target.json)
 }
 

@@ -1,13 +1,15 @@
 //! `postino export` and `postino import`: an account's mail as files that other programs read.
 
 pub(crate) mod account;
+pub(crate) mod download;
 mod export;
 mod held;
 mod import;
 pub mod sink;
 
 pub use export::{ExportArgs, export};
-pub use import::{ImportArgs, import};
+pub(crate) use export::{at, make_empty};
+pub use import::{ImportArgs, ImportCommand, import};
 
 /// How mail is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]

@@ -74,6 +74,9 @@ pub struct ImapArgs {
     /// Copy no Sieve scripts.
     #[arg(long, conflicts_with = "sieve_port")]
     pub(super) no_sieve: bool,
+    /// Afterwards, train the spam filter from the accounts' Junk folders and read mail.
+    #[arg(long)]
+    pub(super) train_spam: bool,
     /// Log in, compare and report, but change nothing.
     #[arg(long)]
     pub(super) dry_run: bool,

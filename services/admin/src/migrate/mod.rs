@@ -37,6 +37,7 @@ use tokio::runtime::Handle;
 
 use crate::AdminError;
 use crate::pages;
+use crate::spam::{self, imported::SpamTraining};
 use crate::target::Target;
 pub use arguments::{ImapArgs, MigrateAction};
 use folders::Virtual;
@@ -77,6 +78,9 @@ pub async fn run(action: MigrateAction, target: Target) -> Result<(), AdminError
     let MigrateAction::Imap(arguments) = action;
     let server = server(&arguments)?;
     let (logins, rejected) = select(&arguments, &server, &addresses(&target).await?)?;
+    if arguments.train_spam {
+        spam::status::require(&target.admin()?).await?;
+    }
     // A wrong host or certificate is reported once, not for every account.
     server.connect().await.map_err(|error| AdminError::Known {
         error: Box::new(AdminError::Unreachable(format!(
@@ -118,7 +122,33 @@ pub async fn run(action: MigrateAction, target: Target) -> Result<(), AdminError
     let mut accounts: Vec<AccountReport> = copies.collect().await;
     migration.meter.end();
     accounts.sort_by(|a, b| a.address.cmp(&b.address));
-    report::print(migration.target.json, mode, accounts, rejected, notes)
+    let training = spam_training(&arguments, &migration.target, &accounts).await;
+    report::print(
+        migration.target.json,
+        mode,
+        accounts,
+        rejected,
+        notes,
+        training,
+    )
+}
+
+/// Trains the spam filter from the accounts that were reached, or offers to if mail was copied.
+async fn spam_training(
+    arguments: &ImapArgs,
+    target: &Target,
+    accounts: &[AccountReport],
+) -> Option<SpamTraining> {
+    let reached = accounts.iter().filter(|it| !it.folders.is_empty());
+    let addresses = Vec::from_iter(reached.map(|it| it.address.clone()));
+    let mut folders = accounts.iter().flat_map(|it| &it.folders);
+    match arguments.train_spam {
+        _ if arguments.dry_run => None,
+        true => Some(SpamTraining::run(target, &addresses).await),
+        false => folders
+            .any(|it| it.copied > 0)
+            .then(|| SpamTraining::offer(&addresses)),
+    }
 }
 
 /// Copies an account on its own thread, which may block on files and scan messages.

@@ -6,6 +6,7 @@ use super::Mode;
 use crate::AdminError;
 use crate::output::{self, harmless};
 use crate::sieve::copy::{Outcome, ScriptReport};
+use crate::spam::imported::SpamTraining;
 
 /// How many skipped messages and notes are listed per folder. All skipped messages are counted.
 const LISTED: usize = 100;
@@ -99,6 +100,8 @@ struct Report {
     /// Accounts that were named but cannot be migrated, and why.
     rejected: Vec<String>,
     notes: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    spam_training: Option<SpamTraining>,
 }
 
 #[derive(Serialize)]
@@ -115,6 +118,7 @@ pub(super) fn print(
     accounts: Vec<AccountReport>,
     rejected: Vec<String>,
     notes: Vec<String>,
+    spam_training: Option<SpamTraining>,
 ) -> Result<(), AdminError> {
     let folders = || accounts.iter().flat_map(|account| &account.folders);
     let copied = folders().map(|folder| folder.copied).sum();
@@ -129,6 +133,7 @@ pub(super) fn print(
         accounts,
         rejected,
         notes,
+        spam_training,
     };
     if !report.complete {
         output::bad_news();
@@ -143,8 +148,9 @@ pub(super) fn print(
     let summary =
         format!("{verb}: {copied}, skipped: {skipped}; accounts complete: {complete} of {total}");
     output::done(json, &summary, &report);
+    let trained = report.spam_training.map_or(Ok(()), |it| it.conclude(json));
     if report.complete {
-        return Ok(());
+        return trained;
     }
     output::aside(
         &"postino: mail or scripts were left behind; fix the causes and repeat the command",

@@ -12,6 +12,7 @@ pub mod records;
 use std::net::{IpAddr, SocketAddr};
 
 use clap::Args;
+use postino_client::AdminClient;
 use postino_config::Duration;
 use postino_proto::admin::v1::{GetWebSiteResponse, PublicDkimKey};
 use postino_routing::dns::Resolver;
@@ -23,6 +24,7 @@ use postino_types::Domain;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::spam::status::{BLOCK_LISTS, State};
 use super::target::Target;
 use super::{AdminError, dkim, output};
 use judge::Finding;
@@ -124,6 +126,7 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
         zone::presence(&resolver, includes.add_to(zone::wanted(&site)))
     );
     let clients = clients(&site);
+    let spam = spam_protection(&arguments).await;
     if arguments.target.json {
         let records: Vec<_> = records.iter().map(record_json).collect();
         let all = json!({
@@ -134,11 +137,19 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
             "checks": findings,
             "records": records,
             "clients": clients,
+            "spam": spam,
         });
         output::done(true, "", &all);
         return Ok(());
     }
     print(&site, &findings, &records, &clients);
+    output::line(&"\nSpam protection:\n");
+    match spam {
+        Some(state) => output::line(&state),
+        None => output::line(&format_args!(
+            "postino spam status shows the checks of a running system\n{BLOCK_LISTS}"
+        )),
+    }
     Ok(())
 }
 
@@ -156,13 +167,22 @@ async fn dkim_keys(arguments: &SetupArgs) -> Result<Vec<PublicDkimKey>, AdminErr
     }
 }
 
-/// The web listeners and smart hosts. `--check` asks only a system that the flags name.
+/// The web listeners and smart hosts.
 async fn dns_inputs(arguments: &SetupArgs) -> Option<GetWebSiteResponse> {
+    system(arguments)?.dns_inputs().await.ok()
+}
+
+async fn spam_protection(arguments: &SetupArgs) -> Option<State> {
+    Some(State::of(&system(arguments)?.spam_status().await.ok()?))
+}
+
+/// The running system. `--check` asks only one that the flags name.
+fn system(arguments: &SetupArgs) -> Option<AdminClient> {
     let target = &arguments.target;
     if arguments.check && target.data.is_none() && target.endpoint.is_none() {
         return None;
     }
-    target.admin().ok()?.dns_inputs().await.ok()
+    target.admin().ok()
 }
 
 fn resolver(arguments: &SetupArgs) -> Result<Resolver, AdminError> {

@@ -38,6 +38,9 @@ pub(super) struct Event {
     pub(super) what: String,
     pub(super) remote: String,
     pub(super) reply: String,
+    /// The spam verdict and its reasons, as in `X-Postino-Spam`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) spam: String,
 }
 
 impl Event {
@@ -49,6 +52,7 @@ impl Event {
             what: what.into(),
             remote: String::new(),
             reply: String::new(),
+            spam: String::new(),
         }
     }
 
@@ -56,7 +60,16 @@ impl Event {
     pub(super) fn for_table(self) -> Self {
         let reword = |what: String, (json, table): &(&str, &str)| what.replace(json, table);
         let what = TABLE_WORDS.iter().fold(self.what, reword);
-        Self { what, ..self }
+        let reply = match (self.reply.as_str(), self.spam.as_str()) {
+            (reply, "") => reply.to_owned(),
+            ("", spam) => format!("spam: {spam}"),
+            (reply, spam) => format!("{reply}; spam: {spam}"),
+        };
+        Self {
+            what,
+            reply,
+            ..self
+        }
     }
 }
 

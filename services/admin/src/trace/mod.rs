@@ -133,7 +133,7 @@ fn story(id: QueueId, known: &TraceLetterResponse) -> Option<Story> {
     Some(story(state, trace_id(known.trace.as_ref()), events))
 }
 
-/// What the recipients' scripts did.
+/// What the recipients' scripts and the spam checks did.
 fn filtered(known: &TraceLetterResponse) -> impl Iterator<Item = Event> {
     known.filtered.iter().map(move |report| {
         let copy = known
@@ -147,6 +147,7 @@ fn filtered(known: &TraceLetterResponse) -> impl Iterator<Item = Event> {
         Event {
             recipient: copy.map(|copy| copy.address.clone()).unwrap_or_default(),
             reply: report.text(),
+            spam: report.spam.clone(),
             ..Event::new(0, what)
         }
     })

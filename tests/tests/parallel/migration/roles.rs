@@ -1,4 +1,5 @@
-//! Special uses and shared UIDVALIDITYs of migrated and imported mailboxes, on three stores.
+//! Special uses and shared UIDVALIDITYs of migrated and imported mailboxes, and the spam training that
+//! follows those uses, on three stores.
 
 use std::fs;
 
@@ -79,6 +80,19 @@ async fn each_role_has_one_mailbox_and_folders_share_a_uidvalidity() -> Result<(
             );
         }
     }
+
+    old.append("Spam", b"Subject: prize\r\n\r\nclaim the jackpot\r\n")
+        .await?;
+    for (name, text) in [("INBOX", "the agenda"), ("\"Sent Items\"", "the minutes")] {
+        let message = format!("Subject: meeting\r\n\r\n{text}\r\n");
+        old.append(&format!("{name} (\\Seen)"), message.as_bytes())
+            .await?;
+    }
+    let offered = cluster.command(&command).await?.stderr;
+    assert!(offered.contains("add --train-spam"), "{offered}");
+    let train = [&command[..], &["--train-spam"]].concat();
+    let text = cluster.command(&train).await?.success()?;
+    assert!(text.contains("with 2 spam and 1 ham samples"), "{text}");
 
     for name in ["Inbox", "Sent Items", "Archive"] {
         fs::create_dir_all(format!("{dir}/pst/Outlook Data File/{name}"))?;

@@ -7,6 +7,7 @@ use postino_types::MailboxName;
 use serde::Serialize;
 
 use crate::archive::sink::{Refused, Report, UNFINISHED, Uids};
+use crate::spam::imported::{SpamTraining, is_junk};
 use crate::{AdminError, output};
 
 /// The most entries in each list. The counts are always complete.
@@ -24,6 +25,7 @@ pub(super) struct Summary {
     warnings: BTreeMap<String, Warning>,
     /// The names of the imported Sieve scripts.
     pub(super) scripts: Vec<String>,
+    pub(super) spam_training: Option<SpamTraining>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -73,6 +75,8 @@ struct Totals<'a> {
     warnings: Vec<&'a Warning>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     scripts: &'a [String],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    spam_training: Option<&'a SpamTraining>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -152,6 +156,13 @@ impl Summary {
         }
     }
 
+    /// Whether messages were stored in a Junk folder.
+    pub(super) fn has_junk(&self) -> bool {
+        self.folders
+            .iter()
+            .any(|(name, row)| row.messages > 0 && is_junk(name))
+    }
+
     fn row(&mut self, mailbox: &MailboxName) -> &mut Row {
         self.folders.entry(mailbox.clone()).or_insert_with(|| Row {
             mailbox: mailbox.to_string(),
@@ -184,8 +195,9 @@ impl Summary {
             self.print_lists();
         }
         output::done(json, &totals.sentence(address), &totals);
+        let trained = totals.spam_training.map_or(Ok(()), |it| it.conclude(json));
         let Some(error) = error else {
-            return Ok(());
+            return trained;
         };
         output::refused(false, &error, totals.next.as_deref());
         Err(AdminError::Shown)
@@ -228,6 +240,7 @@ impl Summary {
                 .collect(),
             warnings: self.warnings.values().collect(),
             scripts: &self.scripts,
+            spam_training: self.spam_training.as_ref(),
             error: error.map(AdminError::to_string),
             next: error.and_then(AdminError::next_step),
         }

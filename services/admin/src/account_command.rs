@@ -1,0 +1,121 @@
+//! All subcommands of `postino account`. The released [`AccountAction`] cannot get variants or fields.
+
+use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
+
+use crate::account::{self, AccountAction};
+use crate::account_removal::{self, RemovedArgs};
+use crate::deleted_mail::{self, RecoverArgs};
+use crate::next_step::ACCOUNTS;
+use crate::target::Target;
+use crate::{AdminError, confirmation};
+
+/// All subcommands of `postino account`.
+#[derive(Debug)]
+pub struct AccountCommand {
+    action: Action,
+    /// Whether `remove` has `--purge`.
+    purge: bool,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    #[command(flatten)]
+    Account(AccountAction),
+    /// Bring back deleted mail, to its mailboxes and with its flags.
+    Recover(RecoverArgs),
+    /// List the removed accounts that can still be restored.
+    Removed {
+        /// List only the accounts of this domain.
+        #[arg(long)]
+        domain: Option<postino_types::Domain>,
+    },
+    /// Bring back a removed account, with its mail, passwords and filters.
+    Restore(RemovedArgs),
+    /// Erase a removed account at once, or the deleted mail of an account.
+    Purge {
+        #[command(flatten)]
+        account: RemovedArgs,
+        /// Erase the recoverable mail of an account that is in use. Its mailboxes do not change.
+        #[arg(long, conflicts_with = "id")]
+        deleted_mail: bool,
+        /// Do not ask for confirmation. The command asks only on a terminal.
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+impl FromArgMatches for AccountCommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let remove = matches.subcommand_matches("remove");
+        Ok(Self {
+            action: Action::from_arg_matches(matches)?,
+            purge: remove.is_some_and(|remove| remove.get_flag("purge")),
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Subcommand for AccountCommand {
+    fn augment_subcommands(command: Command) -> Command {
+        let purge = Arg::new("purge")
+            .long("purge")
+            .action(ArgAction::SetTrue)
+            .help("Erase the account at once, so that it cannot be restored");
+        Action::augment_subcommands(command).mut_subcommand("remove", |it| it.arg(purge))
+    }
+
+    fn augment_subcommands_for_update(command: Command) -> Command {
+        Self::augment_subcommands(command)
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        Action::has_subcommand(name)
+    }
+}
+
+impl AccountCommand {
+    /// Runs `postino account`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: Target) -> Result<(), AdminError> {
+        let asks = |yes: bool| !yes && confirmation::is_interactive(&target);
+        let done = match self.action {
+            Action::Account(AccountAction::Remove { address, yes }) if self.purge => {
+                if asks(yes) {
+                    confirmation::account(&target, &address, None).await?;
+                }
+                account_removal::erase(&target, &address).await
+            }
+            Action::Account(action) => return account::run(action, target).await,
+            Action::Recover(arguments) => deleted_mail::recover(&target, arguments).await,
+            Action::Removed { domain } => account_removal::list(&target, domain).await,
+            Action::Restore(account) => account_removal::restore(&target, account).await,
+            Action::Purge {
+                account,
+                deleted_mail: true,
+                yes,
+            } => {
+                let address = &account.address;
+                if asks(yes) {
+                    confirmation::confirm(&format!(
+                        "Permanently erase the deleted mail of {address}?"
+                    ))?;
+                }
+                deleted_mail::purge(&target, address).await
+            }
+            Action::Purge { account, yes, .. } => {
+                let address = &account.address;
+                if asks(yes) {
+                    confirmation::confirm(&format!(
+                        "Permanently erase the removed account {address}?"
+                    ))?;
+                }
+                account_removal::purge(&target, account).await
+            }
+        };
+        done.map_err(|error| error.or_see(ACCOUNTS, ACCOUNTS))
+    }
+}

@@ -1,0 +1,78 @@
+//! Tests a message against a query. Text matches as in IMAP's SEARCH.
+
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
+use std::ops::RangeInclusive;
+
+use postino_message::text::{MAX_HEADER, Needle, TextScanner, passages};
+use postino_message::{Limits, Scanner, keep};
+
+/// The fields that `--from` searches.
+pub(super) const SENDER_FIELDS: &[&str] = &["From", "Sender", "Return-Path"];
+/// The fields that `--to` searches.
+pub(super) const RECIPIENT_FIELDS: &[&str] = &["To", "Cc", "Bcc", "Delivered-To", "X-Envelope-To"];
+
+/// The conditions of a query.
+pub(super) struct Matcher {
+    /// In Unix milliseconds.
+    pub(super) dates: RangeInclusive<i64>,
+    pub(super) needles: Vec<Needle>,
+}
+
+impl Matcher {
+    /// Whether a message with this header matches; `None` if that depends on the rest.
+    pub(super) fn header(&self, header: &[u8]) -> Option<bool> {
+        let mut scanner: TextScanner<'_> = self.needles.iter().map(|it| (it, None)).collect();
+        scanner.header(header);
+        match scanner.found().contains(&Some(false)) {
+            true => Some(false),
+            false => (!scanner.found().contains(&None)).then_some(true),
+        }
+    }
+
+    /// Whether a whole message has the texts that [`Self::header`] does not decide.
+    pub(super) fn text(&self, message: &mut (impl Read + Seek)) -> io::Result<bool> {
+        let mut structure = Scanner::new(Limits::default());
+        message.rewind()?;
+        each_chunk(&mut *message, |chunk| structure.feed(chunk))?;
+        let email = keep(structure.finish()).email;
+        let needles = self.needles.iter().filter(|it| !it.is_in_fields());
+        let mut scanner: TextScanner<'_> = needles.map(|it| (it, None)).collect();
+        for passage in passages(&email) {
+            if scanner.wants_passage(&passage) {
+                message.seek(SeekFrom::Start(passage.range.start))?;
+                let mut scan = scanner.stream(&passage);
+                each_chunk(message.by_ref().take(passage.range.len()), |chunk| {
+                    scan.feed(chunk)
+                })?;
+                scan.finish();
+            }
+        }
+        Ok(!scanner.found().contains(&None))
+    }
+}
+
+/// The header of a message, and whether its end was found.
+pub(super) fn read_header(message: &mut (impl Read + Seek)) -> io::Result<(Vec<u8>, bool)> {
+    message.rewind()?;
+    let (mut lines, mut header) = (BufReader::new(message.take(MAX_HEADER)), Vec::new());
+    loop {
+        let start = header.len();
+        lines.read_until(b'\n', &mut header)?;
+        match &header[start..] {
+            b"" => return Ok((header, false)),
+            b"\r\n" | b"\n" => return Ok((header, true)),
+            _ => {}
+        }
+    }
+}
+
+/// Calls `each` with all bytes of `input`, a part at a time.
+pub(super) fn each_chunk(mut input: impl Read, mut each: impl FnMut(&[u8])) -> io::Result<()> {
+    let mut buffer = [0; 16 << 10];
+    loop {
+        match input.read(&mut buffer)? {
+            0 => return Ok(()),
+            length => each(&buffer[..length]),
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! `postino discovery`: searches and exports across accounts, including deleted and held mail.
+//!
+//! The store records the `query` in the audit log. `scan` then lists each account's mail, and `matcher`
+//! tests it in this process, so the stores spend no CPU time on the text.
+
+mod export;
+mod matcher;
+mod query;
+mod row;
+mod scan;
+
+use std::path::{Path, PathBuf};
+
+use clap::Subcommand;
+use serde_json::json;
+
+use crate::archive::at;
+use crate::progress::{Progress, Unit};
+use crate::target::Target;
+use crate::{AdminError, output, usage};
+use export::Export;
+pub use query::Query;
+use row::Row;
+use scan::{Depth, Scan};
+
+/// The rows that are printed at once.
+const PAGE: usize = 100;
+
+/// The subcommands of `postino discovery`.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+pub enum DiscoveryAction {
+    /// List the messages that meet all conditions.
+    Search(Box<Query>),
+    /// Write those messages unchanged to .eml files, with a manifest of their SHA-256 checksums.
+    #[non_exhaustive]
+    Export {
+        /// An empty directory. It is created if it does not exist.
+        directory: PathBuf,
+        /// The accounts and conditions.
+        #[command(flatten)]
+        query: Box<Query>,
+    },
+}
+
+/// Runs `postino discovery`. Fails after the results if an account could not be read completely.
+#[postino_boxed::boxed(local)]
+pub async fn run(action: DiscoveryAction, target: Target) -> Result<(), AdminError> {
+    let failures = match action {
+        DiscoveryAction::Search(query) => search(&query, &target).await?,
+        DiscoveryAction::Export { directory, query } => export(&query, &directory, &target).await?,
+    };
+    if failures.is_empty() {
+        return Ok(());
+    }
+    let error = format!("the result is incomplete:\n{}", failures.join("\n"));
+    output::refused(
+        false,
+        &error,
+        Some("repeat the command; postino cluster status shows which nodes are up"),
+    );
+    Err(AdminError::Shown)
+}
+
+async fn search(query: &Query, target: &Target) -> Result<Vec<String>, AdminError> {
+    let (matcher, admin) = (query.matcher()?, target.admin()?);
+    let accounts = query.accounts(target).await?;
+    admin.begin_search(query.record(None)).await?;
+    let columns = ["account", "state", "mailbox", "received", "from", "subject"];
+    let mut printed = output::Pages::new(target.json, &columns);
+    let (mut rows, mut messages, mut bytes) = (Vec::new(), 0, 0);
+    let scan = Scan {
+        admin: &admin,
+        matcher: &matcher,
+        depth: Depth::Header,
+    };
+    let mut print = |row: Row, _| {
+        messages += 1;
+        bytes += row.bytes;
+        rows.push(row);
+        if rows.len() == PAGE {
+            printed.add(&std::mem::take(&mut rows));
+        }
+        Ok(())
+    };
+    let failures = scan.run(&accounts, &mut print).await?;
+    printed.add(&rows);
+    printed.end();
+    let searched = output::counted(accounts.len() as u64, "account", "accounts");
+    output::aside(&format_args!(
+        "searched {searched}: found {}",
+        usage::amount(messages, bytes)
+    ));
+    Ok(failures)
+}
+
+async fn export(
+    query: &Query,
+    directory: &Path,
+    target: &Target,
+) -> Result<Vec<String>, AdminError> {
+    let (matcher, admin) = (query.matcher()?, target.admin()?);
+    let accounts = query.accounts(target).await?;
+    let failed = |error: std::io::Error| at(directory, &error);
+    let place = Export::prepare(directory).map_err(failed)?;
+    admin.begin_export(query.record(Some(&place))).await?;
+    let mut export = Export::begin(place).map_err(failed)?;
+    let progress = Progress::new(Unit::Messages, 0);
+    let scan = Scan {
+        admin: &admin,
+        matcher: &matcher,
+        depth: Depth::Message,
+    };
+    let mut write = |row: Row, content| {
+        progress.add(1);
+        export.add(&row, content).map_err(failed)
+    };
+    let failures = scan.run(&accounts, &mut write).await?;
+    let (messages, bytes) = (export.messages, export.bytes);
+    if failures.is_empty() {
+        export.complete().map_err(failed)?;
+    }
+    progress.end();
+    let sentence = format!(
+        "searched {}: exported {} to {}",
+        output::counted(accounts.len() as u64, "account", "accounts"),
+        usage::amount(messages, bytes),
+        directory.display()
+    );
+    let result = json!({ "accounts": accounts.len(), "messages": messages, "bytes": bytes, "failures": failures });
+    output::done(target.json, &sentence, &result);
+    Ok(failures)
+}
