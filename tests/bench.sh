@@ -11,12 +11,15 @@
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
 #        bench.sh imap [--messages N] [PART…]          IMAP beside Dovecot: see bench/imap.py
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
+#        bench.sh spam [--messages N] [ROW…]           the spam filter beside bogofilter: see bench/spam.py
+#        bench.sh recovery [--baseline DIR]            deleting with and without recovery: see bench/recovery.py
 #        bench.sh web [--messages N]                   web mail beside Roundcube: see bench/web.py
 set -euo pipefail
 cd "$(dirname "$0")/.."
 messages=${1:-4000} accounts=${2:-100}
-if [ "${1:-}" = imap ]; then deploy/packages.sh bench; else deploy/packages.sh test; fi
+if [[ ${1:-} =~ ^(imap|spam)$ ]]; then deploy/packages.sh bench; else deploy/packages.sh test; fi
 [ "${1:-}" != web ] || deploy/packages.sh webmail
+[ "${1:-}" != spam ] || /usr/bin/python3 -B tests/bench/corpus.py
 settings=$(deploy/cargo-env.sh)
 eval "$settings"
 # BIN: a directory with both programs, already built.
@@ -24,7 +27,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(mail|cluster|scale|directory|encryption|bucket|imap|sieve|web)$ ]]; then
+if [[ ${1:-} =~ ^(mail|cluster|scale|directory|encryption|bucket|imap|sieve|spam|recovery|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi

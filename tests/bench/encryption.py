@@ -14,7 +14,6 @@ import argparse
 import base64
 import os
 import signal
-import statistics
 import time
 from collections.abc import Callable
 from functools import partial
@@ -27,6 +26,7 @@ from deployment import CpuMeter, Deployment
 from imap_workload import MAILBOX, Client, Workload
 from lab import Lab, run, until
 from mail import Round
+from rounds import alternate
 
 READS = ("flags", "envelopes", "fields", "bodies", "open-one", "search-body")
 
@@ -96,16 +96,7 @@ class Side:
 
 
 def compare(row: str, sides: tuple[Side, Side], measure: Callable[[Side], Round], count: int) -> None:
-    # The first round only warms up. The sides take turns at going first.
-    rounds = [[measure(side) for side in sides[::order]][::order] for order in ([1, -1] * count)[: count + 1]][1:]
-    ratios = sorted(sealed.per_second / plain.per_second for sealed, plain in rounds)
-    each = [
-        f"{name} {statistics.median(one.per_second for one in side):.1f}/s"
-        f" ({statistics.median(one.cpu_us for one in side):.0f} CPU us each)"
-        for name, side in zip(("with a key", "without"), zip(*rounds, strict=True), strict=True)
-    ]
-    spread = f"{ratios[0]:.2f} to {ratios[-1]:.2f}"
-    print(f"{row:11} {statistics.median(ratios):.2f} x ({spread})  {', '.join(each)}", flush=True)
+    alternate(row, {"with a key": partial(measure, sides[0]), "without": partial(measure, sides[1])}, count)
 
 
 def report_disk(what: str, sealed: float, plain: float) -> None:

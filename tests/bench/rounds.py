@@ -1,0 +1,21 @@
+"""Two sides of a comparison, measured in alternating rounds."""
+
+import statistics
+from collections.abc import Callable, Mapping
+
+from mail import Round
+
+
+def alternate(row: str, sides: Mapping[str, Callable[[], Round]], count: int) -> None:
+    """Prints the speed of the first side over that of the second, as the median of `count` rounds."""
+    measures = list(sides.values())
+    # The first round only warms up. The sides take turns at going first.
+    rounds = [[measure() for measure in measures[::order]][::order] for order in ([1, -1] * count)[: count + 1]][1:]
+    ratios = sorted(one.per_second / other.per_second for one, other in rounds)
+    each = [
+        f"{name} {statistics.median(one.per_second for one in side):.1f}/s"
+        f" ({statistics.median(one.cpu_us for one in side):.0f} CPU us each)"
+        for name, side in zip(sides, zip(*rounds, strict=True), strict=True)
+    ]
+    spread = f"{ratios[0]:.2f} to {ratios[-1]:.2f}"
+    print(f"{row:11} {statistics.median(ratios):.2f} x ({spread})  {', '.join(each)}", flush=True)
