@@ -3,7 +3,7 @@
 use postino_seal::Keyring;
 use postino_store_db::KeyError;
 
-use crate::StoreError;
+use crate::{RecoveryConfig, StoreError};
 
 /// What a store starts with, beside its [`crate::StoreConfig`].
 #[derive(Debug, Clone, Default)]
@@ -11,6 +11,8 @@ use crate::StoreError;
 pub struct StartOptions {
     /// The master keys for encryption at rest; `None` turns it off.
     pub keyring: Option<Keyring>,
+    /// How long deleted mail and removed accounts are kept.
+    pub recovery: RecoveryConfig,
 }
 
 /// Why the store could not start.

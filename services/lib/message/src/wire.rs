@@ -31,13 +31,18 @@ pub(crate) fn nstring(out: &mut Vec<u8>, value: Option<&[u8]>) {
 
 /// The value that [`nstring`] has written at the start of `text`; `None` for `NIL`.
 pub(crate) fn read_nstring(text: &[u8]) -> Option<Vec<u8>> {
+    split_string(text).map(|(value, _)| value)
+}
+
+/// The value that [`string`] has written at the start of `text`, and the text after it.
+pub(crate) fn split_string(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     if let Some(quoted) = text.strip_prefix(b"\"") {
-        let mut octets = quoted.iter().copied();
+        let mut octets = quoted.iter();
         let mut value = Vec::new();
         loop {
-            match octets.next()? {
-                b'"' => return Some(value),
-                b'\\' => value.push(octets.next()?),
+            match *octets.next()? {
+                b'"' => return Some((value, octets.as_slice())),
+                b'\\' => value.push(*octets.next()?),
                 octet => value.push(octet),
             }
         }
@@ -46,7 +51,8 @@ pub(crate) fn read_nstring(text: &[u8]) -> Option<Vec<u8>> {
     let end = memchr::memchr(b'}', literal)?;
     let length: usize = std::str::from_utf8(&literal[..end]).ok()?.parse().ok()?;
     let value = literal[end..].strip_prefix(b"}\r\n")?;
-    value.get(..length).map(<[u8]>::to_vec)
+    let (value, rest) = value.split_at_checked(length)?;
+    Some((value.to_vec(), rest))
 }
 
 #[cfg(test)]

@@ -6,8 +6,10 @@ use postino_store_raft::RaftSettings;
 use serde::{Deserialize, Serialize};
 
 mod reads;
+mod recovery;
 
 pub use reads::ReadsConfig;
+pub use recovery::RecoveryConfig;
 
 /// Intervals after which a node that does not report is taken for dead.
 const SILENT: u32 = 5;

@@ -20,6 +20,7 @@ pub mod config;
 mod count;
 pub mod damage;
 pub mod disk;
+mod expiry_clock;
 mod form;
 mod newcomer;
 mod peers;
@@ -40,6 +41,7 @@ use tonic::Status;
 
 pub use ask::status_of;
 pub use balancer::BalancerConfig;
+pub use expiry_clock::ExpiryClock;
 pub use form::form;
 pub use newcomer::Newcomer;
 pub(crate) use peers::Peers;

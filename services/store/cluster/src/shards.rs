@@ -1,5 +1,6 @@
 //! The shards as the services use them: propose, read, on this node or on the one that leads.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use tokio::time::Instant;
 use tonic::{Request, Status};
 
 use crate::Cluster;
-use crate::config::ReadsConfig;
+use crate::config::{ReadsConfig, RecoveryConfig};
 
 /// Hands a call on unless this node leads the control group; evaluates to the group and the message
 /// if it does. The call is named with who makes its client: `admin_at.add_domain`.
@@ -64,6 +65,7 @@ struct Inner {
     channels: Channels,
     patience: Duration,
     uses_leases: AtomicBool,
+    recovery: OnceLock<RecoveryConfig>,
 }
 
 impl Shards {
@@ -76,6 +78,7 @@ impl Shards {
                 channels,
                 patience,
                 uses_leases: AtomicBool::new(ReadsConfig::default().leases),
+                recovery: OnceLock::new(),
             }),
         }
     }
@@ -85,6 +88,16 @@ impl Shards {
         self.inner
             .uses_leases
             .store(config.leases, Ordering::Relaxed);
+    }
+
+    /// Sets the recovery settings, before any job starts. Later calls change nothing.
+    pub fn configure_recovery(&self, config: RecoveryConfig) {
+        self.inner.recovery.get_or_init(|| config);
+    }
+
+    /// The recovery settings.
+    pub fn recovery(&self) -> RecoveryConfig {
+        self.inner.recovery.get().cloned().unwrap_or_default()
     }
 
     /// The database of this node.

@@ -84,6 +84,7 @@ impl Catalog for MailboxService {
         if special_use.is_some_and(|number| SpecialUse::try_from(number).is_err()) {
             return Err(Status::invalid_argument("the special use is not known"));
         }
+        let destroys = request.edit.as_ref().is_some_and(|edit| edit.destroy);
         let command = Kind::EditMailbox(EditMailboxCommand {
             account,
             if_mod_seq: request.if_mod_seq,
@@ -91,7 +92,12 @@ impl Catalog for MailboxService {
             mailbox_limit: self.config.mailbox_limit,
         });
         match self.shards.propose(&group, command, None).await?.answer {
-            Answer::EditedMailbox(response) => Ok(Response::new(response)),
+            Answer::EditedMailbox(response) => {
+                if destroys {
+                    self.reaper.notify_waiters();
+                }
+                Ok(Response::new(response))
+            }
             answer => unexpected(&answer),
         }
     }

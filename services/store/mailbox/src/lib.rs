@@ -2,6 +2,7 @@
 //!
 //! `mailstore` serves delivery and IMAP's changes, `reads` and `read_stream` IMAP's reads, and `catalog`,
 //! `blobs`, `documents`, `snooze` and `push` JMAP. `local` serves clients in the same process without gRPC.
+//! `recovery` serves deleted and held mail.
 
 mod append_all;
 mod blobs;
@@ -18,6 +19,7 @@ mod messages;
 mod push;
 mod read_stream;
 mod reads;
+mod recovery;
 mod snooze;
 mod steps;
 mod subscriptions;
@@ -36,6 +38,7 @@ use postino_proto::store::v1::mailbox_details_server::MailboxDetailsServer;
 use postino_proto::store::v1::mailbox_reads_server::MailboxReadsServer;
 use postino_proto::store::v1::push_server::PushServer;
 use postino_proto::store::v1::read_stream_server::ReadStreamServer;
+use postino_proto::store::v1::recovery_server::RecoveryServer;
 use postino_proto::store::v1::snooze_server::SnoozeServer;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
@@ -47,6 +50,7 @@ use postino_store_request::work::Work;
 use postino_store_state::notify::Notifier;
 use tokio::sync::{Notify, Semaphore};
 
+pub use recovery::expire_kept;
 pub use snooze::wake_snoozed;
 use watch::Maildrops;
 
@@ -98,6 +102,6 @@ impl MailboxService {
         add_routes!(router, *self => MailStoreServer, MailboxReadsServer, MailboxDetailsServer);
         add_routes!(router, *self => MailAppendServer, MailImportServer, ReadStreamServer);
         add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer);
-        add_routes!(router, *self => SnoozeServer, PushServer, AccountWatchServer);
+        add_routes!(router, *self => SnoozeServer, PushServer, AccountWatchServer, RecoveryServer);
     }
 }

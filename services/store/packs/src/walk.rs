@@ -7,11 +7,16 @@ use postino_store_raft::applied_index;
 use postino_store_state::model::account::{self, Standing};
 use postino_store_state::model::email::{self, BodyPart};
 use postino_store_state::model::message::{self, MessageRow};
+use postino_store_state::model::recovery::{self, KeptRow};
 use postino_store_state::model::spool::{self, LetterRow};
 use postino_store_state::model::{Flow, Range, Rows, decode, last_u32, mailbox, packs};
 
 /// Accounts, mailboxes and messages that one step reads.
 const STEP: usize = 512;
+
+/// The mailbox id under which a held account's kept messages are read, with their ids as UIDs. Those of
+/// other accounts expire soon, and are not worth an upload.
+const KEPT: u64 = 0;
 
 /// For each account and mailbox, the UID below which all bodies are known to be in packs.
 pub(crate) type Marks = HashMap<(u64, u64), u32>;
@@ -117,13 +122,18 @@ impl Walk {
         if !matches!(account::standing(view, space, id)?, Standing::Here(_)) {
             return Ok(());
         }
-        for (number, row) in mailbox::all(view, space, id)? {
+        let mailboxes = mailbox::all(view, space, id)?.into_iter();
+        let mailboxes =
+            mailboxes.map(|(number, row)| (number, row.exists.into(), row.uid_next.into()));
+        let kept = recovery::state(view, space, id)?;
+        let kept = kept.held.then_some((KEPT, kept.messages, kept.last_id + 1));
+        for (number, messages, end) in mailboxes.chain(kept) {
             let mailbox = (id, number);
             let from = self.known.remove(&mailbox).unwrap_or(1);
             if from > 1 {
                 self.marks.insert(mailbox, from);
             }
-            if row.exists > 0 && from < row.uid_next {
+            if messages > 0 && u64::from(from) < end {
                 self.open.push_back(Place {
                     mailbox,
                     from,
@@ -144,15 +154,26 @@ impl Walk {
         found: &mut Vec<Candidate>,
     ) -> Result<usize, DbError> {
         let (account, mailbox) = place.mailbox;
-        let range = message::between(space, account, mailbox, place.from, u32::MAX);
+        let kept = |id: u32| recovery::kept(space, account, id.into());
+        let range = match mailbox {
+            KEPT => recovery::state(view, space, account)?
+                .range(space, account)
+                .from(kept(place.from))
+                .below(kept(u32::MAX)),
+            _ => message::between(space, account, mailbox, place.from, u32::MAX),
+        };
         let rows = view.page(Family::Mailbox, &range, limit)?;
         let mut has_more = rows.len() == limit;
         for (key, row) in &rows {
-            let row = MessageRow::decode(row)?;
+            let (email, date_ms, saved_ms) = match mailbox {
+                KEPT => decode(row.clone())
+                    .map(|row: KeptRow| (row.email, row.date_ms, row.deleted_ms.try_into().ok()))?,
+                _ => MessageRow::decode(row).map(|row| (row.email, row.date_ms, row.saved_ms))?,
+            };
             // A client can set a date in the future, but not the save date.
-            let date_ms = row.date_ms.min(row.saved_ms.unwrap_or(i64::MAX));
+            let date_ms = date_ms.min(saved_ms.unwrap_or(i64::MAX));
             place.is_packed &=
-                date_ms <= self.cutoff_ms && self.examine(view, space, row.email, found)?;
+                date_ms <= self.cutoff_ms && self.examine(view, space, email, found)?;
             let next = last_u32(key)?.checked_add(1);
             has_more &= next.is_some();
             place.from = next.unwrap_or(u32::MAX);

@@ -482,6 +482,11 @@ async fn incremental_backups_stand_for_themselves_and_hold_what_came_between() {
 
     old.done(1, append("p3.second", 6), b"second").await;
     old.done(1, expunge(1), b"").await;
+    let purge = PurgeKeptCommand {
+        account: 1,
+        limit: 1,
+    };
+    old.done(1, Kind::PurgeKept(purge), b"").await;
     let second = incremental(&old, &first).await;
     // Of the letter of before there is a second name, not a second copy.
     let before = files(&first.path().join("chunks/0001"));
@@ -511,7 +516,7 @@ async fn incremental_backups_stand_for_themselves_and_hold_what_came_between() {
         let (old, new) = (unchanged(old.rows(shard)), unchanged(new.rows(shard)));
         assert_eq!(new, old, "shard {shard}");
     }
-    // What was expunged between two backups is not there any more.
+    // What was purged between two backups is not there any more.
     let lengths: Vec<usize> = bodies(&new).iter().map(Bytes::len).collect();
     assert_eq!(lengths, [50_000, 6, 5]);
 

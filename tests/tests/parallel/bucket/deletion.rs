@@ -59,7 +59,17 @@ async fn only_deleted_mail_leaves() -> Result<()> {
     site.holds(BOB, "INBOX", &[&shared]).await?;
     site.holds(ALICE, "Sent", &[own[0], own[2]]).await?;
 
-    site.expunge(BOB, "INBOX", "1").await?;
+    // A hold keeps deleted mail in the bucket, and sends it there if it was still local.
+    site.done(&["hold", "add", BOB, "--reason", "audit"])
+        .await?;
+    let late = letter(&fresh_id(), ALICE, BOB, 4000);
+    site.imap(BOB).await?.append("INBOX", &late).await?;
+    site.expunge(BOB, "INBOX", "1:2").await?;
+    site.until_moved(&[&shared, own[0], own[2], &late]).await?;
+    site.done(&["account", "recover", BOB]).await?;
+    site.holds(BOB, "INBOX", &[&shared, &late]).await?;
+    site.expunge(BOB, "INBOX", "1:2").await?;
+    site.done(&["hold", "lift", BOB, "--yes"]).await?;
     site.done(&["account", "remove", ALICE, "--yes"]).await?;
     site.until_objects("only foreign objects are left", |names| names == foreign)
         .await?;

@@ -36,6 +36,7 @@ impl<'a> Site<'a> {
             .with_settings(builder, PREFIX)
             .set("object_storage.age", age)
             .set("object_storage.delete_within", "4s")
+            .set("recovery.period", "1s")
             // The reaper frees the mail of accounts that were removed or have moved.
             .set("store.reap_interval", "1s")
             .set("store.shards", shards)

@@ -264,6 +264,12 @@ fn parts(kind: RowKind, value: &Bytes) -> Result<Vec<BodyPart>, DbError> {
         | RowKind::Pack
         | RowKind::PackPin
         | RowKind::AdoptedPacks
+        | RowKind::Kept
+        | RowKind::KeptState
+        | RowKind::KeptByAge
+        | RowKind::KeptBySize
+        | RowKind::ExpiryClock
+        | RowKind::Senders
         | RowKind::Story => Vec::new(),
     })
 }

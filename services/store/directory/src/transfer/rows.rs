@@ -4,7 +4,7 @@ use bytes::Bytes;
 use postino_proto::store::v1::{ImportedRow, RowsPlace};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_state::model::message::{self, MessageRow};
-use postino_store_state::model::{Flow, Range, RowKind, Rows, mailbox, spool};
+use postino_store_state::model::{Flow, Range, RowKind, Rows, mailbox, recovery, spool};
 
 /// Rows that are looked at for one page, and octets after which it is full.
 const LOOKED_AT: usize = 20_000;
@@ -12,7 +12,7 @@ const PAGE: usize = 64 << 10;
 /// All mailboxes are in the ranges before this one.
 const FIRST: u32 = 4;
 
-/// The emails that the messages of an account show.
+/// The emails that the messages of an account show, and those that it keeps.
 pub(super) fn emails(rows: &impl Rows, space: Space, id: u64) -> Result<Vec<u64>, DbError> {
     let mut emails = Vec::new();
     for (mailbox, _) in mailbox::all(rows, space, id)? {
@@ -22,6 +22,11 @@ pub(super) fn emails(rows: &impl Rows, space: Space, id: u64) -> Result<Vec<u64>
             Ok(Flow::Continue(()))
         })?;
     }
+    let kept = recovery::state(rows, space, id)?.range(space, id);
+    recovery::visit(rows, &kept, |_, row| {
+        emails.push(row.email);
+        Flow::Continue(())
+    })?;
     emails.sort_unstable();
     emails.dedup();
     Ok(emails)

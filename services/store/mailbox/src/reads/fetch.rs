@@ -120,9 +120,11 @@ impl Fetch {
         cursor: Cursor,
     ) -> Result<(FetchPage, Option<Cursor>), Status> {
         check_reach(&self.group, snapshot, space, self.index)?;
-        check_standing(account::standing(snapshot, space, self.account).map_err(broken)?)?;
+        let standing = account::standing(snapshot, space, self.account).map_err(broken)?;
+        // A removed account keeps its mailboxes while it can be restored.
+        let exists = check_standing(standing)?.is_some();
         let mailbox = Mailbox::find(snapshot, space, self.account, self.mailbox).map_err(broken)?;
-        match (mailbox, cursor) {
+        match (mailbox.filter(|_| exists), cursor) {
             (Some(mailbox), Cursor::Changes { since, after }) => {
                 self.changes(&mailbox, since, after).map_err(broken)
             }

@@ -11,7 +11,7 @@ use postino_types::MailboxName;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::web_logins::logged_out;
-use super::{hold, mailbox};
+use super::{hold, mailbox, recovery};
 use crate::levels;
 use crate::model::account::{self, AccountRow};
 use crate::model::mailbox as rows;
@@ -91,7 +91,8 @@ pub(super) fn drop(commit: &mut Commit<'_>, command: &DropAccountCommand) -> Out
     // Whoever gets the address next needs higher ones.
     let is_kept = commit.shard.level() >= levels::UID_VALIDITY_FLOORS;
     let last_uid_validity = if is_kept { row.last_uid_validity } else { 0 };
-    if !row.gone {
+    if !row.gone || row.is_restorable() {
+        recovery::check_not_held(commit, id)?;
         let gone = AccountRow {
             gone: true,
             last_move: row.last_move,
@@ -123,6 +124,7 @@ pub(super) fn clear(
             commit.rows.delete_raw(kind.family(), key);
         }
     }
+    recovery::clear(commit, id)?;
     super::catalog::doom(commit, id)?;
     commit.put_account(id, mark);
     Ok(())

@@ -20,6 +20,7 @@ use crate::model::catalog::{
 };
 use crate::model::mailbox::MailboxRow;
 use crate::model::message::{self, MessageRow};
+use crate::model::recovery::KeptRow;
 use crate::model::{RowKind, Rows, decode, email, fixed, last_u64, mailbox, spool};
 use crate::notify::Change;
 
@@ -36,6 +37,8 @@ pub(super) const WHOLE_ACCOUNT: u64 = 0;
 pub(super) struct Pending {
     /// Account, email and location of each removed message.
     removed: Vec<(u64, u64, Location)>,
+    /// Those of them that were deleted, not moved, each with its reference. All are of one account.
+    pub(super) deleted: Vec<KeptRow>,
     /// The last email that was stored, with its links. No account has an entry for it, except those
     /// in `Fresh::accounts`.
     fresh: Option<Fresh>,
@@ -89,9 +92,13 @@ impl Commit<'_> {
         }
     }
 
-    /// Takes the messages that the command removed out of the catalog, and logs them.
+    /// Takes the messages that the command removed out of the catalog, and logs them. Keeps the last
+    /// copies for recovery.
     pub(super) fn finish_catalog(&mut self) -> Result<(), DbError> {
-        let removed = std::mem::take(&mut self.catalog).removed;
+        let Pending {
+            removed, deleted, ..
+        } = std::mem::take(&mut self.catalog);
+        let mut lost = BTreeSet::new();
         for same in removed.chunk_by(|one, other| one.0 == other.0) {
             let id = same[0].0;
             // The reaper deletes the whole catalog of an account that is gone.
@@ -106,7 +113,12 @@ impl Commit<'_> {
             self.rows.read_ahead(Family::Mailbox, entries)?;
             let mut links = Vec::new();
             for (_, email, location) in same {
-                emails.extend(self.remove_location(id, *email, *location, &mut links)?);
+                let removal = self.remove_location(id, *email, *location, &mut links)?;
+                // During the backfill, any copy may be the last.
+                if removal.is_none_or(|removal| removal.destroyed) {
+                    lost.insert(*email);
+                }
+                emails.extend(removal);
             }
             let keys = links
                 .chunks(LINK_SIZE)
@@ -125,7 +137,10 @@ impl Commit<'_> {
                 self.put_account(id, &row);
             }
         }
-        Ok(())
+        match removed.first() {
+            Some((account, ..)) => self.keep_last_copies(*account, deleted, lost),
+            None => Ok(()),
+        }
     }
 
     /// Logs a deleted mailbox under the account's mod-sequence.

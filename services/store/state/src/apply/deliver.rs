@@ -7,7 +7,7 @@ use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AcceptCommand, BodySource, DeliverCommand, DeliverResponse, DeliverResult, DeliverStatus,
-    DeliverTarget, FilterPlan, FilterReport, PlannedMessage, RefusalKind,
+    DeliverTarget, FilterPlan, FilterReport, HeldCopy, KeptReason, PlannedMessage, RefusalKind,
 };
 use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
@@ -15,6 +15,7 @@ use prost::Message;
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
 use super::edited::Edits;
+use super::filing::Opened;
 use super::filter;
 use super::spool::{queue_id, submit};
 use crate::levels;
@@ -81,7 +82,7 @@ impl<'a> Filing<'a> {
         if commit.rows.get(Family::Dedupe, key)?.is_some() {
             return Ok(Fate::Settled(DeliverStatus::Duplicate));
         }
-        let mut inbox = match commit.open(target.account, destination(commit, target)?) {
+        let inbox = match commit.open(target.account, destination(commit, target)?) {
             Ok(inbox) => inbox,
             Err(Rejection::Refused(refused)) => {
                 return Ok(match refused.kind() {
@@ -94,20 +95,17 @@ impl<'a> Filing<'a> {
         };
         let plan = target.destination.as_ref().and_then(|to| to.plan.as_ref());
         let plan = plan.filter(|_| commit.shard.level() >= levels::SIEVE);
-        if !filter::is_current(commit, &inbox, plan)? {
-            return Ok(Fate::Stale);
-        }
-        let report = match plan {
-            Some(plan) => self.follow(commit, target, plan, inbox.id)?.encode_to_vec(),
-            None => {
-                let message = MessageRow {
-                    mod_seq: inbox.next_mod_seq(),
-                    ..self.message_for(commit, target)?
-                };
-                commit.insert(&mut inbox, &message)?;
-                commit.close(&inbox);
-                Vec::new()
+        let report = if let Some(reason) = hidden(commit, target) {
+            self.keep_if_held(commit, target, reason)?;
+            Vec::new()
+        } else if filter::is_current(commit, &inbox, plan)? {
+            commit.tell_filed(target.account, &self.trace);
+            match plan {
+                Some(plan) => self.follow(commit, target, plan, inbox.id)?.encode_to_vec(),
+                None => self.insert(commit, target, inbox)?,
             }
+        } else {
+            return Ok(Fate::Stale);
         };
         let key = spool::filed(commit.space(), id, target.recipient);
         let account = target.account.to_be_bytes();
@@ -116,9 +114,48 @@ impl<'a> Filing<'a> {
             false => fixed(&[]),
         };
         commit.rows.put(Family::Dedupe, key, mark);
-        commit.tell_filed(target.account, &self.trace);
         self.filed.push(target.recipient);
         Ok(Fate::Settled(DeliverStatus::Filed))
+    }
+
+    /// Delivers without a plan. Returns the encoded report, which is empty without a spam verdict.
+    fn insert(
+        &mut self,
+        commit: &mut Commit<'_>,
+        target: &DeliverTarget,
+        mut opened: Opened,
+    ) -> Outcome<Vec<u8>> {
+        let message = MessageRow {
+            mod_seq: opened.next_mod_seq(),
+            ..self.message_for(commit, target)?
+        };
+        commit.insert(&mut opened, &message)?;
+        commit.close(&opened);
+        let spam = spam_verdict(commit, target);
+        if spam.is_empty() {
+            return Ok(Vec::new());
+        }
+        let report = FilterReport {
+            recipient: target.recipient,
+            mailboxes: vec![opened.mailbox.name],
+            spam,
+            ..FilterReport::default()
+        };
+        Ok(report.encode_to_vec())
+    }
+
+    /// Gives an account on legal hold a copy outside its mailboxes.
+    fn keep_if_held(
+        &mut self,
+        commit: &mut Commit<'_>,
+        target: &DeliverTarget,
+        reason: KeptReason,
+    ) -> Result<(), DbError> {
+        if commit.is_held(target.account)? {
+            let message = self.message_for(commit, target)?;
+            commit.keep(target.account, &[commit.kept_row(&message, reason)])?;
+        }
+        Ok(())
     }
 
     /// Carries out a plan. `usual` is the mailbox that the message would go to without one.
@@ -133,6 +170,7 @@ impl<'a> Filing<'a> {
             recipient: target.recipient,
             summary: plan.summary.clone(),
             rejection: plan.rejection.clone(),
+            spam: spam_verdict(commit, target),
             ..FilterReport::default()
         };
         let mut edits = Edits::new(commit, plan, self.body);
@@ -165,6 +203,9 @@ impl<'a> Filing<'a> {
             filter::store(commit, &mut opened, &copy, &message)?;
             emails.insert(form, message);
             report.mailboxes.push(opened.mailbox.name);
+        }
+        if !emails.contains_key(&None) {
+            self.keep_if_held(commit, target, KeptReason::Received)?;
         }
         for message in &plan.messages {
             self.send(commit, message, &mut edits)?;
@@ -286,6 +327,22 @@ fn with_fields(content: &[u8], size: u64, target: &DeliverTarget) -> (Bytes, u64
     // would drop fields that only some builds know.
     let content = [content, &own.encode_to_vec()].concat();
     (content.into(), size + own.delivery_fields.len() as u64)
+}
+
+/// Why the target is only a copy for a legal hold, if it is.
+fn hidden(commit: &Commit<'_>, target: &DeliverTarget) -> Option<KeptReason> {
+    let to = target.destination.as_ref();
+    match to.filter(|_| commit.has_recovery())?.held() {
+        HeldCopy::Unspecified => None,
+        HeldCopy::Submitted => Some(KeptReason::Sent),
+        HeldCopy::Forwarded => Some(KeptReason::Received),
+    }
+}
+
+fn spam_verdict(commit: &Commit<'_>, target: &DeliverTarget) -> String {
+    let to = target.destination.as_ref();
+    let to = to.filter(|_| commit.shard.level() >= levels::SPAM);
+    to.map(|to| to.spam.clone()).unwrap_or_default()
 }
 
 /// The mailbox that a target names. Below the level, all builds ignore it alike.

@@ -223,7 +223,10 @@ impl Batch {
         for (at, row) in messages {
             let mut opened = commit.open(self.account, at.mailbox)?;
             commit.remove(&mut opened, at.uid, row);
-            commit.drop_email(row.email)?;
+            match commit.has_recovery() {
+                true => commit.note_expunged(&opened, row),
+                false => commit.drop_email(row.email)?,
+            }
             self.close(commit, opened);
             self.expunged.entry(at.mailbox).or_default().push(at.uid);
         }

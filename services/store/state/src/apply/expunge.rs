@@ -1,4 +1,4 @@
-//! EXPUNGE: messages go for good.
+//! EXPUNGE: messages leave their mailbox.
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{ExpungeAnswer, ExpungeCommand, UidRange};
@@ -19,8 +19,14 @@ pub(super) fn expunge(commit: &mut Commit<'_>, command: &ExpungeCommand) -> Outc
         false => deleted(commit, &opened, command)?,
     };
     take_out(commit, &mut opened, &messages)?;
-    let emails: Vec<u64> = messages.iter().map(|(_, row)| row.email).collect();
-    commit.drop_emails(&emails)?;
+    if commit.has_recovery() {
+        for (_, row) in &messages {
+            commit.note_expunged(&opened, row);
+        }
+    } else {
+        let emails: Vec<u64> = messages.iter().map(|(_, row)| row.email).collect();
+        commit.drop_emails(&emails)?;
+    }
     Ok(Answer::Expunged(ExpungeAnswer {
         expunged: runs_of(messages.iter().map(|(uid, _)| *uid)),
         highest_mod_seq: opened.mailbox.highest_mod_seq,

@@ -82,7 +82,7 @@ pub(super) fn store(
 }
 
 /// The mailbox of a copy; INBOX if it is missing and cannot be created.
-fn find_or_create(
+pub(super) fn find_or_create(
     commit: &mut Commit<'_>,
     account: u64,
     copy: &PlannedCopy,

@@ -27,6 +27,7 @@ use crate::model::account::{self, AccountRow};
 use crate::model::email::{self, EmailRow};
 use crate::model::mailbox;
 use crate::model::message::{self, MessageRow};
+use crate::model::recovery::{self, KeptRow};
 use crate::model::spool;
 use crate::model::{Rows, decode, fixed, last_u64};
 
@@ -147,6 +148,10 @@ fn account_row(
     if is_new {
         refer(commit, MessageRow::decode(&row.value)?.email)?;
     }
+    let is_kept = (family, tag) == (Family::Mailbox, Some(recovery::KEPT));
+    if is_kept && commit.rows.get(family, key.clone())?.is_none() {
+        refer(commit, decode::<KeptRow>(row.value.clone())?.email)?;
+    }
     commit.rows.put(family, key, row.value);
     Ok(is_new)
 }
@@ -200,6 +205,7 @@ pub(super) fn finish(commit: &mut Commit<'_>, command: &FinishImportCommand) -> 
         }
         commit.put_account(id, &row);
         super::snooze::set_alarm(commit, id)?;
+        super::recovery::arrive(commit, id)?;
     }
     let more = let_go(commit, id, command.limit)?;
     Ok(Answer::Imported(ImportAnswer {

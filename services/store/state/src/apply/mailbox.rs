@@ -146,6 +146,14 @@ pub(super) fn delete(commit: &mut Commit<'_>, command: &DeleteMailboxCommand) ->
     let mut account = commit.account(command.account)?;
     super::source_uids::vacate(commit, command.account, &mut account, id, &row)?;
     doom(commit, command.account, &mut account, id)?;
+    if commit.has_recovery() {
+        let recoverable = DoomedRow {
+            mailbox: Some(row.clone()),
+            ..DoomedRow::default()
+        };
+        let key = spool::doomed(commit.space(), command.account, id);
+        commit.put(Family::Spool, key, &recoverable);
+    }
     super::metadata::clear(commit, command.account, id)?;
     account.highest_mod_seq += 1;
     commit.catalog_delete(command.account, &mut account, id, &row)?;

@@ -9,8 +9,12 @@ use super::commit::{Commit, Outcome};
 use super::{catalog, upload};
 use crate::levels;
 use crate::model::message::MessageRow;
+use crate::model::recovery::KeptRow;
 use crate::model::spool::{self, DoomedRow, UploadRow};
 use crate::model::{Flow, Range, RowKind, Rows, decode, last_u32, last_u64};
+
+/// The kinds of rows in [`RowKind::of_catalog`] at feature level 8. A mailbox has fewer.
+const LEVEL_8_KINDS: usize = 9;
 
 /// One page of reaping.
 pub(super) fn reap(commit: &mut Commit<'_>, command: &ReapCommand) -> Outcome {
@@ -131,10 +135,14 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
         return Ok(false);
     };
     let (account, id) = (last_u64(&doomed[..doomed.len() - 8])?, last_u64(&doomed)?);
-    let kinds: Vec<_> = match id {
+    let mut kinds: Vec<_> = match id {
         catalog::WHOLE_ACCOUNT => RowKind::of_catalog(space, account).collect(),
         id => RowKind::of_mailbox(space, account, id).collect(),
     };
+    if !commit.has_recovery() {
+        // `DoomedRow` has a place for each kind, and must equal that of a replica with an older build.
+        kinds.truncate(LEVEL_8_KINDS);
+    }
     catalog::begin_reaping(commit, account)?;
     let mut progress: DoomedRow = decode(progress)?;
     progress.gone.resize(kinds.len(), Vec::new());
@@ -151,9 +159,17 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
         for (key, row) in rows {
             // An email goes with its last message.
             if kind == RowKind::Message {
-                let email = MessageRow::decode(&row)?.email;
-                commit.catalog_remove(account, id, last_u32(&key)?, email);
-                commit.drop_email(email)?;
+                let message = MessageRow::decode(&row)?;
+                commit.catalog_remove(account, id, last_u32(&key)?, message.email);
+                match &progress.mailbox {
+                    Some(mailbox) => {
+                        let deleted = commit.deleted_row(id, mailbox, &message);
+                        commit.catalog.deleted.push(deleted);
+                    }
+                    None => commit.drop_email(message.email)?,
+                }
+            } else if kind == RowKind::Kept {
+                commit.drop_email(decode::<KeptRow>(row)?.email)?;
             }
             commit.rows.delete_raw(family, key);
         }

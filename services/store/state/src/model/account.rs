@@ -88,6 +88,11 @@ pub enum Standing {
 }
 
 impl AccountRow {
+    /// Whether it was removed, and still has its data.
+    pub fn is_restorable(&self) -> bool {
+        self.gone && !self.address.is_empty()
+    }
+
     /// Whether so much more fits.
     pub fn has_room(&self, octets: u64, messages: u64) -> bool {
         let fits = |used: u64, more: u64, quota: u64| {

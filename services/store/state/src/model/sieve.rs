@@ -190,6 +190,7 @@ mod tests {
             queued: vec!["q".into()],
             rejection: "r".into(),
             pending: false,
+            spam: String::new(),
         };
         assert_eq!((report(mark), report(&mark[..9])), (Some(expected), None));
     }

@@ -173,6 +173,9 @@ pub(crate) struct DoomedRow {
     /// Of each kind of row, the last key that is gone.
     #[prost(bytes = "vec", repeated, tag = "1")]
     pub gone: Vec<Vec<u8>>,
+    /// The mailbox, if its messages stay recoverable; feature level 9.
+    #[prost(message, optional, tag = "2")]
+    pub mailbox: Option<super::mailbox::MailboxRow>,
 }
 
 /// A hold for the cut of a backup.

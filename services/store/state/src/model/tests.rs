@@ -242,6 +242,7 @@ fn rows_of_the_spool_are_golden() {
     check(
         DoomedRow {
             gone: vec![b"g".to_vec(), Vec::new()],
+            mailbox: None,
         },
         b"\x01\x0a\x01g\x0a\x00",
     );

@@ -49,14 +49,15 @@ fn commit(pack: u64, bodies: &[Body]) -> Kind {
     })
 }
 
-fn expunge(uid: u32) -> Kind {
-    Kind::Expunge(ExpungeCommand {
+fn erase(bench: &mut Bench, uid: u32) {
+    bench.done(Kind::Expunge(ExpungeCommand {
         account: 1,
         mailbox: INBOX,
         uids: vec![range(uid, uid)],
         ignore_deleted_flag: true,
         limit: 10,
-    })
+    }));
+    bench.done(recovery::PURGE);
 }
 
 fn pack(bench: &Bench, id: u64) -> Option<Pack> {
@@ -84,7 +85,7 @@ fn a_pack_replaces_its_bodies_and_dies_with_the_last() {
     );
 
     let forget = || Kind::ForgetPacks(ForgetPacksCommand { packs: vec![id] });
-    bench.done(expunge(1));
+    erase(&mut bench, 1);
     bench.done(forget());
     let half = pack(&bench, id).unwrap();
     assert_eq!((half.live_bodies, half.dead_index), (1, 0));
@@ -92,7 +93,7 @@ fn a_pack_replaces_its_bodies_and_dies_with_the_last() {
     assert_eq!(pack_of(&bench, &bodies[0]), None);
     assert_eq!(pack_of(&bench, &bodies[1]), Some(id));
 
-    bench.done(expunge(2));
+    erase(&mut bench, 2);
     assert_eq!(pack(&bench, id).unwrap().dead_index, bench.index);
     assert_eq!(bench.db.counted_deleted(), 200);
     bench.done(forget());
@@ -103,7 +104,7 @@ fn a_pack_replaces_its_bodies_and_dies_with_the_last() {
 fn a_body_that_was_deleted_or_packed_during_the_upload_is_garbage() {
     let (mut bench, bodies) = filled(3);
     let (first, second) = (begin(&mut bench, 150), begin(&mut bench, 50));
-    bench.done(expunge(1));
+    erase(&mut bench, 1);
     bench.done(commit(second, &bodies[1..2]));
     bench.done(commit(first, &bodies));
     let packs: Vec<_> = bodies.iter().map(|body| pack_of(&bench, body)).collect();
@@ -121,7 +122,7 @@ fn a_rewrite_moves_only_what_the_old_pack_still_holds() {
         body.source = Some(Source::Pack(old));
     }
     let (new, late) = (begin(&mut bench, 100), begin(&mut bench, 100));
-    bench.done(expunge(1));
+    erase(&mut bench, 1);
     bench.done(commit(new, &bodies));
     assert_eq!(pack(&bench, old).unwrap().dead_index, bench.index);
     bench.done(commit(late, &bodies));

@@ -302,6 +302,7 @@ fn an_edited_body_outlives_the_accepted_one() {
                 ignore_deleted_flag: true,
                 limit: 9,
             }));
+            bench.done(recovery::PURGE);
             assert_eq!(bench.gone(), gone, "{name}, spooled: {is_spooled}");
         }
     }

@@ -1,0 +1,196 @@
+//! `Recovery`: lists, restores, reads and purges the messages that an account keeps after deletion.
+
+mod expiry;
+mod select;
+
+use std::time::Duration;
+
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::recovery_server::Recovery;
+use postino_proto::store::v1::{
+    Account, BodyChunk, GetRecoveryStatusRequest, ListKeptRequest, ListKeptResponse,
+    PurgeKeptCommand, PurgeKeptRequest, PurgeKeptResponse, ReadKeptRequest, RecoveryStatus,
+    RestoreKeptCommand, RestoreKeptRequest, RestoreKeptResponse,
+};
+use postino_proto::{Fault, FaultKind};
+use postino_store_cluster::shards::{broken, unexpected};
+use postino_store_raft::Group;
+use postino_store_request::accounts::{self, read_account, standing};
+use postino_store_request::pages::Pages;
+use postino_store_request::{body, convert};
+use postino_store_state::levels;
+use postino_store_state::model::recovery;
+use tokio::time::{Instant, sleep};
+use tonic::{Request, Response, Status};
+
+use super::MailboxService;
+pub use expiry::expire_kept;
+use select::{Selection, View};
+
+/// Messages of one list page or command.
+const PAGE: u32 = 500;
+/// How long a call waits for the reaper to empty a deleted mailbox, and how often it checks.
+const REAPER_TIMEOUT: Duration = Duration::from_secs(2);
+const REAPER_POLL: Duration = Duration::from_millis(20);
+
+type Reply<T> = Result<Response<T>, Status>;
+
+#[tonic::async_trait]
+impl Recovery for MailboxService {
+    type ReadKeptStream = Pages<BodyChunk>;
+
+    async fn list_deleted(&self, request: Request<ListKeptRequest>) -> Reply<ListKeptResponse> {
+        self.list_page(request.into_inner(), View::User).await
+    }
+
+    async fn list_kept(&self, request: Request<ListKeptRequest>) -> Reply<ListKeptResponse> {
+        self.list_page(request.into_inner(), View::Operator).await
+    }
+
+    async fn restore_deleted(
+        &self,
+        request: Request<RestoreKeptRequest>,
+    ) -> Reply<RestoreKeptResponse> {
+        self.restore_page(request.into_inner(), View::User).await
+    }
+
+    async fn restore_kept(
+        &self,
+        request: Request<RestoreKeptRequest>,
+    ) -> Reply<RestoreKeptResponse> {
+        self.restore_page(request.into_inner(), View::Operator)
+            .await
+    }
+
+    async fn read_kept(&self, request: Request<ReadKeptRequest>) -> Reply<Pages<BodyChunk>> {
+        let ReadKeptRequest { account, id } = request.into_inner();
+        let (group, account) = accounts::of(&self.shards, account)?;
+        let octets = self.shards.read(&group, move |snapshot, space| {
+            standing(snapshot, space, account)?;
+            let row = recovery::find(snapshot, space, account, id).map_err(broken)?;
+            let row = row.ok_or_else(|| Status::not_found("there is no such message"))?;
+            let (content, parts) = select::email_of(snapshot, space, &row).map_err(broken)?;
+            body::delivered(&content.segments, &parts, 0, 0).map_err(broken)
+        });
+        let chunks = body::read(&self.shards, group.shard(), octets.await?);
+        chunks.await.map(Response::new)
+    }
+
+    async fn purge_kept(&self, request: Request<PurgeKeptRequest>) -> Reply<PurgeKeptResponse> {
+        let (group, account) = self.after_reaper(request.into_inner().account).await?;
+        if !self.has_recovery(&group) {
+            return Ok(Response::new(PurgeKeptResponse::default()));
+        }
+        let command = Kind::PurgeKept(PurgeKeptCommand {
+            account,
+            limit: PAGE,
+        });
+        match self.shards.propose(&group, command, None).await?.answer {
+            Answer::PurgedKept(response) => Ok(Response::new(response)),
+            answer => unexpected(&answer),
+        }
+    }
+
+    async fn get_recovery_status(
+        &self,
+        request: Request<GetRecoveryStatusRequest>,
+    ) -> Reply<RecoveryStatus> {
+        let (group, account) = accounts::of(&self.shards, request.into_inner().account)?;
+        let state = self.shards.read(&group, move |snapshot, space| {
+            standing(snapshot, space, account)?;
+            recovery::state(snapshot, space, account).map_err(broken)
+        });
+        let state = state.await?;
+        Ok(Response::new(RecoveryStatus {
+            held: state.held,
+            messages: state.messages,
+            size: state.size,
+        }))
+    }
+}
+
+impl MailboxService {
+    fn has_recovery(&self, group: &Group) -> bool {
+        self.shards.level(group.shard()) >= levels::RECOVERY
+    }
+
+    fn period_ms(&self, group: &Group) -> u64 {
+        match self.has_recovery(group) {
+            true => self.shards.recovery().period.as_millis(),
+            false => 0,
+        }
+    }
+
+    /// The account's group and id, once the messages of its deleted mailboxes are all kept.
+    async fn after_reaper(&self, account: Option<Account>) -> Result<(Group, u64), Status> {
+        let (group, id) = accounts::of(&self.shards, account)?;
+        let deadline = Instant::now() + REAPER_TIMEOUT;
+        loop {
+            let is_incomplete = self.shards.read(&group, move |snapshot, space| {
+                standing(snapshot, space, id)?;
+                recovery::is_incomplete(snapshot, space, id).map_err(broken)
+            });
+            if !is_incomplete.await? {
+                return Ok((group, id));
+            }
+            self.reaper.notify_waiters();
+            if Instant::now() >= deadline {
+                let why = "a deleted mailbox of the account is still being emptied; try again";
+                return Err(Fault::new(FaultKind::Overloaded, why).into());
+            }
+            sleep(REAPER_POLL).await;
+        }
+    }
+
+    async fn list_page(&self, request: ListKeptRequest, view: View) -> Reply<ListKeptResponse> {
+        let (group, account) = self.after_reaper(request.account).await?;
+        let selection = Selection::new(account, request.filter, view, self.period_ms(&group))?;
+        let limit = match request.limit {
+            0 => PAGE,
+            limit => limit.min(PAGE),
+        };
+        let page = read_account(&self.shards, &group, account, move |snapshot, space| {
+            selection
+                .list(snapshot, space, request.cursor, limit)
+                .map_err(broken)
+        });
+        page.await.map(Response::new)
+    }
+
+    async fn restore_page(
+        &self,
+        request: RestoreKeptRequest,
+        view: View,
+    ) -> Reply<RestoreKeptResponse> {
+        let target = match request.target.as_str() {
+            "" => String::new(),
+            name => convert::mailbox_name(name)?,
+        };
+        let (group, account) = self.after_reaper(request.account).await?;
+        let selection = Selection::new(account, request.filter, view, self.period_ms(&group))?;
+        let page = read_account(&self.shards, &group, account, move |snapshot, space| {
+            selection
+                .ids(snapshot, space, request.cursor, PAGE)
+                .map_err(broken)
+        });
+        let (ids, next) = page.await?;
+        let mut response = RestoreKeptResponse::default();
+        if !ids.is_empty() {
+            let command = Kind::RestoreKept(RestoreKeptCommand {
+                account,
+                ids,
+                target,
+                mailbox_limit: self.config.mailbox_limit,
+            });
+            response = match self.shards.propose(&group, command, None).await?.answer {
+                Answer::RestoredKept(response) => response,
+                answer => return unexpected(&answer),
+            };
+        }
+        if response.next == 0 {
+            response.next = next;
+        }
+        Ok(Response::new(response))
+    }
+}
