@@ -110,6 +110,10 @@ impl Run {
             }
             None => self.update(&mut publisher, &mut learner, &news).await?,
         }
+        // A reset takes effect at once: a training without samples is cheap.
+        if news.summary.spam + news.summary.ham == 0 {
+            self.trainings.end_pause();
+        }
         let is_stale = learner.is_stale || publisher.head().updates >= MAX_UPDATES;
         if !self.waits_for_bulk(&news) && is_stale {
             self.trainings.start_if_due(&self.store);

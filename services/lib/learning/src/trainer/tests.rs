@@ -137,6 +137,7 @@ async fn bulk_training_is_published_once_it_has_ended() {
     assert!(run.bulk_since.is_some());
     run.step(None).await.unwrap();
     assert_eq!(store.state().commits, 0);
+    let started = Instant::now();
     let trained = run.trainings.finished(Duration::from_secs(120)).await;
     run.step(trained).await.unwrap();
     let head = published(&store).await.head;
@@ -150,10 +151,7 @@ async fn bulk_training_is_published_once_it_has_ended() {
         .unwrap();
     assert!(model.classify(&message("pills", 999)).is_spam());
     assert!(!model.classify(&message("minutes", 999)).is_spam());
-
-    // The next training has to wait.
-    run.trainings.start_if_due(&run.store);
-    assert!(!run.trainings.is_running());
+    assert!(run.trainings.not_before >= started + Duration::from_secs(2));
 }
 
 #[tokio::test]
@@ -272,9 +270,12 @@ async fn only_a_training_makes_a_model_ready() {
 #[tokio::test]
 async fn a_reset_leads_to_an_untrained_model() {
     let (store, mut run) = trained().await;
+    run.trainings.not_before += Duration::from_secs(3600);
+    run.trainings.start_if_due(&run.store);
+    assert!(!run.trainings.is_running());
     store.reset();
     run.step(None).await.unwrap();
-    assert!(is_stale(&run));
+    assert!(is_stale(&run) && run.trainings.is_running());
     train(&mut run).await.unwrap();
     let Published { head, model } = published(&store).await;
     assert_eq!((head.epoch, head.spam, head.ready), (1, 0, false));

@@ -31,7 +31,7 @@ enum TrainingError {
 
 pub(super) struct Trainings {
     running: JoinSet<Result<(Learner, Duration), TrainingError>>,
-    not_before: Instant,
+    pub(super) not_before: Instant,
 }
 
 impl Trainings {
@@ -44,6 +44,10 @@ impl Trainings {
 
     pub(super) fn is_running(&self) -> bool {
         !self.running.is_empty()
+    }
+
+    pub(super) fn end_pause(&mut self) {
+        self.not_before = Instant::now();
     }
 
     /// Starts a training, unless one runs or the pause after the last one lasts.
