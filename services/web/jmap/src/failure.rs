@@ -26,6 +26,16 @@ pub(crate) fn refused(error: CallError) -> SetError {
     }
 }
 
+/// For reads: a store of an earlier release lacks the method, and has no such data.
+pub(crate) fn empty_before_upgrade<T: Default>(
+    result: Result<T, CallError>,
+) -> Result<T, CallError> {
+    match result {
+        Err(error) if error.is_unknown_method() => Ok(T::default()),
+        result => result,
+    }
+}
+
 /// A method's error as that of one object.
 pub(crate) fn of_object(error: MethodError) -> SetError {
     SetError {

@@ -43,6 +43,11 @@ methods! {
     "Email/checkUnsubscribe", WEBMAIL, crate::email::unsubscribe::check;
     "Email/unsubscribe", WEBMAIL, crate::email::unsubscribe::send;
 
+    "DeletedEmail/list", WEBMAIL, crate::deleted::list;
+    "DeletedEmail/restore", WEBMAIL, crate::deleted::restore;
+    "SenderRule/get", WEBMAIL, crate::senders::get;
+    "SenderRule/set", WEBMAIL, crate::senders::set;
+
     "Email/get", MAIL, crate::email::get::get;
     "Email/parse", MAIL, crate::email::get::parse;
     "Email/import", MAIL, crate::email::create::import;

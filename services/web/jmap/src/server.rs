@@ -18,6 +18,7 @@ use crate::index::Indexes;
 use crate::{JmapConfig, Outside, api, blob, email, push, session, start};
 
 /// Takes the messages that users have put into Junk or taken out of it, as IMAP copies.
+/// A copy without a target names messages that were marked as answered.
 pub type Copies = mpsc::Sender<(CopyMessagesRequest, CopyMessagesResponse)>;
 
 /// What the server needs from its process.

@@ -35,7 +35,7 @@ test("deleting a scheduled message cancels it", async ({ page, server, alice, bo
   await server.jmap(alice, "Email/set", { update: { [id]: { mailboxIds: { [trash]: true } } } });
   await folder(page, "Trash").click();
   await button(page, "Empty Trash").click();
-  await button(page, "Delete permanently").click();
+  await button(page.getByRole("dialog"), "Delete").click();
   await expect(notice).toBeVisible();
   expect(await states()).toEqual(["canceled", "canceled"]);
   await expect(rows(page)).toHaveCount(0);

@@ -57,8 +57,8 @@ test("bulk actions can be undone, and folders managed", async ({ page, server, a
   await expectStored(server, alice, { INBOX: 2, Trash: 1 });
   await folder(page, "Trash").click();
   await button(page, "Empty Trash").click();
-  await expect(page.getByRole("dialog")).toContainText("Permanently delete 1 message?");
-  await button(page, "Delete permanently").click();
+  await expect(page.getByRole("dialog")).toContainText("Delete 1 message?");
+  await button(page.getByRole("dialog"), "Delete").click();
   await expectStored(server, alice, { INBOX: 2 });
 
   await folder(page, "Inbox").click();
@@ -71,8 +71,8 @@ test("bulk actions can be undone, and folders managed", async ({ page, server, a
   await expect(page).toHaveTitle("Trash – Postino");
   await expectStored(server, alice, { Trash: 2 });
   await row(page, "Two").getByRole("link").click();
-  await button(page, "Delete permanently").click();
-  await button(page.getByRole("dialog"), "Delete permanently").click();
+  await button(page, "Delete from Trash").click();
+  await button(page.getByRole("dialog"), "Delete").click();
   await expect(rows(page)).toHaveText([/Three/]);
   await expectStored(server, alice, { Trash: 1 });
 });

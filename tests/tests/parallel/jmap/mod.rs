@@ -10,6 +10,7 @@ mod mailboxes;
 mod pages;
 mod pods;
 mod protocol;
+mod safe_inbox;
 mod search;
 mod sending;
 mod settings;

@@ -21,7 +21,7 @@ use crate::jmap::account::{Account, message};
 use crate::jmap::client::{Jmap, basic, http, text};
 
 /// The cluster, and Alice at each access process.
-async fn start(builder: Builder) -> Result<(Cluster, Account, Jmap)> {
+pub(super) async fn start(builder: Builder) -> Result<(Cluster, Account, Jmap)> {
     let builder = builder.tls().set("store.shards", 2);
     let cluster = builder.set("listen.web", "127.0.0.1:0").start().await?;
     cluster.add("access", 2).await?;
@@ -38,7 +38,7 @@ async fn start(builder: Builder) -> Result<(Cluster, Account, Jmap)> {
 }
 
 /// Moves Alice to the other shard, and returns it.
-async fn move_alice(cluster: &Cluster) -> Result<u32> {
+pub(super) async fn move_alice(cluster: &Cluster) -> Result<u32> {
     let accounts = cluster.command(&["account", "list", "--json"]).await?;
     let accounts: Vec<Value> = serde_json::from_str(&accounts.success()?)?;
     let row = accounts.iter().find(|row| row["address"] == ALICE);

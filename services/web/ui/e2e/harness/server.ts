@@ -20,6 +20,10 @@ const RECORDS = [
   "shop.test. A 127.0.0.1",
   'shop.test. TXT "v=spf1 ip4:127.0.0.2 -all"',
   '_dmarc.shop.test. TXT "v=DMARC1; p=reject"',
+  // Fails too, and asks for Junk.
+  "strict.test. A 127.0.0.1",
+  'strict.test. TXT "v=spf1 -all"',
+  '_dmarc.strict.test. TXT "v=DMARC1; p=quarantine"',
 ];
 
 export interface Account {

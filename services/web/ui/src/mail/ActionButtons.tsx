@@ -20,7 +20,11 @@ export function ActionButtons({ target, more = [] }: { target: Target; more?: Me
   return (
     <div class="action-buttons">
       {role !== "archive" && <IconButton icon={Archive} label={t.archive} onClick={() => move(target, "archive")} />}
-      <IconButton icon={Trash2} label={role === "trash" ? t.deleteForever : t.delete} onClick={() => remove(target)} />
+      <IconButton
+        icon={Trash2}
+        label={role === "trash" ? t.deleteFromTrash : t.delete}
+        onClick={() => remove(target)}
+      />
       <IconButton icon={first.icon} label={first.label} onClick={first.run} />
       {snooze && !isPhone.value && <IconButton icon={Clock} label={snooze.label} onClick={snooze.run} />}
       <IconButton

@@ -9,7 +9,7 @@ import { listing, listingKey } from "./listing";
 import { t } from "./messages";
 import { Rows } from "./Rows";
 import { SearchHelp } from "./SearchHelp";
-import { query, searchHref, searchText } from "./view";
+import { currentMailbox, query, RECOVERY_HREF, searchHref, searchText } from "./view";
 
 function content(): JSX.Element {
   const [list, text] = [listing.value, searchText.value];
@@ -47,6 +47,11 @@ export function ListPane(): JSX.Element {
   return (
     <section class="list-pane" aria-labelledby="list-title">
       <ListToolbar />
+      {currentMailbox.value?.role === "trash" && (
+        <a class="recover-link" href={RECOVERY_HREF}>
+          {t.recover}
+        </a>
+      )}
       <Woken />
       {content()}
     </section>

@@ -1,9 +1,12 @@
-import { Code, Download, Forward, Mails, Paperclip, Pencil, Reply, ReplyAll, Trash2 } from "lucide-preact";
+import { Ban, Code, Download, Forward, Mails, Paperclip, Pencil, Reply, ReplyAll, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { compose } from "../compose";
 import { listAddress } from "../compose/list";
 import { downloadUrl } from "../jmap/blobs";
+import { JunkNotice } from "../junk/JunkNotice";
+import { t as junk } from "../junk/messages";
+import { askBlock, authorOf } from "../junk/rules";
 import { Delivery } from "../sent/Delivery";
 import { Button, IconButton } from "../shared/Button";
 import { dateTime, shortTime } from "../shared/format";
@@ -14,7 +17,7 @@ import { Await } from "../shared/Status";
 import { me } from "../shared/session";
 import { isPhone } from "../shared/theme";
 import { Avatar } from "./Avatar";
-import { trashOne } from "./actions";
+import { moveOne } from "./actions";
 import { type Content, loadContent } from "./content";
 import { displayName, isDraft, mailboxesOf, type Summary } from "./emails";
 import { MessageBody } from "./MessageBody";
@@ -52,6 +55,7 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
   const folders = mailboxesOf(email);
   const [elsewhere] = folders.some(({ id }) => id === currentMailbox.value?.id) ? [] : folders;
   const isOwn = folders.some(({ role }) => role === "sent") || sender?.email === me.value?.address;
+  const author = isOwn || isDraft(email) ? undefined : authorOf(email);
   const answer = (kind: "reply" | "replyAll" | "replyList" | "forward" | "forwardAttached" | "draft") => () =>
     compose({ kind, emailId: email.id });
 
@@ -98,11 +102,12 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
                     ]),
                 content && { label: t.viewSource, icon: Code, run: () => setSourceOpen(true) },
                 content && { label: t.download, icon: Download, run: () => download(content) },
+                author !== undefined && { label: junk.block, icon: Ban, run: () => askBlock(author, email) },
                 !folders.some(({ role }) => role === "trash") && {
                   label: t.deleteMessage,
                   icon: Trash2,
                   isDestructive: true,
-                  run: () => trashOne(email).catch(toastError),
+                  run: () => moveOne(email, "trash").catch(toastError),
                 },
               ]}
             />
@@ -112,6 +117,7 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
       {isExpanded && (
         <div class="message-content stack">
           <Recipients email={email} content={content} />
+          {folders.some(({ role }) => role === "junk") && <JunkNotice email={email} />}
           {content?.senderCheck?.dkim === "pass" && <Unsubscribe email={email} />}
           {isOwn && !isDraft(email) && <Delivery emailId={email.id} />}
           <Await value={loaded}>{(found) => found && <MessageBody email={email} content={found} />}</Await>

@@ -13,7 +13,7 @@ import { isPhone } from "../shared/theme";
 import { Conversation } from "./Conversation";
 import { Header } from "./Header";
 import { HelpDialog } from "./HelpDialog";
-import { LazySettings } from "./LazySettings";
+import { LazyPage } from "./LazyPage";
 import { ListPane } from "./ListPane";
 import { MoveDialog } from "./MoveDialog";
 import { findRole, nameOf } from "./mailboxes";
@@ -22,11 +22,12 @@ import { Sidebar } from "./Sidebar";
 import { onShortcut } from "./shortcuts";
 import { openThread } from "./thread";
 import { VacationBanner } from "./VacationBanner";
-import { currentMailbox, isSettings, isSplit } from "./view";
+import { currentMailbox, isRecovery, isSettings, isSplit } from "./view";
 
 function title(): string {
   const unread = findRole("inbox")?.unreadEmails;
-  const page = currentMailbox.value ? nameOf(currentMailbox.value) : isSettings.value ? t.settings : t.results;
+  const other = isSettings.value ? t.settings : isRecovery.value ? t.recover : t.results;
+  const page = currentMailbox.value ? nameOf(currentMailbox.value) : other;
   return `${unread ? `(${count(unread)}) ` : ""}${page} – Postino`;
 }
 
@@ -48,9 +49,9 @@ export function Shell(): JSX.Element {
       <div class={thread ? "shell is-reading" : "shell"}>
         <Header onFolders={() => setDrawerOpen(true)} />
         {!isPhone.value && <Sidebar />}
-        {isSettings.value ? (
+        {isSettings.value || isRecovery.value ? (
           <main class="panes settings-pane" tabIndex={-1}>
-            <LazySettings />
+            <LazyPage name={isSettings.value ? "settings" : "recover"} />
           </main>
         ) : (
           <main class="panes" tabIndex={-1}>

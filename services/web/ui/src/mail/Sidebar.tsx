@@ -1,4 +1,4 @@
-import { FolderPlus, Pencil, Star } from "lucide-preact";
+import { ArchiveRestore, FolderPlus, Pencil, Star } from "lucide-preact";
 import type { JSX } from "preact";
 import { compose } from "../compose";
 import { Button } from "../shared/Button";
@@ -7,7 +7,7 @@ import { createFolder } from "./folderDialogs";
 import { mailboxes } from "./mailboxes";
 import { t } from "./messages";
 import { Quota } from "./Quota";
-import { STARRED, searchHref, searchText } from "./view";
+import { isRecovery, RECOVERY_HREF, STARRED, searchHref, searchText } from "./view";
 
 /** `onLeave` closes the drawer that holds it on a phone. */
 export function Sidebar({ onLeave }: { onLeave?: () => void }): JSX.Element {
@@ -29,6 +29,12 @@ export function Sidebar({ onLeave }: { onLeave?: () => void }): JSX.Element {
             <a class="row" href={searchHref(STARRED)} aria-current={isStarred ? "page" : undefined} onClick={onLeave}>
               <Star size={16} aria-hidden />
               {t.starredMail}
+            </a>
+          </li>
+          <li class={isRecovery.value ? "folder is-current" : "folder"}>
+            <a class="row" href={RECOVERY_HREF} aria-current={isRecovery.value ? "page" : undefined} onClick={onLeave}>
+              <ArchiveRestore size={16} aria-hidden />
+              {t.recoverShort}
             </a>
           </li>
         </ul>

@@ -1,11 +1,12 @@
 // What the user can do with conversations.
 import type { Mailbox } from "../jmap/types";
+import { DeleteWarning } from "../recovery/DeleteWarning";
 import { ask, toastError } from "../shared/overlays";
 import { navigate } from "../shared/router";
 import { change, destroy, findAgain, findAll, working } from "./changes";
 import { type Filed, isStarred, mailboxesOf, withPending } from "./emails";
 import { type Listing, listing, type Row } from "./listing";
-import { findRole, nameOf, type Role, withRole } from "./mailboxes";
+import { findRole, mailboxOf, nameOf, type Role, withRole } from "./mailboxes";
 import { t } from "./messages";
 import type { Filter } from "./search";
 import { openThread } from "./thread";
@@ -94,7 +95,7 @@ export function move(target: Target, destination: Mailbox | Role): void {
   run().catch(toastError);
 }
 
-/** Moves to Trash. In Trash, it asks and then deletes permanently. */
+/** Moves to Trash. In Trash, it asks and then deletes. */
 export function remove(target: Target): void {
   const { source, threads } = target;
   if (source?.role !== "trash") {
@@ -102,10 +103,10 @@ export function remove(target: Target): void {
     return;
   }
   ask({
-    title: t.deleteForever,
-    submit: t.deleteForever,
+    title: t.deleteFromTrash,
+    submit: t.delete,
     isDestructive: true,
-    body: <p>{t.deleteWarning(t.messages(Array.isArray(threads) ? threads.flat().length : source.totalEmails))}</p>,
+    body: <DeleteWarning messages={Array.isArray(threads) ? threads.flat().length : source.totalEmails} />,
     onSubmit: async () => {
       // A selected email may have been restored elsewhere since.
       const now = await (Array.isArray(threads) ? findAgain(threads.flat()) : findAll(threads.all));
@@ -152,10 +153,13 @@ export function toggleStar(target: Target): void {
   run().catch(toastError);
 }
 
-/** Moves one message of a conversation to Trash. */
-export async function trashOne(email: Filed): Promise<void> {
-  const trash = await withRole("trash");
-  if (openThread.value?.emails.value?.length === 1) closeConversation();
-  const left = Object.fromEntries(Object.keys(email.mailboxIds).map((id) => [id, false]));
-  await change([email], () => ({ mailboxIds: { ...left, [trash.id]: true } }), t.moved(t.messages(1), nameOf(trash)));
+/** Moves one message of a conversation. */
+export async function moveOne(email: Filed, role: Role): Promise<void> {
+  const to = await withRole(role);
+  const shown = openThread.value?.emails.value;
+  if (shown?.length === 1 && shown[0]?.id === email.id && currentMailbox.value?.id !== to.id) closeConversation();
+  // A message that returns to the inbox keeps its copies in ordinary folders.
+  const sources = Object.keys(email.mailboxIds).filter((id) => isDiscarded(to) || isDiscarded(mailboxOf(id)));
+  const left = Object.fromEntries(sources.map((id) => [id, false]));
+  await change([email], () => ({ mailboxIds: { ...left, [to.id]: true } }), t.moved(t.messages(1), nameOf(to)));
 }

@@ -117,7 +117,7 @@ export function undoLast(): void {
   last?.undo();
 }
 
-/** This cannot be undone. */
+/** There is no undo. The server may keep the emails for recovery. */
 export async function destroy(emails: Filed[], mailboxId: string): Promise<void> {
   // An email that is also in another mailbox stays there.
   const isKept = (email: Filed): boolean => Object.keys(email.mailboxIds).length > 1;

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { JmapError, set } from "../jmap/client";
 import type { Mailbox } from "../jmap/types";
+import { DeleteWarning } from "../recovery/DeleteWarning";
 import { Field } from "../shared/Field";
 import { common } from "../shared/messages";
 import { ask, toast } from "../shared/overlays";
@@ -95,9 +96,9 @@ export function deleteFolder(mailbox: Mailbox): void {
 export function emptyFolder(mailbox: Mailbox): void {
   ask({
     title: t.emptyFolder(nameOf(mailbox)),
-    submit: t.deleteForever,
+    submit: t.delete,
     isDestructive: true,
-    body: <p>{t.deleteWarning(t.messages(mailbox.totalEmails))}</p>,
+    body: <DeleteWarning messages={mailbox.totalEmails} />,
     onSubmit: async () => destroy(await findAll({ inMailbox: mailbox.id }), mailbox.id),
   });
 }

@@ -1,4 +1,4 @@
-// The routes: #/mailbox/ROLE_OR_ID[/THREAD], #/search[/THREAD]?q=TEXT and #/settings/PAGE.
+// The routes: #/mailbox/ROLE_OR_ID[/THREAD], #/search[/THREAD]?q=TEXT, #/settings/PAGE and #/recover.
 import { computed, signal } from "@preact/signals";
 import { identities } from "../compose/identities";
 import type { Mailbox } from "../jmap/types";
@@ -17,6 +17,8 @@ document.addEventListener("visibilitychange", () => {
 });
 
 export const isSettings = computed(() => route.value.path[0] === "settings");
+export const isRecovery = computed(() => route.value.path[0] === "recover");
+export const RECOVERY_HREF = href(["recover"]);
 
 /** Undefined outside a search. */
 export const searchText = computed(() => {

@@ -1,10 +1,11 @@
-import { Filter, KeyRound, ShieldCheck, Signature, SlidersHorizontal, TreePalm } from "lucide-preact";
+import { Filter, KeyRound, ShieldCheck, Signature, SlidersHorizontal, TreePalm, UserCheck } from "lucide-preact";
 import type { JSX } from "preact";
 import { href, route } from "../shared/router";
 import { Filters } from "./filters/Filters";
 import { General } from "./General";
 import { Identities } from "./Identities";
 import { t } from "./messages";
+import { Senders } from "./Senders";
 import { AppPasswords } from "./security/AppPasswords";
 import { Password } from "./security/Password";
 import { Sessions } from "./security/Sessions";
@@ -17,6 +18,7 @@ const PAGES = [
   { name: "general", icon: SlidersHorizontal, sections: [General] },
   { name: "identities", icon: Signature, sections: [Identities] },
   { name: "filters", icon: Filter, sections: [Filters] },
+  { name: "senders", icon: UserCheck, sections: [Senders] },
   { name: "vacation", icon: TreePalm, sections: [Vacation] },
   { name: "security", icon: ShieldCheck, sections: [Password, Totp, Sessions] },
   { name: "apps", icon: KeyRound, sections: [AppPasswords, Tokens] },
