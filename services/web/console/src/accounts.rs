@@ -5,12 +5,14 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::StatusCode;
 use futures::future::join_all;
-use postino_proto::admin::v1::{RemoveAccountRequest, SetDisabledRequest, SetQuotaRequest};
+use postino_proto::admin::v1::{
+    EraseAccountRequest, RemoveAccountRequest, SetDisabledRequest, SetQuotaRequest,
+};
 use postino_proto::console::v1::{Name, NewPassword};
 use postino_proto::store::v1::{self as store, AccountEntry, GetUsageRequest};
 use postino_web_login::Json;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use crate::Console;
 use crate::extract::{Admin, Named, Query};
@@ -25,6 +27,9 @@ pub(crate) struct Account {
     state: AccountState,
     /// It cannot log in, and still receives mail.
     disabled: bool,
+    /// It is on legal hold. Left out if false, and for a domain administrator.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    held: bool,
     /// The shard that stores its mail.
     shard: u32,
     quota: Amount,
@@ -69,6 +74,14 @@ pub(crate) struct Disabled {
     disabled: bool,
 }
 
+#[derive(Default, Deserialize, IntoParams)]
+#[serde(default)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct RemovalQuery {
+    /// Erases the account and its mail at once.
+    purge: bool,
+}
+
 /// Adds the usage to an entry that the store has shown to the administrator.
 pub(crate) async fn described(console: &Console, entry: AccountEntry) -> Account {
     let request = GetUsageRequest {
@@ -88,6 +101,7 @@ pub(crate) async fn described(console: &Console, entry: AccountEntry) -> Account
         },
         address: entry.address,
         disabled: entry.disabled,
+        held: entry.held,
         shard: entry.shard,
         quota: Amount {
             bytes: entry.quota_octets,
@@ -141,13 +155,19 @@ pub(crate) async fn get_account(
     Ok(Json(described(&console, entry).await))
 }
 
-/// Remove an account and all its mail.
-#[utoipa::path(delete, path = "/api/admin/accounts/{address}", params(("address" = String, Path)),
+/// Remove an account. It can be restored with its mail during the recovery period.
+#[utoipa::path(delete, path = "/api/admin/accounts/{address}",
+    params(("address" = String, Path), RemovalQuery),
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_account(Admin(admin): Admin, Named(address): Named) -> Done {
-    admin
-        .remove_account(RemoveAccountRequest { address })
-        .await?;
+pub(crate) async fn remove_account(
+    Admin(admin): Admin,
+    Named(address): Named,
+    Query(query): Query<RemovalQuery>,
+) -> Done {
+    match query.purge {
+        true => admin.erase_account(EraseAccountRequest { address }).await,
+        false => admin.remove_account(RemoveAccountRequest { address }).await,
+    }?;
     Ok(StatusCode::NO_CONTENT)
 }
 

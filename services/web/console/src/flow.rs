@@ -1,5 +1,6 @@
 //! Mail flow over time.
 
+use postino_client::ConsoleClient;
 use postino_proto::FLOW_BUCKET_MS;
 use postino_proto::console::v1::{FlowBucket, GetFlowRequest};
 use postino_web_login::{Json, Problem};
@@ -61,6 +62,16 @@ struct Counts {
     refused: u64,
 }
 
+/// A [`Flow`] with any kind of counts.
+pub(crate) struct Series<C> {
+    pub(crate) step: u64,
+    pub(crate) counting: bool,
+    pub(crate) unavailable_shards: Vec<u32>,
+    pub(crate) totals: C,
+    /// The start of each step, and its counts.
+    pub(crate) buckets: Vec<(u64, C)>,
+}
+
 impl Counts {
     fn add(&mut self, bucket: &FlowBucket) {
         self.received += bucket.received;
@@ -95,38 +106,51 @@ impl FlowQuery {
         }
         Ok((since - since % step, until, step))
     }
+
+    /// Adds up the store's buckets in the steps of the query.
+    pub(crate) async fn count<C: Default>(
+        self,
+        admin: &ConsoleClient,
+        add: fn(&mut C, &FlowBucket),
+    ) -> Result<Series<C>, Problem> {
+        let (since_ms, until_ms, step) = self.period(postino_clock::now_ms())?;
+        let request = GetFlowRequest {
+            domain: self.domain,
+            since_ms,
+            until_ms,
+        };
+        let found = admin.get_flow(request).await?;
+        let mut series = Series {
+            step: step / 1000,
+            counting: found.counting,
+            unavailable_shards: found.unavailable_shards,
+            totals: C::default(),
+            buckets: (0..(until_ms - since_ms).div_ceil(step))
+                .map(|index| (since_ms + index * step, C::default()))
+                .collect(),
+        };
+        for part in &found.buckets {
+            let index = part.at_ms.saturating_sub(since_ms) / step;
+            if let Some((_, counts)) = series.buckets.get_mut(index as usize) {
+                add(counts, part);
+                add(&mut series.totals, part);
+            }
+        }
+        Ok(series)
+    }
 }
 
 /// Count received, delivered, deferred, bounced and refused mail over time.
 #[utoipa::path(get, path = "/api/admin/flow", params(FlowQuery),
     responses((status = 200, description = "Every bucket of the period", body = Flow)))]
 pub(crate) async fn get_flow(Admin(admin): Admin, Query(query): Query<FlowQuery>) -> Reply<Flow> {
-    let (since_ms, until_ms, step) = query.period(postino_clock::now_ms())?;
-    let request = GetFlowRequest {
-        domain: query.domain,
-        since_ms,
-        until_ms,
-    };
-    let found = admin.get_flow(request).await?;
-    let bucket = |index| Bucket {
-        at: since_ms + index * step,
-        counts: Counts::default(),
-    };
-    let mut flow = Flow {
-        step: step / 1000,
-        counting: found.counting,
-        unavailable_shards: found.unavailable_shards,
-        totals: Counts::default(),
-        buckets: (0..(until_ms - since_ms).div_ceil(step))
-            .map(bucket)
-            .collect(),
-    };
-    for part in &found.buckets {
-        let index = part.at_ms.saturating_sub(since_ms) / step;
-        if let Some(bucket) = flow.buckets.get_mut(index as usize) {
-            bucket.counts.add(part);
-            flow.totals.add(part);
-        }
-    }
-    Ok(Json(flow))
+    let series = query.count(&admin, Counts::add).await?;
+    let bucket = |(at, counts)| Bucket { at, counts };
+    Ok(Json(Flow {
+        step: series.step,
+        counting: series.counting,
+        unavailable_shards: series.unavailable_shards,
+        totals: series.totals,
+        buckets: series.buckets.into_iter().map(bucket).collect(),
+    }))
 }

@@ -1,8 +1,7 @@
 //! The admin console's JSON API, under `/api/admin`.
 //!
-//! This process has no admin rights. Each route passes the caller's token to the store's `Console`
-//! or `Provisioning` service, which authorises, filters and audits. The modules here only convert to
-//! and from JSON.
+//! This process has no admin rights. Each route passes the caller's token to the store's console
+//! services, which authorise, filter and audit. The modules here only convert to and from JSON.
 
 mod account_details;
 mod accounts;
@@ -10,11 +9,13 @@ mod administrators;
 mod aliases;
 mod audit;
 mod cluster;
+mod deleted_mail;
 mod domain_aliases;
 mod domains;
 mod extract;
 mod flow;
 mod global_scripts;
+mod holds;
 mod import;
 mod logins;
 mod messages;
@@ -22,9 +23,12 @@ mod moves;
 mod openapi;
 mod page;
 mod queue;
+mod removed;
 mod reports;
+mod retention;
 mod routes;
 mod scripts;
+mod spam;
 
 use axum::Router;
 use axum::extract::FromRef;

@@ -1,5 +1,7 @@
 //! Lists in pages, and conversions that all routes share.
 
+use std::str::FromStr;
+
 use axum::http::StatusCode;
 use postino_proto::console::v1::Listing;
 use postino_web_login::{Json, Problem};
@@ -54,12 +56,7 @@ impl ListQuery {
         mut all: Vec<T>,
         searched: impl Fn(&T) -> String,
     ) -> Reply<Page<T>> {
-        let start: usize = match self.after.as_str() {
-            "" => 0,
-            after => after.parse().map_err(|_| {
-                Problem::bad_request("\"after\" must be the \"next\" of the previous page.")
-            })?,
-        };
+        let start: usize = cursor(&self.after)?;
         let limit = match self.limit as usize {
             0 => DEFAULT_LIMIT,
             limit => limit.min(LIMIT),
@@ -82,6 +79,16 @@ impl From<ListQuery> for Listing {
             after: query.after,
             limit: query.limit,
         }
+    }
+}
+
+/// The number in `after`; 0 for the first page.
+pub(crate) fn cursor<T: Default + FromStr>(after: &str) -> Result<T, Problem> {
+    match after {
+        "" => Ok(T::default()),
+        after => after.parse().map_err(|_| {
+            Problem::bad_request("\"after\" must be the \"next\" of the previous page.")
+        }),
     }
 }
 

@@ -4,9 +4,9 @@ use axum::Router;
 use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
-    Console, account_details, accounts, administrators, aliases, audit, cluster, domain_aliases,
-    domains, flow, global_scripts, import, logins, messages, moves, openapi, queue, reports,
-    scripts,
+    Console, account_details, accounts, administrators, aliases, audit, cluster, deleted_mail,
+    domain_aliases, domains, flow, global_scripts, holds, import, logins, messages, moves, openapi,
+    queue, removed, reports, retention, scripts, spam,
 };
 
 macro_rules! routes {
@@ -35,6 +35,9 @@ routes! {
     get "/api/admin/messages" => messages::search_messages;
     get "/api/admin/messages/{queueId}" => messages::get_message;
     get "/api/admin/flow" => flow::get_flow;
+    get "/api/admin/spam" => spam::get_spam;
+    put "/api/admin/spam/enabled" => spam::set_spam_filter;
+    get "/api/admin/spam/rates" => spam::get_junk_rates;
     get "/api/admin/queue" => queue::count_queue;
     get "/api/admin/queue/messages" => queue::list_queue;
     post "/api/admin/queue/retry" => queue::retry_messages;
@@ -53,6 +56,10 @@ routes! {
     delete "/api/admin/domains/{domain}/alias" => domain_aliases::remove_domain_alias;
     get "/api/admin/domains/{domain}/scripts" => scripts::get_domain_scripts;
     put "/api/admin/domains/{domain}/scripts/{stage}" => scripts::set_domain_script;
+    get "/api/admin/domains/{domain}/retention" => retention::list_rules;
+    get "/api/admin/domains/{domain}/retention-preview" => retention::preview_rules;
+    put "/api/admin/domains/{domain}/retention/{role}" => retention::set_rule;
+    delete "/api/admin/domains/{domain}/retention/{role}" => retention::remove_rule;
     get "/api/admin/accounts" => accounts::list_accounts;
     post "/api/admin/accounts" => accounts::add_account;
     post "/api/admin/accounts/import" => import::import_accounts;
@@ -71,6 +78,15 @@ routes! {
     put "/api/admin/accounts/{address}/scripts/{name}" => scripts::put_script;
     delete "/api/admin/accounts/{address}/scripts/{name}" => scripts::remove_script;
     put "/api/admin/accounts/{address}/active-script" => scripts::set_active_script;
+    get "/api/admin/accounts/{address}/deleted-mail" => deleted_mail::count_deleted_mail;
+    delete "/api/admin/accounts/{address}/deleted-mail" => deleted_mail::purge_deleted_mail;
+    post "/api/admin/accounts/{address}/deleted-mail/recover" => deleted_mail::recover_mail;
+    get "/api/admin/removed-accounts" => removed::list_removed_accounts;
+    delete "/api/admin/removed-accounts/{address}" => removed::purge_account;
+    post "/api/admin/removed-accounts/{address}/restore" => removed::restore_account;
+    get "/api/admin/holds" => holds::list_holds;
+    put "/api/admin/holds/{address}" => holds::add_hold;
+    delete "/api/admin/holds/{address}" => holds::lift_hold;
     get "/api/admin/scripts" => global_scripts::list_global_scripts;
     get "/api/admin/scripts/{name}" => global_scripts::get_global_script;
     put "/api/admin/scripts/{name}" => global_scripts::put_global_script;

@@ -4,6 +4,7 @@ mod account;
 mod commands;
 mod global;
 mod import;
+mod protection;
 mod scope;
 
 use std::net::SocketAddr;

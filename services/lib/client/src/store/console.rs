@@ -6,6 +6,7 @@ use postino_proto::admin::v1 as admin;
 use postino_proto::cluster::v1 as cluster;
 use postino_proto::console::v1 as console;
 use postino_proto::console::v1::console_client::ConsoleClient as Stub;
+use postino_proto::console::v1::protection_client::ProtectionClient;
 use postino_proto::console::v1::provisioning_client::ProvisioningClient;
 use postino_proto::store::v1 as store;
 use postino_types::{Secret, ShardId};
@@ -53,7 +54,7 @@ impl AdminToken {
     }
 }
 
-/// The store's `Console` and `Provisioning` services, called as one administrator.
+/// The store's `Console`, `Provisioning` and `Protection` services, called as one administrator.
 #[derive(Clone)]
 pub struct ConsoleClient {
     store: StoreClient,
@@ -115,6 +116,25 @@ impl ConsoleClient {
         cancel_account_move(admin::CallOffAccountMoveRequest) -> console::Empty;
         list_account_moves(console::Empty) -> admin::ListAccountMovesResponse;
         create_admin_token(admin::CreateAdminTokenRequest) -> admin::CreateAdminTokenResponse;
+    }
+
+    calls! { ProtectionClient:
+        get_spam_status(console::Empty) -> admin::SpamStatus;
+        count_deleted_mail(console::CountDeletedMailRequest) -> console::DeletedMailCounts;
+        recover_mail(admin::RecoverMailRequest) -> store::RestoreKeptResponse;
+        purge_deleted_mail(admin::PurgeDeletedMailRequest) -> store::PurgeKeptResponse;
+        erase_account(admin::EraseAccountRequest) -> console::Empty;
+        list_removed_accounts(console::Listing) -> console::RemovedAccountPage;
+        restore_removed_account(admin::RemovedAccountRequest) -> console::Empty;
+        purge_removed_account(admin::RemovedAccountRequest) -> console::Empty;
+        get_retention(console::Name) -> admin::DomainRetention;
+        preview_retention(admin::PreviewRetentionRequest) -> admin::PreviewRetentionResponse;
+        set_retention(admin::SetRetentionRequest) -> console::Empty;
+        remove_retention(admin::RemoveRetentionRequest) -> console::Empty;
+        set_spam_filter(admin::SetSpamFilterRequest) -> console::Empty;
+        list_holds(console::Listing) -> console::HoldPage;
+        add_hold(admin::AddHoldRequest) -> console::Empty;
+        lift_hold(admin::LiftHoldRequest) -> console::Empty;
     }
 
     calls! { Stub:

@@ -40,6 +40,13 @@ const OF_ONE_DOMAIN: &[&str] = &[
     "Dkim/ImportKey",
     "Dkim/RotateKey",
     "Dkim/RetireKey",
+    "DeletedMail/RecoverMail",
+    "DeletedMail/PurgeDeletedMail",
+    "RemovedAccounts/RestoreRemovedAccount",
+    "RemovedAccounts/PurgeRemovedAccount",
+    "RemovedAccounts/EraseAccount",
+    "Retention/SetRetention",
+    "Retention/RemoveRetention",
 ];
 
 /// Calls `each` with the id of each action up to `until_ms` and the action, newest first.

@@ -118,7 +118,7 @@ impl Session {
     }
 
     pub(super) async fn list_accounts(&self, listing: Listing) -> Result<AccountPage, Status> {
-        let list = self.addresses(&listing)?;
+        let (list, sees_holds) = (self.addresses(&listing)?, self.is_global());
         let shards = &self.context.shards;
         let page = shards.read(&self.group, move |snapshot, space| {
             let found = list.scan((snapshot, space), |row| {
@@ -130,6 +130,7 @@ impl Session {
             let (mut accounts, last) = found.map_err(broken)?;
             let next =
                 last.unwrap_or_else(|| cut(&mut accounts, list.limit, |it| it.address.clone()));
+            accounts.iter_mut().for_each(|it| it.held &= sees_holds);
             Ok(AccountPage { accounts, next })
         });
         page.await
@@ -137,7 +138,10 @@ impl Session {
 
     pub(super) async fn get_account(&self, request: Name) -> Result<AccountEntry, Status> {
         self.own_domain(&address(&request.name)?.domain)?;
-        lookup::find_account(&self.context.shards, &self.group, &request.name).await
+        let shards = &self.context.shards;
+        let mut entry = lookup::find_account(shards, &self.group, &request.name).await?;
+        entry.held &= self.is_global();
+        Ok(entry)
     }
 
     pub(super) async fn list_aliases(&self, listing: Listing) -> Result<AliasPage, Status> {

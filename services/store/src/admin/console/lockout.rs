@@ -27,7 +27,7 @@ impl Session {
         let Some(scope) = scope.filter(|scope| !is_kept(scope)) else {
             return Ok(None);
         };
-        let guard = self.demotions.lock().await;
+        let guard = self.context.demotions.lock().await;
         let has_successor = shards.read(&self.group, move |snapshot, space| {
             for (account, grant) in grants::all(snapshot, space).map_err(broken)? {
                 let other = account_entry(snapshot, space, account).map_err(broken)?;

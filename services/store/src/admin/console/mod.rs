@@ -1,4 +1,5 @@
-//! `Console` and `Provisioning`: admin calls that the web process makes with an administrator's token.
+//! `Console`, `Provisioning` and `Protection`: admin calls that the web process makes with an
+//! administrator's token.
 //!
 //! Every call first becomes a [`Session`], which needs a valid token. The table below says who may make
 //! each call; the session's methods limit it to the administrator's domains, and leave the work to the
@@ -9,20 +10,24 @@ mod account;
 mod actions;
 mod backups;
 mod changes;
+mod deleted_mail;
 mod history;
+mod holds;
 mod import;
 mod lists;
 mod lockout;
 mod provisioning;
 mod queue;
+mod removed;
 mod reports;
+mod retention;
 mod scripts;
+mod spam;
 mod targets;
 mod view;
 
 use std::collections::HashSet;
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use postino_client::AdminToken;
 use postino_client::credential::Authenticator;
@@ -30,9 +35,12 @@ use postino_config::AuthConfig;
 use postino_proto::admin::v1 as admin;
 use postino_proto::cluster::v1::Overview;
 use postino_proto::console::v1::console_server::Console;
+use postino_proto::console::v1::protection_server::Protection;
 use postino_proto::console::v1::provisioning_server::Provisioning;
 use postino_proto::console::v1::*;
-use postino_proto::store::v1::{AccountEntry, GetScriptResponse, ScriptSet};
+use postino_proto::store::v1::{
+    AccountEntry, GetScriptResponse, PurgeKeptResponse, RestoreKeptResponse, ScriptSet,
+};
 use postino_store_cluster::shards::{FORWARDED, broken};
 use postino_store_db::Family;
 use postino_store_identity::account::OwnAccounts;
@@ -41,7 +49,6 @@ use postino_store_raft::Group;
 use postino_store_request::names;
 use postino_store_state::model::{Flow as Step, Rows, directory};
 use postino_types::ShardId;
-use tokio::sync::Mutex;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 
@@ -51,6 +58,8 @@ pub(super) use view::View;
 
 const DEFAULT_PAGE: usize = 50;
 const PAGE: usize = 200;
+/// Pages of an admin service that one page of the console searches.
+const SEARCHED_PAGES: usize = 20;
 
 /// The service.
 #[derive(Clone)]
@@ -58,8 +67,6 @@ pub struct AdminConsole {
     context: AdminServices,
     /// Checks and hashes new passwords.
     passwords: OwnAccounts,
-    /// Held while an administrator loses access.
-    demotions: Arc<Mutex<()>>,
 }
 
 /// The administrator who makes a call.
@@ -76,7 +83,6 @@ pub(super) struct Person {
 struct Session {
     context: AdminServices,
     passwords: OwnAccounts,
-    demotions: Arc<Mutex<()>>,
     group: Group,
     person: Person,
 }
@@ -90,7 +96,6 @@ impl AdminConsole {
         Self {
             passwords: OwnAccounts::new(context.identity.clone(), authenticator, auth),
             context,
-            demotions: Arc::default(),
         }
     }
 
@@ -104,7 +109,6 @@ impl AdminConsole {
         Ok(Session {
             context: self.context.clone(),
             passwords: self.passwords.clone(),
-            demotions: Arc::clone(&self.demotions),
             group,
             person: Person {
                 address: administrator.address,
@@ -141,7 +145,7 @@ macro_rules! calls {
                     request: Request<$global_request>,
                 ) -> Result<Response<$global_response>, Status> {
                     let session = self.session(AdminToken::of(&request)?, Caller::of(&request)).await?;
-                    if session.person.scope != Scope::Global {
+                    if !session.is_global() {
                         return Err(Status::permission_denied("this needs a global administrator"));
                     }
                     session.$global(request.into_inner()).await.map(Response::new)
@@ -216,7 +220,34 @@ calls! { Provisioning:
     }
 }
 
+calls! { Protection:
+    scoped {
+        get_spam_status(Empty) -> admin::SpamStatus;
+        count_deleted_mail(CountDeletedMailRequest) -> DeletedMailCounts;
+        recover_mail(admin::RecoverMailRequest) -> RestoreKeptResponse;
+        purge_deleted_mail(admin::PurgeDeletedMailRequest) -> PurgeKeptResponse;
+        erase_account(admin::EraseAccountRequest) -> Empty;
+        list_removed_accounts(Listing) -> RemovedAccountPage;
+        restore_removed_account(admin::RemovedAccountRequest) -> Empty;
+        purge_removed_account(admin::RemovedAccountRequest) -> Empty;
+        get_retention(Name) -> admin::DomainRetention;
+        preview_retention(admin::PreviewRetentionRequest) -> admin::PreviewRetentionResponse;
+        set_retention(admin::SetRetentionRequest) -> Empty;
+        remove_retention(admin::RemoveRetentionRequest) -> Empty;
+    }
+    global {
+        set_spam_filter(admin::SetSpamFilterRequest) -> Empty;
+        list_holds(Listing) -> HoldPage;
+        add_hold(admin::AddHoldRequest) -> Empty;
+        lift_hold(admin::LiftHoldRequest) -> Empty;
+    }
+}
+
 impl Session {
+    fn is_global(&self) -> bool {
+        self.person.scope == Scope::Global
+    }
+
     /// The folded domain, if it is in the scope. The refusal does not depend on whether it is hosted.
     fn own_domain(&self, text: &str) -> Result<String, Status> {
         let domain = names::domain(text)?;
@@ -271,6 +302,22 @@ fn cut<T>(entries: &mut Vec<T>, limit: usize, key: impl Fn(&T) -> String) -> Str
     entries.truncate(limit);
     let last = entries.last().filter(|_| has_more);
     last.map(key).unwrap_or_default()
+}
+
+/// [`cut`] for a list in order of ids. `searched` is the id where the search stopped; 0 at the list's end.
+fn cut_by_id<T>(entries: &mut Vec<T>, limit: usize, searched: u64, id: fn(&T) -> u64) -> String {
+    match entries.len() <= limit && searched != 0 {
+        true => searched.to_string(),
+        false => cut(entries, limit, |entry| id(entry).to_string()),
+    }
+}
+
+/// The id in a cursor of [`cut_by_id`].
+fn id_cursor(after: &str) -> Result<u64, Status> {
+    match after {
+        "" => Ok(0),
+        id => id.parse().map_err(|_| bad_cursor()),
+    }
 }
 
 /// Whether a scan that has found `count` entries goes on.

@@ -18,7 +18,7 @@ use crate::admin::console::View;
 const KEPT_MS: u64 = 31 * 86_400_000;
 /// Pages of up to 500 events that one request counts, over all shards.
 pub(super) const PAGES: u32 = 400;
-/// Views whose counts are kept for each shard, at most 700 KiB each.
+/// Views whose counts are kept for each shard, at most 900 KiB each.
 const VIEWS: usize = 32;
 
 /// For each shard, the counts of the views that were asked for last.
@@ -86,10 +86,18 @@ pub(super) fn sum(parts: impl Iterator<Item = Flow>) -> Flow {
             total.deferred += bucket.deferred;
             total.bounced += bucket.bounced;
             total.refused += bucket.refused;
+            total.local += bucket.local;
+            total.junk += bucket.junk;
         }
     }
     flow.buckets = buckets.into_values().collect();
     flow
+}
+
+/// Whether a local delivery was spam. The verdict covers Junk mailboxes with other names, and the name
+/// covers scripts and events without a verdict.
+fn is_junk(delivery: &TrackingEvent) -> bool {
+    delivery.spam.starts_with("junk") || delivery.mailbox == "Junk"
 }
 
 impl Counts {
@@ -129,7 +137,13 @@ impl Counts {
                 bucket.received += u64::from(event.queue_id != self.accepted);
                 self.accepted = event.queue_id;
             }
-            TrackingKind::Delivered => bucket.delivered += recipients,
+            TrackingKind::Delivered => {
+                bucket.delivered += recipients;
+                if !event.mailbox.is_empty() {
+                    bucket.local += recipients;
+                    bucket.junk += recipients * u64::from(is_junk(&event));
+                }
+            }
             TrackingKind::Deferred => bucket.deferred += recipients,
             TrackingKind::Bounced => bucket.bounced += recipients,
             TrackingKind::Refused => bucket.refused += 1,

@@ -13,7 +13,9 @@ import {
   LogOut,
   type LucideIcon,
   Mail,
+  MailWarning,
   Moon,
+  Scale,
   ScrollText,
   Server,
   ShieldCheck,
@@ -45,12 +47,15 @@ import { Backups } from "./pages/Backups";
 import { Cluster } from "./pages/Cluster";
 import { Domain } from "./pages/Domain";
 import { Domains } from "./pages/Domains";
+import { Holds } from "./pages/Holds";
 import { Import } from "./pages/Import";
 import { Message } from "./pages/Message";
 import { Messages } from "./pages/Messages";
 import { Overview } from "./pages/Overview";
 import { Queue } from "./pages/Queue";
+import { RemovedAccounts } from "./pages/RemovedAccounts";
 import { Reports } from "./pages/Reports";
+import { Spam } from "./pages/Spam";
 import "./admin.css";
 
 const own = messages(
@@ -80,17 +85,19 @@ const PAGES = [
   ["overview", Gauge, Overview],
   ["messages", Mail, Messages],
   ["queue", ListOrdered, Queue],
+  ["spam", MailWarning, Spam],
   ["domains", Globe, Domains],
   ["accounts", Users, Accounts],
   ["aliases", AtSign, Aliases],
   ["reports", ChartColumn, Reports],
   ["cluster", Server, Cluster],
   ["backups", DatabaseBackup, Backups],
+  ["holds", Scale, Holds],
   ["audit", ScrollText, Audit],
   ["administrators", ShieldCheck, Administrators],
   ["api", Braces, Api],
 ] as const satisfies [string, LucideIcon, ComponentType][];
-const GLOBAL_PAGES: string[] = ["cluster", "backups"];
+const GLOBAL_PAGES: string[] = ["cluster", "backups", "holds"];
 
 function AccountMenu(): JSX.Element {
   function switchTheme(): void {
@@ -126,6 +133,12 @@ function Refusal({ address }: { address: string }): JSX.Element {
   );
 }
 
+function accountPage(id: string): JSX.Element {
+  if (id === "import") return <Import />;
+  if (id === "removed") return <RemovedAccounts />;
+  return <Account key={id} address={id} />;
+}
+
 export function Console(): JSX.Element {
   const [isNavigating, setNavigating] = useState(false);
   useEffect(() => setNavigating(false), [route.value]);
@@ -138,7 +151,7 @@ export function Console(): JSX.Element {
     {
       messages: <Message key={id} id={id} />,
       domains: <Domain key={id} name={id} />,
-      accounts: id === "import" ? <Import /> : <Account key={id} address={id} />,
+      accounts: accountPage(id),
     }[current as string];
   return (
     <div class="console">

@@ -23,6 +23,8 @@ const STATES = {
   healthy: ["success", "Healthy", "Integro"],
   held: ["info", "Held", "Trattenuto"],
   incomplete: ["warning", "Incomplete", "Incompleto"],
+  learning: ["warning", "Learning", "In apprendimento"],
+  legalHold: ["info", "Legal hold", "Blocco legale"],
   missing: ["danger", "Missing", "Mancante"],
   pending: ["info", "Pending", "In attesa"],
   queued: ["info", "Queued", "In coda"],

@@ -66,6 +66,22 @@ export function usePaged<T>(path: string[], query: Query = {}): Paged<T> {
   return { ...loaded, more };
 }
 
+/** Repeats a request with each answer's `next`, and returns all answers. */
+export async function allPages<P extends { next?: string | null }>(load: (after?: string) => Promise<P>): Promise<P[]> {
+  const pages: P[] = [];
+  let after: string | undefined;
+  do {
+    const page = await load(after);
+    pages.push(page);
+    after = page.next ?? undefined;
+  } while (after);
+  return pages;
+}
+
+export function sum<K extends string>(rows: Record<NoInfer<K>, number>[], key: K): number {
+  return rows.reduce((total, row) => total + row[key], 0);
+}
+
 /** The items of a list that is separated by commas or white space. */
 export function items(text: string): string[] {
   return text.split(/[\s,;]+/).filter(Boolean);

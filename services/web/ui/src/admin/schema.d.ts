@@ -11,6 +11,8 @@ export interface components {
             address: string;
             /** @description It cannot log in, and still receives mail. */
             disabled: boolean;
+            /** @description It is on legal hold. Left out if false, and for a domain administrator. */
+            held?: boolean;
             quota: components["schemas"]["Amount"];
             /**
              * Format: int32
@@ -160,6 +162,18 @@ export interface components {
             nodes: components["schemas"]["Node"][];
             shards: components["schemas"]["Shard"][];
         };
+        /** @description The messages that users moved on one day. */
+        Corrections: {
+            /**
+             * Format: int64
+             * @description The start of the day in UTC.
+             */
+            at: number;
+            /** Format: int32 */
+            intoJunk: number;
+            /** Format: int32 */
+            outOfJunk: number;
+        };
         Counts: {
             /**
              * Format: int64
@@ -194,6 +208,26 @@ export interface components {
             failed: number;
             /** Format: int64 */
             passed: number;
+        };
+        DeletedCount: {
+            /** Format: int64 */
+            bytes: number;
+            /** Format: int64 */
+            lastDeletedAt: number;
+            mailbox: string;
+            /** Format: int64 */
+            messages: number;
+        };
+        /** @description Counts of at most 5,000 messages. A mailbox can be in several pages. */
+        DeletedMail: {
+            items: components["schemas"]["DeletedCount"][];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+            /**
+             * Format: int64
+             * @description How long deleted mail is kept; 0: recovery is off.
+             */
+            periodMs: number;
         };
         Destination: {
             byAge: number[];
@@ -242,6 +276,9 @@ export interface components {
             after: string;
             before: string;
         };
+        Enabled: {
+            enabled: boolean;
+        };
         Event: {
             /** Format: int64 */
             at: number;
@@ -273,6 +310,16 @@ export interface components {
             /** @description The key is pending until its record is published. Otherwise it signs at once. */
             whenPublished?: boolean;
         };
+        /** @description The mail that a rule would delete from one mailbox. */
+        ExpiredMail: {
+            address: string;
+            /** Format: int64 */
+            bytes: number;
+            mailbox: string;
+            /** Format: int64 */
+            messages: number;
+            role: string;
+        };
         Failure: {
             /** Format: int64 */
             count: number;
@@ -282,6 +329,12 @@ export interface components {
             resultType: string;
             sendingIp: string;
         };
+        /**
+         * @description `unavailable`: the cluster's upgrade is not complete. `learning`: only authentication, reverse DNS and
+         *     HELO are scored.
+         * @enum {string}
+         */
+        FilterState: "unavailable" | "disabled" | "learning" | "active";
         Flow: {
             buckets: components["schemas"]["Bucket"][];
             /** @description The latest events are not counted yet; repeat the request. */
@@ -323,6 +376,12 @@ export interface components {
          * @enum {string}
          */
         Health: "healthy" | "degraded" | "unavailable";
+        Hold: {
+            address: string;
+            reason: string;
+            /** Format: int64 */
+            since: number;
+        };
         ImportNote: {
             /**
              * Format: int64
@@ -364,6 +423,30 @@ export interface components {
             /** @description It cannot be shown again. */
             token: string;
         };
+        JunkBucket: components["schemas"]["JunkCounts"] & {
+            /** Format: int64 */
+            at: number;
+        };
+        /** @description Deliveries to local mailboxes, for each recipient. */
+        JunkCounts: {
+            /** Format: int64 */
+            junk: number;
+            /** Format: int64 */
+            other: number;
+        };
+        JunkRates: {
+            buckets: components["schemas"]["JunkBucket"][];
+            /** @description The latest events are not counted yet; repeat the request. */
+            counting: boolean;
+            /**
+             * Format: int64
+             * @description Seconds in a bucket.
+             */
+            step: number;
+            totals: components["schemas"]["JunkCounts"];
+            /** @description Shards that did not answer. Their events are not counted. */
+            unavailableShards: number[];
+        };
         /** @enum {string} */
         KeyState: "pending" | "active" | "replaced";
         Me: components["schemas"]["Administrator"] & {
@@ -402,6 +485,10 @@ export interface components {
             keepsCopy?: boolean | null;
             /** @description At most 100; none ends forwarding. */
             targets: string[];
+        };
+        NewHold: {
+            /** @description 1 to 500 characters. */
+            reason: string;
         };
         NewKey: {
             /** @description `rsa` or `ed25519`. */
@@ -446,12 +533,22 @@ export interface components {
         };
         /** @enum {string} */
         NodeState: "joining" | "active" | "draining" | "removed";
+        /** @description The settings of the ingress process that started last. */
+        OtherChecks: {
+            blockLists: string[];
+            greylisting: boolean;
+            /** Format: int32 */
+            milters: number;
+            rspamd: boolean;
+        };
         /** @description A part of a list. It may be short or empty although more follows. */
         Page_Account: {
             items: {
                 address: string;
                 /** @description It cannot log in, and still receives mail. */
                 disabled: boolean;
+                /** @description It is on legal hold. Left out if false, and for a domain administrator. */
+                held?: boolean;
                 quota: components["schemas"]["Amount"];
                 /**
                  * Format: int32
@@ -559,11 +656,36 @@ export interface components {
             next?: string | null;
         };
         /** @description A part of a list. It may be short or empty although more follows. */
+        Page_ExpiredMail: {
+            items: {
+                address: string;
+                /** Format: int64 */
+                bytes: number;
+                mailbox: string;
+                /** Format: int64 */
+                messages: number;
+                role: string;
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
         Page_GlobalScript: {
             items: {
                 name: string;
                 /** @description In bytes. */
                 size: number;
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
+        Page_Hold: {
+            items: {
+                address: string;
+                reason: string;
+                /** Format: int64 */
+                since: number;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
@@ -580,6 +702,22 @@ export interface components {
                 sender: string;
                 /** Format: int64 */
                 size: number;
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
+        Page_RetentionRule: {
+            items: {
+                /** Format: int64 */
+                ageMs: number;
+                /** @description inbox, archive, drafts, junk, sent or trash. */
+                role: string;
+                /**
+                 * Format: int64
+                 * @description When the rule was set.
+                 */
+                since: number;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
@@ -618,6 +756,14 @@ export interface components {
             status: number;
             title: string;
             type: string;
+        };
+        Purged: {
+            /** Format: int64 */
+            bytes: number;
+            /** Format: int64 */
+            messages: number;
+            /** @description Messages are left; repeat the request. */
+            more: boolean;
         };
         Queue: {
             /** @description The upper bounds of the classes of `byAge`. The last class has none. */
@@ -677,6 +823,41 @@ export interface components {
         };
         /** @enum {string} */
         RecordState: "set" | "missing" | "differs" | "unknown";
+        Recovered: {
+            /** Format: int64 */
+            bytes: number;
+            messages: number;
+            /** @description Unless it is null, repeat the request with this as `after`. */
+            next?: string | null;
+            /**
+             * Format: int64
+             * @description Messages that did not fit the quota. They stay recoverable.
+             */
+            overQuota: number;
+        };
+        Recovery: {
+            /**
+             * @description `next` of the previous answer.
+             * @default
+             */
+            after?: string;
+            /**
+             * @description The mailbox to restore into; by default each message's own.
+             * @default
+             */
+            into?: string;
+            /**
+             * @description Only mail from this mailbox and those below it.
+             * @default
+             */
+            mailbox?: string;
+            /**
+             * Format: int64
+             * @description Only mail that was deleted at or after this time.
+             * @default 0
+             */
+            since?: number;
+        };
         /** @description The `redirect` commands of the active Sieve script and of the scripts that it includes. */
         Redirects: {
             /** @description A command takes its address from variables. */
@@ -687,6 +868,31 @@ export interface components {
              */
             hiddenTargets: number;
             targets: string[];
+        };
+        RemovedAccount: {
+            address: string;
+            /** Format: int64 */
+            expiresAt: number;
+            /** @description Its domain was removed too. A domain of that name may now have another owner. */
+            formerDomain: boolean;
+            /**
+             * Format: int64
+             * @description Distinguishes accounts that had the same address.
+             */
+            id: number;
+            /** Format: int64 */
+            removedAt: number;
+        };
+        /** @description A part of the list. It may be short or empty although more follows. */
+        RemovedAccounts: {
+            items: components["schemas"]["RemovedAccount"][];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+            /**
+             * Format: int64
+             * @description How long a removed account is kept; 0: a removal erases it at once.
+             */
+            periodMs: number;
         };
         Replica: {
             alive: boolean;
@@ -711,6 +917,24 @@ export interface components {
             passed: number;
             /** Format: int64 */
             reports: number;
+        };
+        RetentionAge: {
+            /**
+             * Format: int64
+             * @description A message is deleted this long after it came into the mailbox: from 1 second to 100 years.
+             */
+            ageMs: number;
+        };
+        RetentionRule: {
+            /** Format: int64 */
+            ageMs: number;
+            /** @description inbox, archive, drafts, junk, sent or trash. */
+            role: string;
+            /**
+             * Format: int64
+             * @description When the rule was set.
+             */
+            since: number;
         };
         Script: {
             active: boolean;
@@ -779,6 +1003,16 @@ export interface components {
             /** Format: int64 */
             spfAligned: number;
         };
+        Spam: {
+            checks?: components["schemas"]["OtherChecks"] | null;
+            /**
+             * Format: int32
+             * @description The filter classifies content once it has this many samples of spam, and as many of ham.
+             */
+            neededSamples: number;
+            state: components["schemas"]["FilterState"];
+            training?: components["schemas"]["Training"] | null;
+        };
         /** @description `passed` and `failed` count messages (DMARC) or sessions (TLS). Anyone can send a report. */
         Summary: {
             /** @description Every UTC day. */
@@ -824,6 +1058,20 @@ export interface components {
         };
         TlsSummary: components["schemas"]["Summary"] & {
             failures: components["schemas"]["Failure"][];
+        };
+        /** @description The samples of all domains. */
+        Training: {
+            /** @description Those of the last 30 days that have corrections, oldest first. */
+            corrections: components["schemas"]["Corrections"][];
+            /** Format: int32 */
+            ham: number;
+            /** Format: int32 */
+            spam: number;
+            /**
+             * Format: int64
+             * @description When the model last changed.
+             */
+            trainedAt?: number | null;
         };
         Zone: {
             hostname: string;

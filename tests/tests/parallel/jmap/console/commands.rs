@@ -8,13 +8,25 @@ use serde_json::{Value, json};
 use super::Bench;
 
 /// The commands whose subcommands are compared.
-const GROUPS: [&str; 5] = ["account", "admin", "alias", "domain", "sieve"];
+const GROUPS: [&str; 7] = [
+    "account",
+    "admin",
+    "alias",
+    "domain",
+    "hold",
+    "retention",
+    "sieve",
+];
 
 /// Each command and its routes. A command without one has the reason in brackets.
 const TABLE: &str = "
 account add: POST /accounts
 account list: GET /accounts
 account remove: DELETE /accounts/{address}
+account removed: GET /removed-accounts
+account restore: POST /removed-accounts/{address}/restore
+account purge: DELETE /removed-accounts/{address}, DELETE /accounts/{address}/deleted-mail
+account recover: POST /accounts/{address}/deleted-mail/recover, GET /accounts/{address}/deleted-mail
 account disable: PUT /accounts/{address}/disabled
 account enable: PUT /accounts/{address}/disabled
 account passwd: PUT /accounts/{address}/password
@@ -52,6 +64,13 @@ domain dkim rotate: POST /domains/{domain}/keys
 domain dkim import: PUT /domains/{domain}/keys/{selector}
 domain dkim retire: DELETE /domains/{domain}/keys/{selector}
 domain dkim list: GET /domains/{domain}
+hold add: PUT /holds/{address}
+hold list: GET /holds
+hold lift: DELETE /holds/{address}
+retention set: PUT /domains/{domain}/retention/{role}
+retention list: GET /domains/{domain}/retention
+retention remove: DELETE /domains/{domain}/retention/{role}
+retention preview: GET /domains/{domain}/retention-preview
 sieve put: PUT /accounts/{address}/scripts/{name}, PUT /domains/{domain}/scripts/{stage}, PUT /scripts/{name}
 sieve get: GET /accounts/{address}/scripts/{name}, GET /domains/{domain}/scripts, GET /scripts/{name}
 sieve list: GET /accounts/{address}/scripts, GET /domains/{domain}/scripts, GET /scripts

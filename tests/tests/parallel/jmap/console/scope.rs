@@ -17,7 +17,11 @@ pub(super) const OLGA: &str = "olga@other.test";
 
 /// Adds other.test, and logs its administrator in.
 pub(super) async fn olga(bench: &Bench) -> Result<Api> {
-    let api = &bench.alice;
+    add_olga(&bench.alice).await
+}
+
+/// The same through the API of any global administrator.
+pub(super) async fn add_olga(api: &Api) -> Result<Api> {
     api.call("POST /domains", json!({"name": "other.test"}))
         .await?;
     api.add_account(OLGA).await?;
@@ -93,6 +97,15 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "DELETE /scripts/{name}",
         "GET /moves",
         "DELETE /moves/{address}",
+        "GET /accounts/{address}/deleted-mail",
+        "DELETE /accounts/{address}/deleted-mail",
+        "POST /removed-accounts/{address}/restore",
+        "DELETE /removed-accounts/{address}",
+        "GET /domains/{domain}/retention",
+        "GET /domains/{domain}/retention-preview",
+        "DELETE /domains/{domain}/retention/{role}",
+        "GET /holds",
+        "DELETE /holds/{address}",
     ];
     let (named, source) = (json!({"name": "n"}), json!({"source": "keep;"}));
     let refused_changes = [
@@ -116,6 +129,13 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         ("PATCH /aliases/{address}", json!({"add": [OLGA]})),
         ("PUT /moves/{address}", json!({"to": 1})),
         ("POST /administrators/{address}/tokens", named),
+        ("POST /accounts/{address}/deleted-mail/recover", json!({})),
+        (
+            "PUT /domains/{domain}/retention/{role}",
+            json!({"ageMs": 1000}),
+        ),
+        ("PUT /holds/{address}", json!({"reason": "r"})),
+        ("PUT /spam/enabled", json!({"enabled": false})),
     ];
     all.extend(refused_changes.map(|(route, body)| (route, body, 403)));
     let filtered = [
@@ -131,6 +151,9 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "GET /reports/dmarc",
         "GET /reports/tls",
         "GET /audit",
+        "GET /spam",
+        "GET /spam/rates",
+        "GET /removed-accounts",
     ];
     // The lists come first: her own refused attempts are in her audit log.
     all.splice(..0, filtered.map(|route| (route, none.clone(), 200)));
@@ -204,6 +227,7 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
             .replace("{selector}", "s1")
             .replace("{name}", "n")
             .replace("{stage}", "before")
+            .replace("{role}", "trash")
             .replace("{address}", BOB);
         for (name, caller, status) in &callers {
             let reply = caller.send(&request, body).await?;
@@ -221,6 +245,8 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
         "flow",
         "reports/dmarc",
         "reports/tls",
+        "spam/rates",
+        "removed-accounts",
     ] {
         let request = format!("GET /{list}?domain=example.org");
         assert_eq!(olga.send(&request, &Value::Null).await?.status, 403);
@@ -273,6 +299,13 @@ async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result
             json!({"disabled": true}),
         ),
         ("DELETE /accounts/root@other.test", Value::Null),
+        ("DELETE /accounts/root@other.test?purge=true", Value::Null),
+        ("GET /accounts/root@other.test/deleted-mail", Value::Null),
+        ("DELETE /accounts/root@other.test/deleted-mail", Value::Null),
+        (
+            "POST /accounts/root@other.test/deleted-mail/recover",
+            json!({}),
+        ),
         ("DELETE /accounts/root@other.test/totp", Value::Null),
         (
             "POST /accounts/root@other.test/app-passwords",

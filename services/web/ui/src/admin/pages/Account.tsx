@@ -12,11 +12,11 @@ import { Facts } from "../Figures";
 import { Checkbox } from "../Input";
 import { text } from "../messages";
 import { Page } from "../Page";
-import { State } from "../State";
 import { Targets, TargetsInput } from "../Targets";
 import type { AccountDetails } from "../types";
 import { AccountLogins } from "./AccountLogins";
-import { Actions, usage } from "./Accounts";
+import { AccountState, Actions, usage } from "./Accounts";
+import { DeletedMail } from "./DeletedMail";
 
 const own = messages(
   {
@@ -33,7 +33,6 @@ const own = messages(
     addresses: "Other addresses",
     lists: "Member of",
     truncated: "Only the first 200 are shown.",
-    none: "None",
     noAnswer: "The account’s shard did not answer, so some details are missing.",
     history: "History",
     received: "Received mail",
@@ -53,7 +52,6 @@ const own = messages(
     addresses: "Altri indirizzi",
     lists: "Membro di",
     truncated: "Sono mostrati solo i primi 200.",
-    none: "Nessuno",
     noAnswer: "Lo shard dell’account non ha risposto, quindi mancano alcuni dettagli.",
     history: "Cronologia",
     received: "Posta ricevuta",
@@ -61,7 +59,7 @@ const own = messages(
   },
 );
 
-const none = (): JSX.Element => <span class="muted">{own.none}</span>;
+const none = (): JSX.Element => <span class="muted">{text.none}</span>;
 
 function editForwarding({ address, forwarding }: AccountDetails, onDone: () => void): void {
   ask({
@@ -146,7 +144,7 @@ export function Account({ address }: { address: string }): JSX.Element {
             <div class="card account-facts">
               <Facts
                 facts={[
-                  [text.state, <State key="state" name={account.disabled ? "disabled" : account.state} />],
+                  [text.state, <AccountState key="state" account={account} />],
                   [text.storage, usage(account, "bytes", size)],
                   [text.messages, usage(account, "messages", count)],
                   [own.history, history],
@@ -165,6 +163,7 @@ export function Account({ address }: { address: string }): JSX.Element {
               {account.truncated && <p class="muted">{own.truncated}</p>}
             </section>
             {account.logins && <AccountLogins address={address} logins={account.logins} onDone={details.reload} />}
+            <DeletedMail address={address} onDone={details.reload} />
           </>
         )}
       </Await>

@@ -1,4 +1,4 @@
-import { Plus, Upload } from "lucide-preact";
+import { ArchiveRestore, Plus, Upload } from "lucide-preact";
 import type { JSX } from "preact";
 import { Button } from "../../shared/Button";
 import { count, size } from "../../shared/format";
@@ -13,10 +13,10 @@ import { Filters, filters } from "../Filters";
 import { Checkbox, Input } from "../Input";
 import { text } from "../messages";
 import { Page } from "../Page";
-import { removal } from "../remove";
 import { State } from "../State";
 import { PagedTable } from "../Table";
 import type { Account } from "../types";
+import { removeAccount } from "./RemovedAccounts";
 
 const own = messages(
   {
@@ -29,7 +29,6 @@ const own = messages(
     noLimit: "Leave it empty for no limit.",
     disable: "Disable logins",
     enable: "Enable logins",
-    removal: "The account and all its mail are deleted. This cannot be undone.",
   },
   {
     add: "Aggiungi account",
@@ -41,7 +40,6 @@ const own = messages(
     noLimit: "Lascia vuoto per nessun limite.",
     disable: "Disabilita l’accesso",
     enable: "Abilita l’accesso",
-    removal: "L’account e tutta la sua posta saranno eliminati. L’operazione non può essere annullata.",
   },
 );
 
@@ -100,9 +98,18 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
           label: disabled ? own.enable : own.disable,
           run: () => put("disabled", { disabled: !disabled }).catch(toastError),
         },
-        removal(address, own.removal, url(["accounts", address]), onRemoved),
+        { label: text.remove, isDestructive: true, run: () => removeAccount(address, onRemoved) },
       ]}
     />
+  );
+}
+
+export function AccountState({ account }: { account: Account }): JSX.Element {
+  return (
+    <span class="badges">
+      <State name={account.disabled ? "disabled" : account.state} />
+      {account.held && <State name="legalHold" />}
+    </span>
   );
 }
 
@@ -130,6 +137,9 @@ export function Accounts(): JSX.Element {
     });
   const buttons = (
     <>
+      <Button icon={ArchiveRestore} onClick={() => navigate(href(["accounts", "removed"]))}>
+        {text.removedAccounts}
+      </Button>
       <Button icon={Upload} onClick={() => navigate(href(["accounts", "import"]))}>
         {text.importAccounts}
       </Button>
@@ -147,7 +157,7 @@ export function Accounts(): JSX.Element {
         id={(row) => row.address}
         columns={[
           { title: text.address, cell: ({ address }) => <a href={href(["accounts", address])}>{address}</a> },
-          { title: text.state, kind: "short", cell: (row) => <State name={row.disabled ? "disabled" : row.state} /> },
+          { title: text.state, kind: "short", cell: (row) => <AccountState account={row} /> },
           { title: text.messages, kind: "number", cell: (row) => usage(row, "messages", count) },
           { title: text.storage, kind: "number", cell: (row) => usage(row, "bytes", size) },
           { title: text.actions, kind: "actions", cell: (row) => <Actions account={row} onDone={list.reload} /> },

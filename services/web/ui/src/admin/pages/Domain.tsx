@@ -19,6 +19,7 @@ import { removal } from "../remove";
 import { State } from "../State";
 import { Table } from "../Table";
 import type { DomainDetails as Details, Zone } from "../types";
+import { Retention } from "./Retention";
 
 const own = messages(
   {
@@ -35,7 +36,6 @@ const own = messages(
     newKeyHint: "A key that replaces another one signs once its DNS record is published.",
     selector: "Selector",
     algorithm: "Algorithm",
-    since: "Since",
     removal: "The key signs no more mail. Keep its DNS record until the mail that it has signed is delivered.",
   },
   {
@@ -52,7 +52,6 @@ const own = messages(
     newKeyHint: "Una chiave che ne sostituisce un’altra firma dopo la pubblicazione del suo record DNS.",
     selector: "Selettore",
     algorithm: "Algoritmo",
-    since: "Dal",
     removal: "La chiave non firmerà più. Mantieni il suo record DNS finché la posta già firmata non è consegnata.",
   },
 );
@@ -189,7 +188,7 @@ export function Domain({ name }: { name: string }): JSX.Element {
                 { title: own.selector, cell: (key) => <code>{key.selector}</code> },
                 { title: own.algorithm, cell: (key) => key.algorithm },
                 { title: text.state, kind: "short", cell: (key) => <State name={key.state} /> },
-                { title: own.since, kind: "short", cell: (key) => dateTime(key.since) },
+                { title: text.since, kind: "short", cell: (key) => dateTime(key.since) },
                 {
                   title: text.actions,
                   kind: "actions",
@@ -205,6 +204,7 @@ export function Domain({ name }: { name: string }): JSX.Element {
                 },
               ]}
             />
+            {(!details.aliasOf || details.accounts > 0) && <Retention domain={name} />}
           </>
         )}
       </Await>

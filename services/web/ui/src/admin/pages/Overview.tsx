@@ -3,7 +3,7 @@ import { count, formatTime } from "../../shared/format";
 import { messages } from "../../shared/i18n";
 import { href } from "../../shared/router";
 import { Await, Notice } from "../../shared/Status";
-import { isGlobal, useGet, useRefresh } from "../api";
+import { isGlobal, type Query, useGet, useRefresh } from "../api";
 import { Chart } from "../Chart";
 import { Figures } from "../Figures";
 import { Period, period, since } from "../Filters";
@@ -24,7 +24,6 @@ const own = messages(
     refused: "Refused",
     queued: "In the queue",
     latest: "Latest messages",
-    counting: "The history is still being counted, so these numbers will rise.",
   },
   {
     flow: "Flusso di posta",
@@ -35,12 +34,20 @@ const own = messages(
     refused: "Rifiutati",
     queued: "In coda",
     latest: "Ultimi messaggi",
-    counting: "Il conteggio della cronologia è in corso, quindi questi numeri aumenteranno.",
   },
 );
 
 const DAYS = [1, 7, 30] as const;
 const OUTCOMES = ["delivered", "deferred", "bounced", "refused"] as const;
+
+/** The query for a chart of the last days. */
+export function flowQuery(days: number): Query {
+  return { since: since(days), step: { 1: 1800, 7: 3 * 3600 }[days] ?? 12 * 3600 };
+}
+
+export function flowTime(at: number): string {
+  return formatTime(at, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" });
+}
 
 function ClusterHealth(): JSX.Element {
   const { data } = useRefresh(useGet<Cluster>(["cluster"]), 10);
@@ -48,13 +55,9 @@ function ClusterHealth(): JSX.Element {
 }
 
 export function Overview(): JSX.Element {
-  const days = period(DAYS);
-  const step = { 1: 1800, 7: 3 * 3600 }[days] ?? 12 * 3600;
-  const flow = useRefresh(useGet<Flow>(["flow"], { since: since(days), step }), 5);
+  const flow = useRefresh(useGet<Flow>(["flow"], flowQuery(period(DAYS))), 5);
   const queue = useRefresh(useGet<Queue>(["queue"]), 30);
   const latest = useRefresh(useGet<Rows<Timeline>>(["messages"], { limit: 6 }), 2);
-  const time = (at: number): string =>
-    formatTime(at, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" });
   const figures = (["received", ...OUTCOMES] as const).map((key): [string, JSX.Element | string] => [
     own[key],
     flow.data ? count(flow.data.totals[key]) : "–",
@@ -69,7 +72,7 @@ export function Overview(): JSX.Element {
   return (
     <Page title={text.overview} actions={<Period choices={DAYS} />} source={flow}>
       <Figures figures={figures} />
-      {flow.data?.counting && <Notice>{own.counting}</Notice>}
+      {flow.data?.counting && <Notice>{text.counting}</Notice>}
       <UnavailableShards shards={flow.data?.unavailableShards} />
       <Await value={flow}>
         {({ buckets }) => (
@@ -77,7 +80,7 @@ export function Overview(): JSX.Element {
             label={own.flow}
             series={OUTCOMES.map((key) => ({ key, label: own[key] }))}
             buckets={buckets}
-            time={time}
+            time={flowTime}
           />
         )}
       </Await>
