@@ -17,7 +17,8 @@ impl Envelope {
                 false => 0,
             },
             fields: fields.cloned().unwrap_or_default(),
-            plan: None,
+            assessment: self.assessment.clone(),
+            ..Destination::default()
         };
         (destination != Destination::default()).then_some(destination)
     }

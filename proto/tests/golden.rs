@@ -32,6 +32,7 @@ fn envelopes_are_golden() {
         }),
         orcpt: "o".into(),
         notify: None,
+        held: Vec::new(),
     };
     let origin = Origin {
         client_address: "x".into(),
@@ -60,6 +61,7 @@ fn envelopes_are_golden() {
         utf8_header: false,
         screening: None,
         script: None,
+        assessment: None,
     };
     check(
         envelope,

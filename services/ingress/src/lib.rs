@@ -29,6 +29,7 @@ use postino_telemetry::{Registry, Role, role};
 use postino_types::Domain;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tokio_util::task::AbortOnDropHandle;
 
 pub use config::{
     AuthenticationConfig, DmarcMode, FromCheck, IngressConfig, RatesConfig, RecipientLimits,
@@ -158,6 +159,10 @@ impl Ingress {
     pub async fn run(self, listeners: IngressListeners, private: PrivateListeners) {
         let Self { server, counts } = self;
         let tls = server.tls().is_some();
+        let _spam_filter = listeners.smtp.is_some().then(|| {
+            let running = role(Role::Ingress, Arc::clone(&server).run_spam_filter());
+            AbortOnDropHandle::new(tokio::spawn(running))
+        });
         let mut tasks = JoinSet::new();
         for (listener, port) in [
             (listeners.smtp, Port::Exchange),

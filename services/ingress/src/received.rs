@@ -93,6 +93,7 @@ pub(crate) fn received_field(
 
 #[cfg(test)]
 mod tests {
+    use postino_classifier::Features;
     use postino_smtp::ClientName;
     use postino_types::ShardId;
 
@@ -124,6 +125,16 @@ mod tests {
              \tfor <bob@example.org>;\r\n\
              \tThu, 01 Jan 1970 00:00:00 +0000\r\n"
         );
+        // The filter classifies a message without this field, and learns from copies that have it.
+        let features = |top: &str| {
+            Features::of_message(format!("{top}Subject: hello\r\n\r\nHello").as_bytes())
+        };
+        for only in [None, Some("bob@example.org")] {
+            assert_eq!(
+                features(&received_field(&client, &hostname, id, only, 0)),
+                features("")
+            );
+        }
         client.tls = None;
         client.address = "[2001:db8::1]:25".parse().expect("valid");
         let helo = Hello::Helo(ClientName::new("x").expect("valid"));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use postino_client::Tracker;
+use postino_learning::LiveModel;
 use postino_net::{
     Acceptor, Connection, LetterMemory, Shutdown, TlsAcceptor, plaintext_allowed,
     serve_observed_sessions,
@@ -11,7 +12,7 @@ use postino_net::{
 use postino_smtp::server::{AuthOffer, PlaintextAuth, Role, Settings, TlsOffer};
 use tokio::net::TcpListener;
 
-use crate::checks::{Checks, DmarcCounts};
+use crate::checks::{Checks, DmarcCounts, protection};
 use crate::cluster_age::ClusterAge;
 use crate::extensions::Offer;
 use crate::metrics::Metrics;
@@ -44,6 +45,7 @@ pub(crate) struct Server {
     pub(crate) tracker: Tracker,
     pub(crate) rates: Rates,
     pub(crate) checks: Checks,
+    pub(crate) live: LiveModel,
     pub(crate) cluster_age: ClusterAge,
     pub(crate) offer: Offer,
     /// For letters that come in.
@@ -77,10 +79,12 @@ impl Server {
         shutdown: Shutdown,
     ) -> Arc<Self> {
         let metrics = Metrics::new(&surroundings.registry);
+        let live = LiveModel::new(clients.store.clone());
         Arc::new(Self {
             offer: Offer::new(clients.store.clone()),
             cluster_age: ClusterAge::new(clients.store.clone()),
-            checks: Checks::new(&config, &clients, &surroundings, counts),
+            checks: Checks::new(&config, &clients, &surroundings, counts, live.clone()),
+            live,
             tracker: Tracker::new(postino_telemetry::Role::Ingress, &surroundings.registry),
             rates: Rates::new(&config.rates),
             memory: LetterMemory::new(config.letter_memory, &config.rates.exempt),
@@ -118,6 +122,15 @@ impl Server {
         let observer = move |peer, why| unserved(&tracker, peer, &why);
         let session = move |connection| Session::run(Arc::clone(&self), connection, port);
         serve_observed_sessions(listener, acceptor, shutdown, observer, session).await;
+    }
+
+    /// Publishes the configured spam checks, and follows the filter's model. Never returns.
+    pub(crate) async fn run_spam_filter(self: Arc<Self>) {
+        let (store, protection) = (self.clients.store.clone(), protection(&self.config));
+        tokio::join!(
+            self.live.follow(),
+            postino_learning::publish_protection(store, protection)
+        );
     }
 
     /// The certificate, for STARTTLS.

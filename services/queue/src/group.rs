@@ -188,6 +188,7 @@ mod tests {
             local: (shard > 0).then_some(LocalTarget { account: 1, shard }),
             orcpt: String::new(),
             notify: None,
+            held: Vec::new(),
         };
         let state = |(index, &(status, next_attempt_ms)): (usize, &(RecipientStatus, u64))| {
             RecipientState {

@@ -55,7 +55,11 @@ pub(crate) async fn resubmit(
             && !script.only_copy
             && let Ok(targets) = &mut resolved
         {
+            let held = targets.first_mut().map(|it| std::mem::take(&mut it.held));
             targets.retain(|target| !is_own(&script, target));
+            if let Some(first) = targets.first_mut() {
+                first.held = held.unwrap_or_default();
+            }
             if targets.is_empty() {
                 success = Reply::new(250, EnhancedStatus::success(0, 0), "already delivered");
             }
@@ -81,11 +85,12 @@ pub(crate) async fn resubmit(
             if is_redirect && target.local.is_none() {
                 target.original.clone_from(&bare.original);
             }
-            if recipients
-                .iter()
-                .all(|known| known.address != target.address)
+            match recipients
+                .iter_mut()
+                .find(|known| known.address == target.address)
             {
-                recipients.push(target);
+                Some(known) => known.held.append(&mut target.held),
+                None => recipients.push(target),
             }
         }
     }

@@ -70,7 +70,9 @@ pub(crate) fn attempted(
             Decision::Bounced(_) => event.set_kind(TrackingKind::Bounced),
         }
         if let Some(report) = filtered.iter().find(|it| it.recipient == result.recipient) {
-            event.reason = format!("{}; {}", event.reason, report.text());
+            if !report.summary.is_empty() {
+                event.reason = format!("{}; {}", event.reason, report.text());
+            }
             event.describe_filter(report);
         }
         tracker.record(event);

@@ -95,6 +95,8 @@ pub struct Expansion<'a> {
     follows_forwarding: bool,
     /// Accounts that keep no copy. Each gets the message if its forwarding reaches nobody.
     bypassed: Vec<(EmailAddress, LocalTarget)>,
+    /// Those of them that are on legal hold.
+    held: Vec<LocalTarget>,
     reach: Reach,
     dead_targets: Vec<String>,
 }
@@ -116,6 +118,7 @@ impl<'a> Expansion<'a> {
             postmaster: None,
             follows_forwarding: true,
             bypassed: Vec::new(),
+            held: Vec::new(),
             reach: Reach::default(),
             dead_targets: Vec::new(),
         };
@@ -145,7 +148,11 @@ impl<'a> Expansion<'a> {
                 Some(_) => no_postmaster(),
                 None => unknown_user(),
             }),
-            None => Step::Targets(self.targets.clone()),
+            None => {
+                let mut targets = self.targets.clone();
+                targets[0].held.clone_from(&self.held);
+                Step::Targets(targets)
+            }
         }
     }
 
@@ -205,6 +212,7 @@ impl<'a> Expansion<'a> {
         if self.open.is_empty() && self.refusal.is_none() {
             for (address, local) in std::mem::take(&mut self.bypassed) {
                 if !self.reach.has_target(&address.folded()) {
+                    self.held.retain(|held| *held != local);
                     self.target(&address, Some(local));
                 }
             }
@@ -229,6 +237,7 @@ impl<'a> Expansion<'a> {
                 self.limited |= entry.quota_octets > 0 || entry.quota_messages > 0;
                 if forward.is_some_and(|forward| forward.no_copy) {
                     self.bypassed.push((open.address.clone(), local));
+                    self.held.extend(entry.held.then_some(local));
                 } else {
                     self.target(&open.address, Some(local));
                 }
@@ -357,6 +366,7 @@ impl<'a> Expansion<'a> {
             local,
             orcpt: String::new(),
             notify: None,
+            held: Vec::new(),
         });
     }
 

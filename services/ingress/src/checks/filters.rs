@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
+use postino_learning::LiveModel;
 use postino_net::LetterMemory;
+use postino_proto::store::v1::SpamProtection;
 
 use super::Check;
+use super::builtin::Builtin;
 use super::greylist::Greylist;
 use super::milter::Milter;
 use super::reputation::Reputation;
@@ -13,11 +16,12 @@ use crate::spam::client_dns::ClientDns;
 use crate::spam::observer::Observer;
 use crate::{Clients, IngressConfig, Surroundings};
 
-/// The spam checks that are turned on, cheapest first.
+/// The spam checks that are turned on, cheapest first, and then the built-in filter.
 pub(super) fn filters(
     config: &IngressConfig,
     clients: &Clients,
     surroundings: &Surroundings,
+    live: LiveModel,
 ) -> Vec<Box<dyn Check>> {
     let observer = Observer::new(&surroundings.registry);
     let hostname = &surroundings.hostname;
@@ -52,9 +56,30 @@ pub(super) fn filters(
             endpoint: endpoint.clone(),
             config: config.rspamd.clone(),
             hostname: hostname.clone(),
-            dns,
-            observer,
+            dns: dns.clone(),
+            observer: observer.clone(),
         })));
     }
+    checks.push(Box::new(Arc::new(Builtin {
+        live,
+        config: config.spam.clone(),
+        hostname: hostname.clone(),
+        dns,
+        observer,
+    })));
     checks
+}
+
+/// The checks that the settings turn on, for `postino spam status` and the console.
+pub(crate) fn protection(config: &IngressConfig) -> SpamProtection {
+    let blocking = config.spam.dns_lists.iter().filter(|list| list.weight > 0);
+    let mut block_lists: Vec<String> = blocking.map(|list| list.name().to_owned()).collect();
+    block_lists.sort();
+    block_lists.dedup();
+    SpamProtection {
+        block_lists,
+        greylisting: config.spam.greylist,
+        rspamd: config.rspamd.url.is_some(),
+        milters: u32::try_from(config.milters.len()).unwrap_or(u32::MAX),
+    }
 }

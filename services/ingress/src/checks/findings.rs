@@ -1,6 +1,7 @@
 //! What the checks found, in short, for tracking. It is read from the fields that they add.
 
 use postino_message::fields;
+use postino_proto::senders::without_tokens;
 
 use super::{Edit, Outcome, Verdict};
 
@@ -17,8 +18,8 @@ impl Findings {
     pub(super) fn of(outcome: &Outcome) -> Self {
         let mut findings = Self::default();
         findings.spam.push_str(match outcome.verdict {
-            Verdict::Pass => "no",
-            Verdict::Spam => "junk",
+            Verdict::Pass if !outcome.is_filtered => "no",
+            Verdict::Pass | Verdict::Spam => "junk",
             Verdict::Discard => "discard",
             Verdict::Defer(_) | Verdict::Refuse(_) => "",
         });
@@ -39,6 +40,11 @@ impl Findings {
                 let words: Vec<&str> = value.split_whitespace().collect();
                 findings.spam.push_str(&words.join(" "));
             }
+        }
+        if let Some((_, details)) = without_tokens(&outcome.explanation).split_once("; ")
+            && !findings.spam.is_empty()
+        {
+            findings.spam += &format!("; {details}");
         }
         findings
     }

@@ -16,6 +16,7 @@ use crate::server::Port;
 use crate::spam::client_dns::{ClientDns, ClientName};
 use crate::spam::config::MilterConfig;
 use crate::spam::observer::{Observation, Observer};
+use crate::spam::reasons::Reason;
 
 use changes::Changes;
 use link::{Link, MilterError};
@@ -141,6 +142,10 @@ impl Session {
 }
 
 impl Stages for Session {
+    fn reason(&self) -> Option<Reason> {
+        Some(Reason::Milter)
+    }
+
     fn connect<'a>(&'a mut self, client: &'a Client) -> Pending<'a> {
         Box::pin(async move {
             self.client_name = self.check.dns.name(client).await;

@@ -5,6 +5,7 @@
 //! [`combine`] merges the outcomes; the session acts on the result.
 
 mod authentication;
+mod builtin;
 mod edit;
 mod filters;
 mod findings;
@@ -23,15 +24,18 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use postino_learning::LiveModel;
 use postino_types::{AccountId, QueueId, ReversePath};
 
 pub(crate) use authentication::DmarcCounts;
 pub(crate) use edit::{Edit, NewField, edited};
+pub(crate) use filters::protection;
 pub(crate) use findings::Findings;
 pub(crate) use outcome::{DmarcFailure, Outcome, Verdict, combine};
 pub(crate) use run::SessionChecks;
 
 use crate::server::Port;
+use crate::spam::reasons::Reason;
 use crate::{Clients, IngressConfig, Surroundings};
 use authentication::Authentication;
 use own_results::OwnResults;
@@ -46,6 +50,7 @@ impl Checks {
         clients: &Clients,
         surroundings: &Surroundings,
         counts: Option<Arc<DmarcCounts>>,
+        live: LiveModel,
     ) -> Self {
         let mut checks: Vec<Box<dyn Check>> = vec![
             Box::new(OwnResults(surroundings.hostname.clone())),
@@ -57,7 +62,7 @@ impl Checks {
                 counts,
             )),
         ];
-        checks.extend(filters::filters(config, clients, surroundings));
+        checks.extend(filters::filters(config, clients, surroundings, live));
         let reports = reports::Reports::new(clients.store.clone(), &surroundings.registry);
         checks.push(Box::new(reports));
         Self(checks)
@@ -118,6 +123,11 @@ pub(crate) trait Stages: Send + Sync {
     /// Runs at the end of data. `earlier` combines all outcomes of the transaction so far.
     fn end<'a>(&'a mut self, _message: Message<'a>, _earlier: &'a Outcome) -> Pending<'a> {
         pass()
+    }
+
+    /// The reason that users see if [`end`](Self::end) classes a message as spam.
+    fn reason(&self) -> Option<Reason> {
+        None
     }
 
     /// Drops the state of a transaction, however it ended. May be called more than once.

@@ -3,6 +3,7 @@
 use postino_types::{Domain, Reply};
 
 use super::Edit;
+use crate::spam::reasons::Reasons;
 
 /// What happens to the message.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -58,6 +59,23 @@ pub(crate) struct Outcome {
     pub(crate) dmarc_failures: Vec<DmarcFailure>,
     /// Whether SPF or DMARC suggests that the sender is forged.
     pub(crate) may_be_forged: bool,
+    /// The From domain, if SPF or DKIM confirms it.
+    pub(crate) confirmed_domain: Option<Domain>,
+    /// Whether one of the operator's allow lists has the client or the sender.
+    pub(crate) is_allow_listed: bool,
+    /// The signs of spam, whatever the verdict.
+    pub(crate) reasons: Reasons,
+    /// The built-in filter sends local copies to Junk. Unlike [`Verdict::Spam`], this stops no forwarding.
+    pub(crate) is_filtered: bool,
+    /// The value of the `X-Postino-Spam` field; empty if the message gets none.
+    pub(crate) explanation: String,
+}
+
+impl Outcome {
+    /// Whether local copies go to Junk, unless a recipient's sender lists say otherwise.
+    pub(crate) fn is_junk(&self) -> bool {
+        self.verdict == Verdict::Spam || self.is_filtered
+    }
 }
 
 impl From<Verdict> for Outcome {
@@ -77,6 +95,11 @@ pub(crate) fn combine(mut earlier: Outcome, later: Outcome) -> Outcome {
     earlier.edits.extend(later.edits);
     earlier.dmarc_failures.extend(later.dmarc_failures);
     earlier.may_be_forged |= later.may_be_forged;
+    earlier.confirmed_domain = earlier.confirmed_domain.or(later.confirmed_domain);
+    earlier.is_allow_listed |= later.is_allow_listed;
+    earlier.reasons.extend(later.reasons);
+    earlier.is_filtered |= later.is_filtered;
+    earlier.explanation += &later.explanation;
     earlier
 }
 

@@ -19,6 +19,7 @@ use crate::spam::client_dns::ClientDns;
 use crate::spam::config::{OnFailure, SpamConfig};
 use crate::spam::dns_list::Listing;
 use crate::spam::observer::Observer;
+use crate::spam::reasons::Reasons;
 use crate::spam::score::{Helo, Score};
 use crate::spam::sender::SenderPattern;
 
@@ -111,7 +112,7 @@ impl Reputation {
             return Assessment {
                 is_trusted: verdict == Verdict::Pass,
                 verdict: self.observer.start("lists").decided(verdict),
-                summary: None,
+                ..Assessment::default()
             };
         }
         if !self.config.has_weights() {
@@ -130,6 +131,7 @@ impl Reputation {
                         .decided(score.verdict(&self.config, address(&mail.client))),
                     is_trusted: score.total < 0,
                     summary: score.summary(),
+                    reasons: score.reasons(),
                 }
             }
             Err(error) => Assessment {
@@ -160,6 +162,7 @@ struct Assessment {
     is_trusted: bool,
     /// The value of [`FIELD`].
     summary: Option<String>,
+    reasons: Reasons,
 }
 
 struct Session {
@@ -203,11 +206,12 @@ impl Stages for Session {
         outcome
             .edits
             .extend(forged.map(|(number, _)| Edit::Remove(number)));
-        let summary = self
-            .assessment
-            .take()
-            .and_then(|assessment| assessment.summary);
-        let field = summary.and_then(|summary| NewField::new(FIELD, summary));
+        let assessment = self.assessment.take().unwrap_or_default();
+        outcome.is_allow_listed = assessment.is_trusted;
+        outcome.reasons = assessment.reasons;
+        let field = assessment
+            .summary
+            .and_then(|summary| NewField::new(FIELD, summary));
         outcome.edits.extend(field.map(Edit::Prepend));
         Box::pin(std::future::ready(outcome))
     }

@@ -16,6 +16,7 @@ use super::{
 use crate::spam::client_dns::{ClientDns, ClientName};
 use crate::spam::config::RspamdConfig;
 use crate::spam::observer::Observer;
+use crate::spam::reasons::Reason;
 
 /// The bytes that are collected before they are sent.
 const BATCH: usize = 128 << 10;
@@ -123,6 +124,10 @@ impl Session {
 }
 
 impl Stages for Session {
+    fn reason(&self) -> Option<Reason> {
+        Some(Reason::Rspamd)
+    }
+
     fn connect<'a>(&'a mut self, client: &'a Client) -> Pending<'a> {
         Box::pin(async move {
             self.client_name = self.check.dns.name(client).await;

@@ -86,7 +86,10 @@ impl SessionChecks {
         };
         let mut outcome = std::mem::take(&mut self.outcome);
         for check in &mut self.stages {
-            let next = check.end(message, &outcome).await;
+            let mut next = check.end(message, &outcome).await;
+            if next.verdict == Verdict::Spam {
+                next.reasons.extend(check.reason());
+            }
             outcome = combine(outcome, next);
             if matches!(outcome.verdict, Verdict::Refuse(_)) {
                 break;

@@ -4,7 +4,9 @@ use postino_message::{
     Structure, date_field, deliver, message_id_field, message_ids, missing_fields,
     return_path_field,
 };
-use postino_proto::mail::v1::{EmailContent, Envelope, Origin, Screening, TraceContext};
+use postino_proto::mail::v1::{
+    Assessment, EmailContent, Envelope, Origin, Screening, TraceContext,
+};
 use postino_proto::store::v1::AcceptFinish;
 use postino_smtp::{BodyKind, Content, DataSummary};
 use postino_telemetry::mark;
@@ -30,6 +32,7 @@ pub(super) struct Finish<'a> {
     /// The header block, if the chunks start after it; otherwise empty.
     pub(super) header: &'a [u8],
     pub(super) spam: bool,
+    pub(super) assessment: &'a Assessment,
     pub(super) screening: Screening,
     /// The reverse-path for remote recipients; empty if it is that of the transaction.
     pub(super) forward_path: &'a str,
@@ -84,9 +87,13 @@ impl Finish<'_> {
         let eight_bit = self.transaction.body == BodyKind::EightBitMime
             || self.summary.content == Content::EightBit
             || self.eight_bit;
+        let mut recipients = self.transaction.targets.clone();
+        if let Some(first) = recipients.first_mut() {
+            first.held = self.transaction.held.values().copied().collect();
+        }
         Envelope {
             reverse_path: self.transaction.reverse_path.to_string(),
-            recipients: self.transaction.targets.clone(),
+            recipients,
             delivery_fields: self
                 .transaction
                 .originals
@@ -95,6 +102,7 @@ impl Finish<'_> {
             accepted_ms,
             release_ms: self.session.release_ms(),
             spam: self.spam,
+            assessment: Some(self.assessment.clone()),
             screening: Some(self.screening),
             forward_path: self.forward_path.to_owned(),
             origin: Some(self.origin.clone()),

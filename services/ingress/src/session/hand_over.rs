@@ -75,9 +75,11 @@ impl Session {
         let scanner = std::mem::replace(&mut letter.scanner, Scanner::new(Limits::default()));
         let mut structure = scanner.finish();
         self.check_from(transaction, &structure).await?;
-        let spam = outcome.verdict == Verdict::Spam;
+        let spam = outcome.is_junk();
+        let assessment = self.assess(&structure, &outcome);
         let forward_path = self.admit_remote(transaction, &structure, &outcome).await?;
-        if outcome.may_be_forged {
+        // Tracking must see the targets as the envelope has them, or it misses their delivery.
+        if outcome.may_be_forged || spam || transaction.reverse_path.is_null() {
             super::options::clear_success(&mut transaction.targets);
         }
         let mut header = letter.header.block();
@@ -114,6 +116,7 @@ impl Session {
             top: &edited.top,
             header: &header,
             spam,
+            assessment: &assessment,
             screening: Screening {
                 may_be_forged: outcome.may_be_forged,
                 dmarc_failed: !outcome.dmarc_failures.is_empty(),

@@ -1,9 +1,9 @@
 //! `MAIL`: may this client use this sender?
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Instant;
 
-use postino_proto::mail::v1::Recipient as Target;
+use postino_proto::mail::v1::{LocalTarget, Recipient as Target};
 use postino_proto::routing::v1::CheckSenderRequest;
 use postino_smtp::server::{Event, Verdict};
 use postino_smtp::{BodyKind, Internationalized, MailCommand};
@@ -33,6 +33,8 @@ pub(super) struct Transaction {
     pub(super) options: Box<Options>,
     /// Whether some recipient has remote targets only.
     pub(super) has_remote_only: bool,
+    /// The accounts on legal hold that only forward the message.
+    pub(super) held: BTreeMap<u64, LocalTarget>,
     /// Recipients the client named and that were accepted.
     pub(super) accepted: Vec<String>,
     /// What was refused last.
@@ -127,6 +129,7 @@ impl Session {
                     reverse_path: mail.reverse_path,
                     targets: Vec::new(),
                     has_remote_only: false,
+                    held: BTreeMap::new(),
                     places: HashSet::new(),
                     originals: Originals::default(),
                     options: Options::new(

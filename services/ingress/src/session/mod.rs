@@ -4,6 +4,7 @@
 //! [`mail`], [`rcpt`], [`data`]; at the end of the data a letter is handed over ([`hand_over`]).
 
 mod alignment;
+mod assessment;
 mod auth;
 mod data;
 mod delegated;

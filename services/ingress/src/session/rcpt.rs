@@ -111,7 +111,17 @@ fn verdict(answer: Result<ResolveResponse, CallError>) -> Result<Vec<Target>, Re
 
 impl Transaction {
     /// Adds where a recipient's mail goes; a mailbox that is reached twice gets one copy.
-    fn add(&mut self, recipient: String, targets: Vec<Target>, limit: usize) -> Result<(), Reply> {
+    fn add(
+        &mut self,
+        recipient: String,
+        mut targets: Vec<Target>,
+        limit: usize,
+    ) -> Result<(), Reply> {
+        // The target that carries them may be dropped.
+        let held: Vec<_> = targets
+            .iter_mut()
+            .flat_map(|it| std::mem::take(&mut it.held))
+            .collect();
         let is_remote_only = targets.iter().all(|target| target.local.is_none());
         let (mut known, new): (Vec<_>, Vec<_>) = targets
             .into_iter()
@@ -134,6 +144,8 @@ impl Transaction {
             self.originals.add(target);
         }
         self.has_remote_only |= is_remote_only && !is_relayed;
+        self.held
+            .extend(held.into_iter().map(|it| (it.account, it)));
         self.accepted.push(recipient);
         Ok(())
     }
@@ -192,6 +204,7 @@ mod tests {
             announced: 0,
             targets: Vec::new(),
             has_remote_only: false,
+            held: Default::default(),
             places: HashSet::new(),
             originals: Default::default(),
             accepted: Vec::new(),

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use postino_types::{Domain, EnhancedStatus, Reply};
 
 use super::config::SpamConfig;
+use super::reasons::{Reason, Reasons};
 use crate::checks::Verdict;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -46,6 +47,18 @@ impl Score {
         } else {
             Verdict::Pass
         }
+    }
+
+    /// The tests that count against the client.
+    pub(crate) fn reasons(&self) -> Reasons {
+        let against = self.tests.iter().filter(|(_, weight)| *weight > 0);
+        let reason = |(name, _): &(String, i32)| match name.as_str() {
+            "no_reverse_dns" => Reason::NoReverseDns,
+            "invalid_helo" => Reason::InvalidHelo,
+            "unknown_helo" => Reason::UnknownHelo,
+            _ => Reason::DnsList,
+        };
+        against.map(reason).collect()
     }
 
     /// The value of the header field; `None` if no test matched.

@@ -98,7 +98,9 @@ impl Tracker {
             match filtered.iter().find(|report| report.recipient == index) {
                 Some(report) if report.pending => return None,
                 Some(report) => {
-                    delivery.reason = format!("250 2.1.5 {}", report.text());
+                    if !report.summary.is_empty() {
+                        delivery.reason = format!("250 2.1.5 {}", report.text());
+                    }
                     delivery.describe_filter(report);
                 }
                 None => {}

@@ -100,6 +100,7 @@ impl MemoryStore {
                 local,
                 orcpt: String::new(),
                 notify: None,
+                held: Vec::new(),
             }
         };
         let envelope = Envelope {
@@ -546,6 +547,7 @@ impl Routing for MemoryRouting {
             local,
             orcpt: String::new(),
             notify: None,
+            held: Vec::new(),
         };
         match address {
             "nobody@example.org" => Ok(Err(Reply::new(

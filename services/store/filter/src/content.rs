@@ -106,7 +106,7 @@ impl Content {
         found.ok_or_else(not_yet)
     }
 
-    fn parts(&self, rows: &impl Rows, space: Space) -> Result<Vec<BodyPart>, Status> {
+    pub(super) fn parts(&self, rows: &impl Rows, space: Space) -> Result<Vec<BodyPart>, Status> {
         if !self.source.spooled_queue_id.is_empty() {
             let key = spool::letter(space, &convert::queue_id(&self.source.spooled_queue_id)?);
             let row: Option<LetterRow> = rows.row(Family::Spool, key).map_err(broken)?;

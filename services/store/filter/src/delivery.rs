@@ -7,7 +7,7 @@ use postino_clock::now_ms;
 use postino_proto::mail::v1::Envelope;
 use postino_proto::sieve::REJECTED;
 use postino_proto::store::v1::{
-    AcceptCommand, DeliverCommand, DeliverTarget, FilterReport, GetLetterRequest,
+    AcceptCommand, DeliverCommand, DeliverTarget, FilterReport, GetLetterRequest, HeldCopy,
 };
 use postino_store_cluster::shards::{broken, internal};
 use postino_store_db::{Family, Snapshot, Space};
@@ -23,10 +23,11 @@ use tracing::field::Empty;
 use super::FilterService;
 use super::content::Content;
 use super::evaluate::{Delivery, Evaluated, Job, Pace, moving};
+use super::listing::is_junk;
 
 impl FilterService {
-    /// Runs the scripts for an acceptance, and returns the recipients that have any. Those that cannot
-    /// be evaluated now, or are rejected, are left to the queue.
+    /// Applies sender lists and scripts to an acceptance, and returns the recipients that get a report.
+    /// Those that cannot be evaluated now, or are rejected, are left to the queue.
     ///
     /// Fails only if the message's single recipient rejects it, no earlier script has copied or redirected
     /// it, and ingress can tell the client.
@@ -37,17 +38,23 @@ impl FilterService {
         command: &mut AcceptCommand,
         body: &mut Option<Bytes>,
     ) -> Result<Vec<u32>, Status> {
-        let Ok(jobs) = self.jobs_for(id.shard(), &command.local).await else {
+        let Ok(jobs) = self.jobs_for(id.shard(), &mut command.local).await else {
             return Ok(command
                 .local
                 .drain(..)
                 .map(|target| target.recipient)
                 .collect());
         };
+        let has_verdict = |to: &&DeliverTarget| to.destination.iter().any(|it| !it.spam.is_empty());
+        let judged = command.local.iter().filter(has_verdict);
+        let mut reported: Vec<u32> = judged.map(|to| to.recipient).collect();
         if jobs.is_empty() {
-            return Ok(Vec::new());
+            return Ok(reported);
         }
         let recipients: Vec<u32> = jobs.iter().map(|job| job.recipient).collect();
+        reported.extend(&recipients);
+        reported.sort_unstable();
+        reported.dedup();
         let envelope = Envelope::decode(command.envelope.clone()).map_err(internal)?;
         let may_refuse = command.recipients == 1 && envelope.screening.is_some();
         let content = Content::new(
@@ -76,7 +83,7 @@ impl FilterService {
             return Err(Status::failed_precondition(format!("{REJECTED}{reason}")));
         }
         command.local.retain(|target| rejection(target).is_none());
-        Ok(recipients)
+        Ok(reported)
     }
 
     /// What the scripts of these recipients did in an acceptance that is committed.
@@ -133,7 +140,7 @@ impl FilterService {
         }
         let temporary = |status: Status| Status::unavailable(status.message());
         let jobs = self
-            .jobs_for(shard, &command.targets)
+            .jobs_for(shard, &mut command.targets)
             .await
             .map_err(temporary)?;
         if jobs.is_empty() {
@@ -150,7 +157,7 @@ impl FilterService {
                 .envelope
                 .unwrap_or_default(),
         };
-        let is_doubtful = envelope.spam || envelope.screening.is_some_and(|it| it.may_be_forged);
+        let may_be_forged = envelope.screening.is_some_and(|it| it.may_be_forged);
         let content = Content::new(
             body.clone(),
             command.body.clone(),
@@ -165,8 +172,12 @@ impl FilterService {
             .targets
             .iter_mut()
             .flat_map(|to| &mut to.destination);
-        for plan in destinations.flat_map(|destination| &mut destination.plan) {
-            if is_doubtful && !plan.rejection.is_empty() {
+        for destination in destinations {
+            let is_doubtful = may_be_forged || is_junk(destination);
+            if let Some(plan) = &mut destination.plan
+                && is_doubtful
+                && !plan.rejection.is_empty()
+            {
                 plan.rejection.clear();
                 plan.summary += "; discarded without a bounce, since the sender may be forged";
             }
@@ -174,17 +185,23 @@ impl FilterService {
         Ok(())
     }
 
-    /// The targets that have scripts of their own or of their domain.
+    /// Applies the sender lists, and returns the targets that have scripts of their own or of their domain.
     async fn jobs_for(
         &self,
         shard: ShardId,
-        targets: &[DeliverTarget],
+        targets: &mut [DeliverTarget],
     ) -> Result<Vec<Job>, Status> {
         let mut jobs = Vec::new();
         if targets.is_empty() {
             return Ok(jobs);
         }
-        for (target, row) in targets.iter().zip(self.account_rows(shard, targets).await?) {
+        let rows = self.account_rows(shard, targets).await?;
+        self.apply_lists(shard, targets).await?;
+        for (target, row) in targets.iter().zip(rows) {
+            let destination = target.destination.as_ref();
+            if destination.is_some_and(|it| it.held() != HeldCopy::Unspecified) {
+                continue;
+            }
             // It has no address yet, so its domain is unknown.
             if row.coming != 0 && row.moved_to == 0 {
                 return Err(moving());
@@ -203,6 +220,8 @@ impl FilterService {
                     recipient,
                     account,
                     domain,
+                    is_spam: destination.is_some_and(is_junk),
+                    fields: destination.map(|it| it.fields.clone()).unwrap_or_default(),
                 });
             }
         }

@@ -4,6 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::FilterPlan;
 use postino_proto::{Fault, FaultKind};
@@ -43,6 +44,10 @@ pub(super) struct Job {
     pub(super) recipient: u32,
     pub(super) account: u64,
     pub(super) domain: Option<Arc<Compiled>>,
+    /// The verdict after the account's sender lists.
+    pub(super) is_spam: bool,
+    /// The header fields of this recipient's copy.
+    pub(super) fields: Bytes,
 }
 
 /// One message, and its recipients that have scripts.
@@ -135,7 +140,7 @@ impl Delivery {
         let facts = Facts::new(snapshot, space, (job.account, &row.address), &own, self);
         let addresses = [row.address.as_str()];
         let environment = Environment {
-            spam_percent: match self.envelope.spam {
+            spam_percent: match job.is_spam {
                 true => Some(100),
                 false => self.envelope.screening.as_ref().map(|_| 0),
             },
@@ -197,8 +202,7 @@ impl Delivery {
     /// The fields that delivery puts above the accepted message.
     fn top(&self, job: &Job) -> Vec<u8> {
         let path = format!("Return-Path: <{}>\r\n", self.envelope.reverse_path);
-        let destination = self.envelope.destination(job.recipient).unwrap_or_default();
-        [path.as_bytes(), &destination.fields[..]].concat()
+        [path.as_bytes(), &job.fields[..]].concat()
     }
 }
 
@@ -275,7 +279,6 @@ fn kept() -> Evaluation {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
     use postino_sieve::NoAccount;
     use postino_store_db::{Db, DbSettings};
     use postino_store_state::model::encode;
@@ -292,6 +295,8 @@ mod tests {
             recipient: 0,
             account: 7,
             domain: Some(Arc::new(domain)),
+            is_spam: false,
+            fields: Bytes::new(),
         }
     }
 

@@ -2,6 +2,9 @@
 //! `delivery` finds the recipients that have scripts, `library` caches them compiled, `evaluate`
 //! runs them on the `content` and the `account`, and `plan` turns the outcome into a command, with
 //! the headers that `edits` prepares.
+//!
+//! `senders` serves the personal sender lists, `listing` applies them before the scripts, and
+//! `submission` adds correspondents. `held` makes the hidden copies for accounts on legal hold.
 
 mod account;
 mod admin;
@@ -10,9 +13,13 @@ mod delivery;
 mod edits;
 mod evaluate;
 mod global;
+mod held;
 mod library;
+mod listing;
 mod plan;
 mod redirects;
+mod senders;
+mod submission;
 
 use std::sync::Arc;
 
@@ -24,6 +31,7 @@ use postino_proto::store::v1::script_change::Change;
 use postino_proto::store::v1::script_key::Key;
 use postino_proto::store::v1::script_refusal::Reason;
 use postino_proto::store::v1::scripts_server::{Scripts, ScriptsServer};
+use postino_proto::store::v1::senders_server::SendersServer;
 use postino_proto::store::v1::{
     ChangeScriptsCommand, ChangeScriptsRequest, ChangeScriptsResponse, GetScriptRequest,
     GetScriptResponse, ListScriptsRequest, ScriptChange, ScriptRefusal, ScriptSet,
@@ -39,7 +47,9 @@ use postino_store_state::model::sieve;
 use postino_telemetry::metric::Exposition;
 use tonic::{Request, Response, Status};
 
+pub use held::{FIRST_HELD_COPY, HeldCopies};
 use library::Library;
+pub use submission::Submission;
 
 /// Changes in one call, and bytes of all of them.
 const MAX_CHANGES: usize = 128;
@@ -53,6 +63,7 @@ pub struct FilterService {
     /// Reaches the shards that other nodes lead.
     everywhere: StoreClient,
     sieve: Arc<Library>,
+    recorded: submission::Recorded,
 }
 
 impl FilterService {
@@ -63,12 +74,13 @@ impl FilterService {
             shards,
             everywhere,
             sieve: Arc::default(),
+            recorded: submission::recorded(),
         }
     }
 
-    /// Adds the `Scripts` service. The admin services add `Sieve`, behind the audit log.
+    /// Adds `Scripts` and `Senders`. The admin services add `Sieve`, behind the audit log.
     pub fn add_routes(&self, router: &mut Router) {
-        add_routes!(router, *self => ScriptsServer);
+        add_routes!(router, *self => ScriptsServer, SendersServer);
     }
 
     /// Writes the counts of script runs.

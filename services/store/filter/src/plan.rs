@@ -154,11 +154,7 @@ impl Planner<'_, '_> {
         if flags.is_empty() {
             return PlannedCopy::default();
         }
-        let junk = self
-            .delivery
-            .envelope
-            .spam
-            .then(|| self.facts.with_use("\\Junk"));
+        let junk = self.job.is_spam.then(|| self.facts.with_use("\\Junk"));
         let usual = junk
             .flatten()
             .cloned()

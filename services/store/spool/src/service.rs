@@ -10,6 +10,7 @@ use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::{broken, unexpected};
 use postino_store_db::{Family, Snapshot, Space};
+use postino_store_filter::HeldCopies;
 use postino_store_raft::Group;
 use postino_store_request::intake::Intake;
 use postino_store_request::pages::Pages;
@@ -63,15 +64,21 @@ impl Spool for SpoolService {
             return Err(Status::invalid_argument("the message is missing data"));
         }
         let mut taken = intake.finish(finish.prefix).await?;
+        let mut envelope = required(finish.envelope, "the envelope")?;
+        let submission = self.filter.submission(id.shard(), &envelope).await?;
+        let held = HeldCopies::take(&mut envelope, submission.as_ref());
         let mut command = letter_command(
             self,
             &id,
-            finish.envelope,
+            Some(envelope),
             finish.email,
             finish.trace,
             taken.source,
             taken.octets,
         )?;
+        self.filter
+            .keep_held(id.shard(), held, &command, taken.body.clone())
+            .await?;
         let filtered = self
             .filter
             .filter_accepted(id, &mut command, &mut taken.body)
@@ -79,7 +86,9 @@ impl Spool for SpoolService {
         let committed = self
             .shards
             .propose_following(&group, Kind::Accept(command), taken.body);
-        match committed.await?.answer {
+        let (committed, ()) =
+            tokio::join!(committed, self.filter.record_correspondents(submission));
+        match committed?.answer {
             Answer::Accepted(accepted) => Ok(Response::new(AcceptResponse {
                 filtered: self.filter.filter_reports(id, filtered).await,
                 ..accept_response(accepted)
@@ -119,7 +128,7 @@ impl Spool for SpoolService {
         let mut bodies = BytesMut::new();
         let mut letters = Vec::with_capacity(request.letters.len());
         for letter in request.letters {
-            letters.push(self.settled(group.shard(), letter, &mut bodies)?);
+            letters.push(self.settled(group.shard(), letter, &mut bodies).await?);
         }
         for notification in letters.iter_mut().flat_map(|it| &mut it.notifications) {
             self.filter
@@ -356,7 +365,7 @@ impl SpoolService {
     }
 
     /// One letter's outcomes as a command; the notifications' octets join `bodies`.
-    fn settled(
+    async fn settled(
         &self,
         shard: ShardId,
         letter: LetterOutcome,
@@ -387,15 +396,21 @@ impl SpoolService {
                 octets = notification.shared_octets;
                 source.spooled_queue_id.clone_from(&letter.queue_id);
             }
+            let mut envelope = required(notification.envelope, "the envelope")?;
+            let submission = self.filter.submission(shard, &envelope).await?;
+            let held = HeldCopies::take(&mut envelope, submission.as_ref());
             let command = letter_command(
                 self,
                 &id,
-                notification.envelope,
+                Some(envelope),
                 notification.email,
                 notification.trace,
                 source,
                 octets,
             )?;
+            self.filter
+                .keep_held(shard, held, &command, Some(notification.message))
+                .await?;
             notifications.push(command);
         }
         Ok(SettledLetter {

@@ -9,6 +9,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
+use postino_store_filter::FIRST_HELD_COPY;
 use postino_store_request::convert;
 use postino_store_state::model::spool::{self, MarkRow, ShardRow, StoryRow};
 use postino_store_state::model::{Rows, decode, last_u32, sieve};
@@ -43,6 +44,8 @@ fn marks(rows: &impl Rows, space: Space, id: &QueueId) -> Result<FindMarksRespon
             filter: sieve::report(&row),
         });
     }
+    // Users and domain administrators must not learn of a legal hold.
+    filed.retain(|mark| mark.recipient < FIRST_HELD_COPY);
     let known = match id.shard() == space.shard() {
         true => story(rows, space, id)?,
         false => FindMarksResponse::default(),

@@ -242,6 +242,7 @@ pub(crate) fn envelope(to: &[Option<Account>]) -> Envelope {
         }),
         orcpt: String::new(),
         notify: None,
+        held: Vec::new(),
     };
     Envelope {
         reverse_path: "x@example.net".into(),

@@ -1,9 +1,13 @@
 //! Spam checks against real peers on loopback: unbound, rspamd, and a milter on libmilter.
 
+mod builtin;
+mod held;
+mod learning;
 mod lists;
 mod milters;
 mod peers;
 mod rspamd;
+mod site;
 
 use anyhow::{Context, Result};
 use postino_tests::dns::Dns;

@@ -7,6 +7,7 @@ mod enforcement;
 mod field;
 mod metrics;
 mod parse;
+mod signs;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,6 +26,7 @@ pub(super) use parse::authserv_id;
 
 use super::{Check, Client, Edit, Mail, Message, Outcome, Pending, Stages, pass};
 use crate::config::AuthenticationConfig;
+use crate::spam::reasons::{Reason, Reasons};
 use crate::{Clients, Surroundings};
 use body_hashes::BodyHashes;
 use decision::Action;
@@ -87,6 +89,10 @@ impl Check for Authentication {
 }
 
 impl Stages for Verifier {
+    fn reason(&self) -> Option<Reason> {
+        Some(Reason::DmarcQuarantine)
+    }
+
     fn header<'a>(&'a mut self, _mail: &'a Mail, header: &'a Bytes) -> Pending<'a> {
         self.hashes = BodyHashes::for_header(header);
         pass()
@@ -155,11 +161,19 @@ impl Shared {
         }
         let field = field::write(&self.hostname, message.mail, &results, &action);
         let failures = decision::failures(&results, &self.trusted_sealers);
+        let sender = message.mail.reverse_path.address().map(|it| it.domain());
+        let confirmed_domain = signs::confirmed_domain(&results, sender);
         Outcome {
+            reasons: match confirmed_domain.is_some() || action == Action::Override {
+                true => Reasons::new(),
+                false => signs::failures(&results),
+            },
+            confirmed_domain,
             dmarc_failures: self.enforcement.filter(failures).await,
             may_be_forged: decision::may_be_forged(&results),
             verdict: action.verdict(),
             edits: field.into_iter().map(Edit::Prepend).collect(),
+            ..Outcome::default()
         }
     }
 

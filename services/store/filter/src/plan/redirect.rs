@@ -53,7 +53,7 @@ impl Planner<'_, '_> {
             || visited.any(is_end)
         {
             Some("mail loop")
-        } else if envelope.spam {
+        } else if self.job.is_spam {
             Some("the message is spam")
         } else if self.delivery.is_spoofed {
             Some("the message fails DMARC")

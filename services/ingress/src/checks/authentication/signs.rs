@@ -1,0 +1,76 @@
+//! What the results mean for the spam filter and for personal sender lists.
+
+use postino_proto::routing::v1::{AuthResult, FromProblem, VerifyResponse};
+use postino_types::Domain;
+
+use crate::spam::reasons::{Reason, Reasons};
+
+/// The only domain in From, if SPF or DKIM confirms it. `sender` is the domain of the reverse-path.
+///
+/// Without a DMARC record the organizational domain is unknown, so the names must be equal.
+pub(super) fn confirmed_domain(
+    results: &VerifyResponse,
+    sender: Option<&Domain>,
+) -> Option<Domain> {
+    let ([author], FromProblem::None) = (&results.dmarc[..], results.from_problem()) else {
+        return None;
+    };
+    let confirms = |result, domain: &str| {
+        result == AuthResult::Pass && domain.eq_ignore_ascii_case(&author.domain)
+    };
+    let is_confirmed = author.result() == AuthResult::Pass
+        || sender.is_some_and(|sender| confirms(results.spf(), sender.as_str()))
+        || results
+            .dkim
+            .iter()
+            .any(|it| confirms(it.result(), &it.domain));
+    author.domain.parse().ok().filter(|_| is_confirmed)
+}
+
+/// The methods that failed.
+pub(super) fn failures(results: &VerifyResponse) -> Reasons {
+    let has_dkim = |result| results.dkim.iter().any(|it| it.result() == result);
+    let fails_dmarc = results
+        .dmarc
+        .iter()
+        .any(|it| it.result() == AuthResult::Fail);
+    let signs = [
+        fails_dmarc.then_some(Reason::DmarcFail),
+        matches!(results.spf(), AuthResult::Fail | AuthResult::Softfail).then_some(Reason::SpfFail),
+        (has_dkim(AuthResult::Fail) && !has_dkim(AuthResult::Pass)).then_some(Reason::DkimFail),
+    ];
+    signs.into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::routing::v1::{DkimVerification, DmarcVerification};
+
+    use super::*;
+
+    #[test]
+    fn only_a_pass_for_the_author_domain_confirms_it() {
+        let confirms = |sender: &str, signer: &str, problem: FromProblem| {
+            let result = AuthResult::Pass.into();
+            let results = VerifyResponse {
+                spf: result,
+                dkim: vec![DkimVerification {
+                    result,
+                    domain: signer.into(),
+                    ..Default::default()
+                }],
+                dmarc: vec![DmarcVerification {
+                    domain: "a.test".into(),
+                    ..Default::default()
+                }],
+                from_problem: problem.into(),
+                ..VerifyResponse::default()
+            };
+            confirmed_domain(&results, sender.parse().ok().as_ref()).is_some()
+        };
+        assert!(confirms("a.test", "b.test", FromProblem::None));
+        assert!(confirms("b.test", "A.test", FromProblem::None));
+        assert!(!confirms("b.test", "x.a.test", FromProblem::None));
+        assert!(!confirms("a.test", "a.test", FromProblem::SeveralFields));
+    }
+}

@@ -1,0 +1,188 @@
+//! The built-in spam filter. It runs after the other spam checks, and writes the field that explains
+//! the verdict of all of them. Its own verdict only selects the mailbox.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use postino_classifier::{Features, Model, PREFIX_BYTES};
+use postino_learning::LiveModel;
+use postino_message::fields;
+use postino_proto::senders::SPAM_FIELD;
+use postino_types::Domain;
+use tracing::Instrument;
+
+use super::{
+    Check, Client, Edit, Mail, Message, NewField, Outcome, Pending, Stages, Verdict, edited, pass,
+};
+use crate::server::Port;
+use crate::spam::client_dns::ClientDns;
+use crate::spam::config::SpamConfig;
+use crate::spam::defaults;
+use crate::spam::observer::Observer;
+use crate::spam::reasons::{Explanation, Reason, Reasons};
+
+/// The strongest tokens of either kind, among which the signs of spam are found.
+const CANDIDATES: usize = 24;
+
+pub(super) struct Builtin {
+    pub(super) live: LiveModel,
+    pub(super) config: SpamConfig,
+    pub(super) hostname: Domain,
+    pub(super) dns: ClientDns,
+    pub(super) observer: Observer,
+}
+
+impl Check for Arc<Builtin> {
+    // No client is exempt from the removal of forged fields.
+    fn open(&self, _client: &Client) -> Option<Box<dyn Stages>> {
+        Some(Box::new(Session {
+            check: Self::clone(self),
+            model: None,
+            body: Vec::new(),
+            inspected: None,
+        }))
+    }
+}
+
+struct Session {
+    check: Arc<Builtin>,
+    /// Set while the filter applies to the current message.
+    model: Option<Arc<Model>>,
+    /// The start of the body.
+    body: Vec<u8>,
+    /// The latest HELO name, and what DNS says about it and the client.
+    inspected: Option<(String, Reasons)>,
+}
+
+impl Session {
+    fn classify(&self, model: &Model, header: &[u8], earlier: &Outcome) -> Explanation {
+        let observation = self.check.observer.start("content");
+        // The message as it is stored, since samples are taken from that.
+        let edited = edited(header, &earlier.edits);
+        let header = edited.header.as_deref().unwrap_or(header);
+        let prefix = [&edited.top[..], header, b"\r\n", &self.body[..]].concat();
+        let found = model.classify(&Features::of_message(&prefix));
+        let mut explanation = Explanation {
+            is_junk: found.is_spam(),
+            score: Some(found.probability()),
+            ..Explanation::default()
+        };
+        if explanation.is_junk {
+            explanation.reasons.insert(Reason::Content);
+            let tokens = model.explain(&prefix, CANDIDATES).into_iter();
+            explanation.tokens = tokens
+                .filter_map(|(token, part)| (part > 0.0).then_some(token))
+                .collect();
+        }
+        observation.span.record("spam.score", found.probability());
+        observation.decided(verdict(&explanation));
+        explanation
+    }
+
+    async fn score_by_default(&mut self, mail: &Mail, earlier: &Outcome) -> Explanation {
+        let Builtin {
+            config,
+            hostname,
+            dns,
+            observer,
+            ..
+        } = &*self.check;
+        let is_allowed = |sender| config.allow_senders.iter().any(|it| it.matches(sender));
+        if earlier.is_allow_listed
+            || mail.reverse_path.address().is_some_and(is_allowed)
+            || !defaults::applies(config, mail.client.address.ip())
+        {
+            return Explanation::default();
+        }
+        let observation = observer.start("defaults");
+        let mut reasons = match &self.inspected {
+            Some((helo, reasons)) if *helo == mail.client.helo => reasons.clone(),
+            _ => {
+                let inspecting = defaults::inspect(dns, &mail.client, hostname);
+                let reasons = inspecting.instrument(observation.span.clone()).await;
+                self.inspected = Some((mail.client.helo.clone(), reasons.clone()));
+                reasons
+            }
+        };
+        reasons.extend(&earlier.reasons);
+        let score = defaults::score(&reasons);
+        let explanation = Explanation {
+            is_junk: score >= defaults::JUNK_SCORE,
+            reasons,
+            ..Explanation::default()
+        };
+        observation.span.record("spam.score", score);
+        observation.decided(verdict(&explanation));
+        explanation
+    }
+}
+
+fn verdict(explanation: &Explanation) -> Verdict {
+    match explanation.is_junk {
+        true => Verdict::Spam,
+        false => Verdict::Pass,
+    }
+}
+
+impl Stages for Session {
+    fn header<'a>(&'a mut self, mail: &'a Mail, header: &'a Bytes) -> Pending<'a> {
+        Box::pin(async move {
+            if mail.client.port == Port::Exchange {
+                self.model = self.check.live.active().await;
+            }
+            let forged = fields(header)
+                .enumerate()
+                .filter(|(_, field)| field.is(SPAM_FIELD));
+            Outcome {
+                edits: forged.map(|(number, _)| Edit::Remove(number)).collect(),
+                ..Outcome::default()
+            }
+        })
+    }
+
+    fn body<'a>(&'a mut self, chunk: &'a Bytes) -> Pending<'a> {
+        if self.model.as_ref().is_some_and(|model| model.is_ready()) {
+            let wanted = chunk.len().min(PREFIX_BYTES - self.body.len());
+            self.body.extend_from_slice(&chunk[..wanted]);
+        }
+        pass()
+    }
+
+    fn end<'a>(&'a mut self, message: Message<'a>, earlier: &'a Outcome) -> Pending<'a> {
+        if !matches!(earlier.verdict, Verdict::Pass | Verdict::Spam)
+            || message.mail.client.is_submitter()
+        {
+            return pass();
+        }
+        Box::pin(async move {
+            let mut explanation = match self.model.take() {
+                Some(model) if model.is_ready() => self.classify(&model, message.header, earlier),
+                Some(_) => self.score_by_default(message.mail, earlier).await,
+                None => Explanation::default(),
+            };
+            let is_filtered = explanation.is_junk;
+            explanation.is_junk |= earlier.verdict == Verdict::Spam;
+            if explanation.is_junk {
+                explanation.reasons.extend(&earlier.reasons);
+            }
+            let Some(value) = explanation.value() else {
+                return Outcome::default();
+            };
+            let field = NewField::new(SPAM_FIELD, value.replace("; tokens=", ";\n tokens="));
+            Outcome {
+                edits: field.into_iter().map(Edit::Prepend).collect(),
+                is_filtered,
+                explanation: value,
+                ..Outcome::default()
+            }
+        })
+    }
+
+    fn reset(&mut self) {
+        (self.model, self.body) = (None, Vec::new());
+    }
+
+    fn memory(&self) -> usize {
+        self.body.len()
+    }
+}

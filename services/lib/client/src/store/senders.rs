@@ -1,0 +1,22 @@
+//! An account's sender lists: every call goes to the shard of its account.
+
+use postino_proto::store::v1::senders_client::SendersClient;
+use postino_proto::store::v1::{
+    AddCorrespondentsRequest, ChangeSendersRequest, ChangeSendersResponse, GetSendersRequest,
+    SenderLists,
+};
+
+use super::{Place, StoreClient, timed, unary};
+use crate::CallError;
+use crate::retry::Repeat;
+
+unary! { SendersClient, quick:
+    /// The allow list and the block list.
+    get_senders(GetSendersRequest) -> SenderLists, Always, Place::Account(|r| &mut r.account);
+    /// Sets and removes entries, all or none.
+    change_senders(ChangeSendersRequest) -> ChangeSendersResponse, Always,
+        Place::Account(|r| &mut r.account);
+    /// Records addresses that the account has written to.
+    add_correspondents(AddCorrespondentsRequest) -> ChangeSendersResponse, Always,
+        Place::Account(|r| &mut r.account);
+}

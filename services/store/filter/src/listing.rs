@@ -1,0 +1,164 @@
+//! Applies each recipient's sender lists to a delivery, before its scripts run.
+
+use postino_proto::mail::v1::Assessment;
+use postino_proto::senders::SPAM_FIELD;
+use postino_proto::store::v1::{DeliverTarget, Destination, SenderList, SpecialUse};
+use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Snapshot, Space};
+use postino_store_state::levels;
+use postino_store_state::model::senders;
+use postino_types::{EmailAddress, ShardId};
+use tonic::Status;
+
+use super::FilterService;
+use super::senders::{hash, untagged};
+
+/// Parent domains that are looked up, from the shortest. The sender chooses the number of labels.
+const MAX_PARENTS: usize = 6;
+
+/// What an account's lists say about an author.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Listing {
+    Blocked,
+    Allowed,
+    Known,
+}
+
+impl Listing {
+    /// Moves the message to Junk or out of it, and says why.
+    fn apply(self, destination: &mut Destination) {
+        let (mailbox, value) = match self {
+            Self::Blocked => (SpecialUse::Junk, "junk; reasons=blocked-sender"),
+            _ if !is_junk(destination) => return,
+            Self::Allowed => (SpecialUse::Unspecified, "no; reasons=allowed-sender"),
+            Self::Known => (SpecialUse::Unspecified, "no; reasons=known-sender"),
+        };
+        let field = format!("{SPAM_FIELD}: {value}\r\n");
+        destination.fields = [&destination.fields[..], field.as_bytes()].concat().into();
+        destination.set_special_use(mailbox);
+        value.clone_into(&mut destination.spam);
+    }
+}
+
+pub(super) fn is_junk(destination: &Destination) -> bool {
+    destination.special_use() == SpecialUse::Junk
+}
+
+/// The entries that match an author, the most specific first.
+fn patterns(author: &EmailAddress) -> Vec<String> {
+    let domain = author.domain().as_str();
+    let dots = domain.rmatch_indices('.').skip(1).take(MAX_PARENTS);
+    let mut patterns: Vec<String> = dots.map(|(at, _)| domain[at + 1..].to_owned()).collect();
+    patterns.extend([domain.to_owned(), untagged(author), author.folded()]);
+    patterns.reverse();
+    patterns.dedup();
+    patterns
+}
+
+/// The most specific entry decides, and any entry comes before the correspondents. Only a block
+/// applies to an author who is not authenticated.
+fn find(
+    rows: &Snapshot<'_>,
+    space: Space,
+    account: u64,
+    message: &Assessment,
+) -> Result<Option<Listing>, DbError> {
+    let counters = senders::find_counters(rows, space, account)?;
+    let may_be_known = counters.correspondents > 0 && message.authenticated;
+    if counters.entries == 0 && !may_be_known {
+        return Ok(None);
+    }
+    let Ok(author) = message.author.parse::<EmailAddress>() else {
+        return Ok(None);
+    };
+    if counters.entries > 0 {
+        for pattern in patterns(&author) {
+            let entry = senders::find_entry(rows, space, account, &hash(account, &pattern))?;
+            match entry.map(|entry| entry.list()) {
+                Some(SenderList::Block) => return Ok(Some(Listing::Blocked)),
+                Some(SenderList::Allow) if message.authenticated => {
+                    return Ok(Some(Listing::Allowed));
+                }
+                _ => {}
+            }
+        }
+    }
+    let hash = hash(account, &untagged(&author));
+    let is_known = may_be_known && senders::is_correspondent(rows, space, account, &hash)?;
+    Ok(is_known.then_some(Listing::Known))
+}
+
+impl FilterService {
+    /// Replaces the assessment in each target's destination by the verdict for that recipient.
+    pub(super) async fn apply_lists(
+        &self,
+        shard: ShardId,
+        targets: &mut [DeliverTarget],
+    ) -> Result<(), Status> {
+        let is_on = self.shards.level(shard) >= levels::SPAM;
+        let (mut destinations, mut asked) = (Vec::new(), Vec::new());
+        for target in targets {
+            if let Some(destination) = &mut target.destination
+                && let Some(mut message) = destination.assessment.take()
+                && is_on
+            {
+                destination.spam = std::mem::take(&mut message.spam);
+                destinations.push(destination);
+                asked.push((target.account, message));
+            }
+        }
+        if asked.is_empty() {
+            return Ok(());
+        }
+        let found = self.shards.look_small(shard, move |snapshot, space| {
+            let found = asked
+                .iter()
+                .map(|(account, message)| find(snapshot, space, *account, message));
+            found.collect::<Result<Vec<_>, _>>().map_err(broken)
+        });
+        let found = found.await?;
+        for (destination, listing) in destinations.into_iter().zip(found) {
+            if let Some(listing) = listing {
+                listing.apply(destination);
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sender_matches_without_its_tag_and_by_its_parent_domains() {
+        let of = |author: &str| patterns(&author.parse().unwrap());
+        assert_eq!(
+            of("Ann+x@a.b.c.test"),
+            [
+                "ann+x@a.b.c.test",
+                "ann@a.b.c.test",
+                "a.b.c.test",
+                "b.c.test",
+                "c.test"
+            ]
+        );
+        let deep = of(&format!("ann@{}c.test", "a.".repeat(100)));
+        assert_eq!(deep.len(), 2 + MAX_PARENTS);
+        assert_eq!(deep.last().unwrap(), "c.test");
+    }
+
+    #[test]
+    fn an_allowed_sender_gets_a_field_only_if_the_message_was_spam() {
+        let mut destination = Destination::default();
+        Listing::Allowed.apply(&mut destination);
+        assert_eq!(destination, Destination::default());
+        destination.set_special_use(SpecialUse::Junk);
+        Listing::Allowed.apply(&mut destination);
+        assert!(!is_junk(&destination));
+        assert_eq!(
+            destination.fields,
+            "X-Postino-Spam: no; reasons=allowed-sender\r\n"
+        );
+    }
+}

@@ -1,0 +1,113 @@
+//! The account that submits a message, and the correspondents that it gains.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use postino_cache::Cache;
+use postino_proto::mail::v1::Envelope;
+use postino_proto::store::v1::lookup_response::Entry;
+use postino_proto::store::v1::{Account, AddCorrespondentsRequest};
+use postino_store_state::levels;
+use postino_types::{EmailAddress, ShardId};
+use tonic::Status;
+
+use super::FilterService;
+use super::senders::{MAX_ADDRESSES, hash};
+
+/// How long an acceptance waits for the shard of its submitter.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The hashes of recently recorded correspondents. Another message to them needs no call.
+pub(super) type Recorded = Cache<Bytes, ()>;
+
+/// Entries expire, because the account's shard may have replaced the correspondent.
+pub(super) fn recorded() -> Recorded {
+    Cache::builder(20_000)
+        .time_to_live(Duration::from_secs(600))
+        .build()
+}
+
+/// A message that an account, or its script, has written.
+pub struct Submission {
+    pub(super) account: Account,
+    pub(super) is_held: bool,
+    /// The addresses in `RCPT`.
+    pub(super) recipients: BTreeSet<String>,
+    /// False for automatic replies, read receipts and redirects.
+    is_personal: bool,
+}
+
+impl FilterService {
+    /// The submission in an envelope for `shard`; `None` for other mail. Fails while the directory
+    /// cannot tell whether the account is on hold.
+    #[postino_boxed::boxed]
+    pub async fn submission(
+        &self,
+        shard: ShardId,
+        envelope: &Envelope,
+    ) -> Result<Option<Submission>, Status> {
+        // A redirect keeps the origin of the first message.
+        let origin = envelope.origin.as_ref().filter(|origin| {
+            origin.authenticated_account != 0
+                && envelope.redirected_by().is_empty()
+                && self.shards.level(shard) >= levels::SPAM
+        });
+        let address = origin.and_then(|it| it.authenticated_address.parse::<EmailAddress>().ok());
+        let (Some(origin), Some(address)) = (origin, address) else {
+            return Ok(None);
+        };
+        let found = self.everywhere.cached_lookup(address.folded()).await;
+        let found = found.map_err(|error| Status::unavailable(error.to_string()))?;
+        let entry = match &found.entry {
+            Some(Entry::Account(entry)) if entry.account == origin.authenticated_account => entry,
+            _ => return Ok(None),
+        };
+        Ok(Some(Submission {
+            account: Account {
+                account: entry.account,
+                shard: entry.shard,
+            },
+            is_held: entry.held,
+            recipients: envelope
+                .recipients
+                .iter()
+                .map(|to| to.original.clone())
+                .collect(),
+            is_personal: !envelope.reverse_path.is_empty()
+                && envelope.assessment.as_ref().is_some_and(|it| !it.automatic),
+        }))
+    }
+
+    /// Records the recipients as the submitter's correspondents. After a failure, the next message to
+    /// them does it.
+    #[postino_boxed::boxed]
+    pub async fn record_correspondents(&self, submission: Option<Submission>) {
+        let Some(submission) = submission.filter(|it| it.is_personal) else {
+            return;
+        };
+        let account = submission.account;
+        let mut recipients = submission.recipients;
+        recipients.retain(|to| !self.recorded.contains_key(&hash(account.account, to)));
+        let addresses: Vec<String> = recipients.into_iter().take(MAX_ADDRESSES).collect();
+        if addresses.is_empty() {
+            return;
+        }
+        let request = AddCorrespondentsRequest {
+            account: Some(account),
+            addresses: addresses.clone(),
+        };
+        // In a task, so that it outlasts the wait and stays out of the message's trace.
+        let store = self.everywhere.clone();
+        let adding = tokio::spawn(async move { store.add_correspondents(request).await });
+        match tokio::time::timeout(RECORD_TIMEOUT, adding).await {
+            Ok(Ok(Ok(_))) => {
+                for to in &addresses {
+                    self.recorded.insert(hash(account.account, to), ());
+                }
+            }
+            Ok(Ok(Err(error))) => tracing::debug!(%error, "correspondents were not recorded"),
+            Ok(Err(_)) | Err(_) => tracing::debug!("correspondents were not recorded in time"),
+        }
+    }
+}
