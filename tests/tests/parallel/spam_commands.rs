@@ -170,7 +170,7 @@ async fn bad_input_trains_nothing(cluster: &Cluster) -> Result<()> {
             1,
             "no such account",
         ),
-        ("spam test -", 1, "no usable message"),
+        ("spam test -", 1, "- is empty"),
     ] {
         refused(cluster, line, code, text).await?;
     }

@@ -46,7 +46,11 @@ pub(super) async fn run(paths: &[PathBuf], target: &Target) -> Result<(), AdminE
     let (mut messages, mut junk) = (0_u64, 0_u64);
     for path in paths {
         files::read(path, &mut unreadable, &mut |message, prefix| {
-            let row = classify(&model, &message.label, prefix);
+            let mut row = classify(&model, &message.label, prefix);
+            if !target.json {
+                // The table separates items by spaces, which tokens can contain.
+                row.tokens = vec![row.tokens.join(" | ")];
+            }
             messages += 1;
             junk += u64::from(row.verdict == "junk");
             rows.push(row);

@@ -72,8 +72,15 @@ pub(super) fn read(
     unreadable: &mut Unreadable,
     each: &mut dyn FnMut(&Message, &[u8]),
 ) {
-    if let Err(error) = read_all(path, unreadable, each) {
+    let (before, mut is_empty) = (unreadable.count, true);
+    let read = read_all(path, unreadable, &mut |message, prefix| {
+        is_empty = false;
+        each(message, prefix);
+    });
+    if let Err(error) = read {
         unreadable.add(at(path, &error).to_string());
+    } else if is_empty && unreadable.count == before {
+        output::warnings(&[format!("{} is empty, or holds no mail", path.display())]);
     }
 }
 
