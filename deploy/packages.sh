@@ -3,7 +3,7 @@
 # usage: packages.sh build|test|bench|browser|firefox|webmail|pods|jaeger|lint|fuzz|api|release|install
 #   build        tools to build and try Postino
 #   test         those, and the mail clients and servers for the end-to-end tests
-#   bench        those of test, and Dovecot's full-text index
+#   bench        those of test, Dovecot's full-text index, and bogofilter
 #   browser      those of build, and tools for tests/web.sh
 #   firefox      only Firefox, for tests/web.sh --firefox
 #   webmail      those of build, and Roundcube, for tests/roundcube.sh and tests/bench.sh web
@@ -72,7 +72,7 @@ unpacked+=(cyrus-common cyrus-imapd)
 case ${1:-} in
     build) wanted=("${build[@]}") unpacked=() ;;
     test) wanted=("${build[@]}" "${test[@]}") ;;
-    bench) wanted=("${build[@]}" "${test[@]}" dovecot-fts-xapian) ;;
+    bench) wanted=("${build[@]}" "${test[@]}" dovecot-fts-xapian bogofilter-bdb) ;;
     browser)
         wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback openssl unbound python3 python3-venv
             poppler-utils)

@@ -57,6 +57,7 @@ pub(crate) struct Config {
     pub(crate) object_storage: ObjectStorageConfig,
     pub(crate) encryption: EncryptionConfig,
     pub(crate) quota: QuotaConfig,
+    pub(crate) recovery: postino_store::RecoveryConfig,
     pub(crate) balancer: BalancerConfig,
     pub(crate) store_client: StoreClientConfig,
     pub(crate) directory: DirectoryConfig,

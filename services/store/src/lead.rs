@@ -98,6 +98,7 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
         counting,
         upkeep,
         context.packs.run(group),
+        postino_store_mailbox::expire_kept(&context.shards, group),
         waking
     );
 }

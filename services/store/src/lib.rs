@@ -32,7 +32,8 @@ pub use exported::{OwnAccounts, Rehasher, SameCluster};
 pub use postino_seal::{EncryptionConfig, Keyring};
 pub use postino_store_cluster::BalancerConfig;
 pub use postino_store_cluster::config::{
-    DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, StoreConfig, TrackingConfig,
+    DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, RecoveryConfig, StoreConfig,
+    TrackingConfig,
 };
 pub use postino_store_db::identity;
 pub use postino_store_packs::ObjectStorageConfig;

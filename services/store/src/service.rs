@@ -134,6 +134,7 @@ impl Services {
         let shards = &self.jobs.shards;
         let mut router = Router::new(shards.cluster(), max_message);
         propose::add_routes(&mut router, shards);
+        postino_store_request::samples::add_routes(&mut router, shards);
         self.search.add_routes(&mut router);
         self.filter.add_routes(&mut router);
         self.identity.add_routes(&mut router, &auth.throttle);

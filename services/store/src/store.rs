@@ -12,6 +12,7 @@ use postino_proto::account::v1::account_server::AccountServer;
 use postino_proto::account::v1::rehash_server::RehashServer;
 use postino_proto::account::v1::web_login_server::WebLoginServer;
 use postino_proto::console::v1::console_server::ConsoleServer;
+use postino_proto::console::v1::protection_server::ProtectionServer;
 use postino_proto::console::v1::provisioning_server::ProvisioningServer;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
@@ -222,8 +223,11 @@ impl Store {
             channels,
             config.forward_patience.get(),
         );
+        shards.configure_recovery(options.recovery);
         let services = Services::new(config, shards, notifier, checksummer);
         services.search.start_sweeping();
+        let expiring = services.admin.clone().expire();
+        tokio::spawn(stop.clone().run_until_cancelled_owned(expiring));
         let encryption = options.keyring.map(|keyring| {
             let search = services.search.clone();
             Converter {
@@ -354,6 +358,17 @@ impl Store {
     ) -> InterceptedService<ProvisioningServer<AdminConsole>, SameCluster> {
         let console = AdminConsole::new(self.services.admin.clone(), authenticator, auth);
         SameCluster::guard(&self.cluster, ProvisioningServer::new(console))
+    }
+
+    /// The console's gRPC service for spam, recovery and retention; the arguments are those of
+    /// [`Self::own_accounts`].
+    pub fn protection(
+        &self,
+        authenticator: Authenticator,
+        auth: &AuthConfig,
+    ) -> InterceptedService<ProtectionServer<AdminConsole>, SameCluster> {
+        let console = AdminConsole::new(self.services.admin.clone(), authenticator, auth);
+        SameCluster::guard(&self.cluster, ProtectionServer::new(console))
     }
 
     /// The gRPC service that replaces imported password hashes, at the cost that `auth` sets.

@@ -94,6 +94,7 @@ impl Storage {
             .set("object_storage.endpoint", &self.endpoint)
             .set("object_storage.age", "2s")
             .set("object_storage.delete_within", "8s")
+            .set("recovery.period", "2s")
     }
 
     /// Injects faults, changes mail and takes backups until `stop`.

@@ -8,7 +8,8 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 14] = [
+const PURE: [&str; 15] = [
+    "postino-classifier",
     "postino-types",
     "postino-jmap",
     "postino-jmap-email",
@@ -212,7 +213,7 @@ fn dependencies_point_one_way() -> Result<()> {
         | "postino-report" | "postino-sieve" => 2,
         "postino-jmap" | "postino-jmap-email" => 2,
         "postino-credential" | "postino-oauth" | "postino-seal" | "postino-bucket" => 2,
-        "postino-roster" => 2,
+        "postino-roster" | "postino-classifier" | "postino-learning" => 2,
         "postino-admin" => 4,
         "postino" | "postino-tests" => 5,
         _ => 3,

@@ -7,8 +7,10 @@ mod call;
 mod dkim;
 mod forwards;
 mod queue_control;
+mod recovery;
 mod reports;
 mod sieve;
+mod spam;
 mod tracking;
 mod usage;
 mod web;
@@ -122,7 +124,7 @@ impl AdminClient {
         get_credential_cost(GetCredentialCostRequest) -> CredentialCost, Always;
         /// A page of accounts.
         list_accounts(ListAccountsRequest) -> ListAccountsResponse, Always;
-        /// Removes an account with its mail.
+        /// Removes an account. From feature level 9, it can be restored within the recovery period.
         remove_account(RemoveAccountRequest) -> RemoveAccountResponse, Unsubmitted;
         /// Sets an account's credential.
         set_password(SetPasswordRequest) -> SetPasswordResponse, Always;

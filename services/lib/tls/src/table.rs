@@ -86,7 +86,12 @@ const TABLE: &[Row] = &[
     // The store checks the role again for each kind of record.
     (
         "postino.store.v1.Records",
-        &["GetRecord", "ListRecords", "PutRecord"],
+        &["GetRecord"],
+        &[STORE, ROUTING, QUEUE, INGRESS, ACCESS],
+    ),
+    (
+        "postino.store.v1.Records",
+        &["ListRecords", "PutRecord"],
         &[ROUTING, QUEUE, INGRESS, ACCESS],
     ),
     // Message tracking. The queue reads events for the webhook, and a store node for a stream.
@@ -121,6 +126,20 @@ const TABLE: &[Row] = &[
         &[ADMIN, STORE],
     ),
     ("postino.admin.v1.Tracking", &["FollowEvents"], &[ADMIN]),
+    // The spam filter: access adds users' samples, and the queue trains.
+    ("postino.store.v1.Samples", &["AddSamples"], &[ACCESS, STORE]),
+    ("postino.store.v1.Samples", &["ListSamples"], &[QUEUE, STORE]),
+    (
+        "postino.admin.v1.Spam",
+        &[
+            "GetSpamStatus",
+            "SetSpamFilter",
+            "TrainSpamFilter",
+            "GetSpamModelRecord",
+            "ResetSpamFilter",
+        ],
+        &[ADMIN],
+    ),
     // The web listener.
     ("postino.store.v1.Domains", &["ListHosted"], &[ACCESS]),
     ("postino.admin.v1.Web", &["GetSite"], &[ADMIN, STORE]),
@@ -170,7 +189,14 @@ const TABLE: &[Row] = &[
         &[ADMIN],
     ),
     // Mailboxes: access alone reads and changes them; who takes log-ins reads credentials.
-    ("postino.store.v1.MailStore", &["Deliver"], &[QUEUE]),
+    // A store delivers the hidden copies for accounts on legal hold.
+    ("postino.store.v1.MailStore", &["Deliver"], &[QUEUE, STORE]),
+    (
+        "postino.store.v1.Senders",
+        &["GetSenders", "ChangeSenders"],
+        &[ACCESS],
+    ),
+    ("postino.store.v1.Senders", &["AddCorrespondents"], &[STORE]),
     (
         "postino.store.v1.MailStore",
         &["GetCredential"],
@@ -259,6 +285,22 @@ const TABLE: &[Row] = &[
         &[ACCESS],
     ),
     ("postino.store.v1.Snooze", &["SnoozeEmails"], &[ACCESS]),
+    (
+        "postino.store.v1.Recovery",
+        &["ListDeleted", "RestoreDeleted"],
+        &[ACCESS, STORE],
+    ),
+    (
+        "postino.store.v1.Recovery",
+        &[
+            "ListKept",
+            "RestoreKept",
+            "ReadKept",
+            "PurgeKept",
+            "GetRecoveryStatus",
+        ],
+        &[STORE],
+    ),
     ("postino.store.v1.Push", &["TakeChanges"], &[ACCESS]),
     // Sending through JMAP.
     (
@@ -294,6 +336,47 @@ const TABLE: &[Row] = &[
         &[ADMIN, STORE],
     ),
     ("postino.admin.v1.Usage", &["ListUsage"], &[ADMIN, STORE]),
+    (
+        "postino.admin.v1.DeletedMail",
+        &[
+            "ListDeletedMail",
+            "ReadDeletedMail",
+            "RecoverMail",
+            "PurgeDeletedMail",
+        ],
+        &[ADMIN],
+    ),
+    (
+        "postino.admin.v1.RemovedAccounts",
+        &[
+            "ListRemovedAccounts",
+            "RestoreRemovedAccount",
+            "PurgeRemovedAccount",
+            "EraseAccount",
+        ],
+        &[ADMIN, STORE],
+    ),
+    (
+        "postino.admin.v1.Retention",
+        &[
+            "SetRetention",
+            "RemoveRetention",
+            "ListRetention",
+            "PreviewRetention",
+            "PreviewShard",
+        ],
+        &[ADMIN, STORE],
+    ),
+    (
+        "postino.admin.v1.LegalHolds",
+        &["AddHold", "LiftHold", "ListHolds"],
+        &[ADMIN, STORE],
+    ),
+    (
+        "postino.admin.v1.Discovery",
+        &["BeginSearch", "BeginExport"],
+        &[ADMIN],
+    ),
     (
         "postino.admin.v1.Forwards",
         &[
@@ -467,6 +550,28 @@ const TABLE: &[Row] = &[
         "postino.console.v1.Console",
         &["GetDomain"],
         &[ACCESS, ROUTING],
+    ),
+    (
+        "postino.console.v1.Protection",
+        &[
+            "GetSpamStatus",
+            "CountDeletedMail",
+            "RecoverMail",
+            "PurgeDeletedMail",
+            "EraseAccount",
+            "ListRemovedAccounts",
+            "RestoreRemovedAccount",
+            "PurgeRemovedAccount",
+            "GetRetention",
+            "PreviewRetention",
+            "SetRetention",
+            "RemoveRetention",
+            "SetSpamFilter",
+            "ListHolds",
+            "AddHold",
+            "LiftHold",
+        ],
+        &[ACCESS],
     ),
     (
         "postino.console.v1.Provisioning",

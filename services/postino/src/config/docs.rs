@@ -9,6 +9,7 @@ const SOURCES: &[&str] = &[
     include_str!("../listen.rs"),
     include_str!("../../../store/cluster/src/config.rs"),
     include_str!("../../../store/cluster/src/config/reads.rs"),
+    include_str!("../../../store/cluster/src/config/recovery.rs"),
     include_str!("../../../store/cluster/src/balancer.rs"),
     include_str!("../../../store/packs/src/config.rs"),
     include_str!("../../../lib/seal/src/config.rs"),

@@ -25,6 +25,7 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         &process.registry,
     )?;
     grpc.add(queue.service().server(process.channels.max_message()));
+    let queue = queue.with_spam_trainer(process.store.clone());
     grpc.add(
         queue
             .service()

@@ -34,6 +34,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     let directory = process.data.path().join("store");
     let mut options = StartOptions::default();
     options.keyring = process.keyring.clone();
+    options.recovery = process.config.recovery.clone();
     let store = Store::start_with(config, &directory, endpoint, channels, options).await?;
     store.configure_reads(&process.config.store_reads);
     store.balance_with(process.config.balancer.clone());
@@ -48,6 +49,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     grpc.add(store.web_login(process.authenticator()?, &process.config.auth));
     grpc.add(store.console(process.authenticator()?, &process.config.auth));
     grpc.add(store.provisioning(process.authenticator()?, &process.config.auth));
+    grpc.add(store.protection(process.authenticator()?, &process.config.auth));
     grpc.add(store.rehasher(process.authenticator()?, &process.config.auth));
     let counted = store.clone();
     process

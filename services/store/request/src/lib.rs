@@ -17,6 +17,7 @@ pub mod propose;
 pub mod records;
 pub mod router;
 pub mod same_cluster;
+pub mod samples;
 pub mod senders;
 pub mod uploads;
 pub mod work;

@@ -32,14 +32,22 @@ enum Access {
 const fn roles(kind: RecordKind, access: Access) -> &'static [Role] {
     match (kind, access) {
         (RecordKind::Unspecified, _) | (RecordKind::Cluster, Access::Write) => &[],
-        (RecordKind::Cluster, Access::Read) => &[Role::Ingress, Role::Routing, Role::Queue],
+        (RecordKind::Cluster, Access::Read) => &[
+            Role::Ingress,
+            Role::Routing,
+            Role::Queue,
+            Role::Access,
+            Role::Store,
+        ],
+        (RecordKind::Spam, Access::Read) => &[Role::Ingress, Role::Queue, Role::Store],
+        (RecordKind::Spam, Access::Write) => &[Role::Queue],
         (RecordKind::ReportCounts, Access::Read) => &[Role::Queue],
         (RecordKind::ReportCounts, Access::Write) => &[Role::Ingress, Role::Queue],
         (RecordKind::Dkim | RecordKind::Webhook, _) => &[Role::Queue],
         (RecordKind::Srs | RecordKind::MtaSts, _) => &[Role::Routing],
         (RecordKind::Acme | RecordKind::Web | RecordKind::Push, _) => &[Role::Access],
         (RecordKind::Sasl, _) => &[Role::Ingress, Role::Access],
-        (RecordKind::Report | RecordKind::Sieve, _) => &[],
+        (RecordKind::Report | RecordKind::Sieve | RecordKind::Retention, _) => &[],
     }
 }
 
@@ -69,6 +77,9 @@ fn authorize_put(request: &Request<PutRecordRequest>) -> Result<(), Status> {
     match (request.get_ref().kind(), request.get_ref().key.as_str()) {
         (kind @ RecordKind::Web, postino_proto::SMART_HOSTS) => {
             admit(request, kind, &[Role::Queue])
+        }
+        (kind @ RecordKind::Spam, postino_proto::spam::PROTECTION) => {
+            admit(request, kind, &[Role::Ingress])
         }
         (kind, _) => authorize(request, kind, Access::Write),
     }

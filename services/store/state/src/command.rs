@@ -84,10 +84,13 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::BeginAccountMove(_)
         | Kind::OpenImport(_)
         | Kind::ImportEmail(_)
+        | Kind::AddSamples(_)
+        | Kind::RestoreKept(_)
         | Kind::ImportRows(_) => false,
         Kind::EditMailbox(command) => command.edit.as_ref().is_some_and(|edit| edit.mailbox != 0),
         Kind::AppendEvents(command) => command.mail.is_none() && command.refusals.is_none(),
         Kind::WriteBlob(command) => command.chunk.is_none(),
+        Kind::ChangeSenders(command) => command.correspondents.is_empty(),
         Kind::WriteDocuments(command) => command.writes.iter().all(|it| it.value.is_empty()),
         Kind::PutRecord(command) => command.value.is_empty(),
         Kind::Settle(_)
@@ -148,6 +151,11 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::ForgetPacks(_)
         | Kind::PinPacks(_)
         | Kind::AdoptPacks(_)
+        | Kind::ForgetSamples(_)
+        | Kind::PurgeKept(_)
+        | Kind::ExpireKept(_)
+        | Kind::ChangeAccountStatus(_)
+        | Kind::SetAccountStatus(_)
         | Kind::SetDisabled(_) => true,
     }
 }
@@ -178,9 +186,11 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::SnoozeEmails(command) => Some(command.account),
         Kind::EditMailbox(command) => Some(command.account),
         Kind::Expunge(command) => Some(command.account),
+        Kind::RestoreKept(command) => Some(command.account),
         Kind::ClaimRecent(command) => Some(command.account),
         Kind::WriteBlob(command) => Some(command.account),
         Kind::WriteDocuments(command) => Some(command.account),
+        Kind::ChangeSenders(command) => Some(command.account),
         Kind::SetMetadata(command) => Some(command.account),
         Kind::ChangeScripts(command) => Some(command.account),
         Kind::Accept(_)
@@ -249,6 +259,12 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::ForgetPacks(_)
         | Kind::PinPacks(_)
         | Kind::AdoptPacks(_)
+        | Kind::AddSamples(_)
+        | Kind::ForgetSamples(_)
+        | Kind::PurgeKept(_)
+        | Kind::ExpireKept(_)
+        | Kind::ChangeAccountStatus(_)
+        | Kind::SetAccountStatus(_)
         | Kind::SetDisabled(_) => None,
     }
 }

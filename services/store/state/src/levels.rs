@@ -91,6 +91,10 @@ pub const BULK_AUDIT: u32 = 9;
 pub const GROWTH: u32 = 9;
 /// The level at which bodies can move to object storage.
 pub const PACKS: u32 = 9;
+/// The level that brings recoverable mail and accounts, retention rules and legal holds.
+pub const RECOVERY: u32 = 9;
+/// The level that brings the spam filter's samples, and personal sender lists.
+pub const SPAM: u32 = 9;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -203,6 +207,8 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::WriteDocuments(command) if has_last_login(command) => LAST_LOGINS,
         Kind::SetMetadata(_) => METADATA,
         Kind::ChangeScripts(_) => SIEVE,
+        Kind::ChangeSenders(_) => SPAM,
+        Kind::ImportRows(import) if has_sender_rows(import) => SPAM,
         Kind::Accept(accept) if has_edits(&accept.local) => SIEVE_ADDITIONS,
         Kind::Deliver(deliver) if has_edits(&deliver.targets) => SIEVE_ADDITIONS,
         Kind::SnoozeEmails(_) | Kind::WakeEmails(_) => SNOOZE_AND_PUSH,
@@ -210,6 +216,8 @@ pub fn needed(kind: &Kind) -> u32 {
             SNOOZE_AND_PUSH
         }
         Kind::ImportRows(import) if has_newer_documents(import) => SNOOZE_AND_PUSH,
+        Kind::RestoreKept(_) | Kind::PurgeKept(_) | Kind::ExpireKept(_) => RECOVERY,
+        Kind::ImportRows(import) if has_kept_rows(import) => RECOVERY,
         Kind::ImportRows(import) if has_catalog_rows(import) => CATALOG,
         Kind::OpenImport(_)
         | Kind::ImportEmail(_)
@@ -243,7 +251,12 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::WriteDocuments(_) | Kind::WriteBlob(_) => DOCUMENTS,
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
         Kind::PutRecord(put) if crate::model::layout::is_shard_count(put) => GROWTH,
+        Kind::ChangeAccountStatus(_) | Kind::SetAccountStatus(_) => RECOVERY,
+        Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Retention => {
+            RECOVERY
+        }
         Kind::PutRecord(_) => RECORDS,
+        Kind::AddSamples(_) | Kind::ForgetSamples(_) => SPAM,
         Kind::BeginPack(_)
         | Kind::CommitPack(_)
         | Kind::ForgetPacks(_)
@@ -305,6 +318,17 @@ fn has_catalog_rows(import: &ImportRowsCommand) -> bool {
 fn has_last_login(command: &postino_proto::store::v1::WriteDocumentsCommand) -> bool {
     let login = postino_proto::store::v1::DocumentKind::Login;
     command.writes.iter().any(|write| write.kind() == login)
+}
+
+fn has_sender_rows(import: &ImportRowsCommand) -> bool {
+    let first = Family::by_name(&import.family).zip(import.rows.first());
+    first.and_then(|(family, row)| RowKind::of(family, &row.key)) == Some(RowKind::Senders)
+}
+
+fn has_kept_rows(import: &ImportRowsCommand) -> bool {
+    let first = Family::by_name(&import.family).zip(import.rows.first());
+    let kind = first.and_then(|(family, row)| RowKind::of(family, &row.key));
+    matches!(kind, Some(RowKind::Kept | RowKind::KeptState))
 }
 
 fn is_quota_warning(write: &DocumentWrite) -> bool {

@@ -6,6 +6,7 @@
 //! why; a command that is not known halts the replica.
 
 mod account;
+mod account_status;
 mod aliases;
 mod append;
 mod append_all;
@@ -41,12 +42,17 @@ mod packs;
 mod placement;
 mod reap;
 mod records;
+mod recovery;
 mod relocate;
 mod remove;
+mod restore;
 mod runs;
+mod samples;
 mod schedule;
 mod scripts;
+mod senders;
 mod settle;
+mod shard_status;
 mod snooze;
 mod source_uids;
 mod spool;
@@ -200,6 +206,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::EndSchedule(command) => schedule::end(commit, &command),
         Kind::WriteBlob(command) => blobs::write(commit, command),
         Kind::WriteDocuments(command) => documents::write(commit, command),
+        Kind::ChangeSenders(command) => senders::change(commit, command),
         Kind::AcquireLease(command) => lease::acquire(commit, command),
         Kind::ReleaseLease(command) => lease::release(commit, &command),
         Kind::Hold(command) => hold::hold(commit, command),
@@ -223,6 +230,9 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::WakeEmails(command) => snooze::wake(commit, command),
         Kind::EditMailbox(command) => mailbox_edit::edit(commit, &command),
         Kind::Expunge(command) => expunge::expunge(commit, &command),
+        Kind::RestoreKept(command) => restore::restore(commit, &command),
+        Kind::PurgeKept(command) => recovery::purge(commit, &command),
+        Kind::ExpireKept(command) => recovery::expire(commit, &command),
         Kind::ClaimRecent(command) => mailbox::claim_recent(commit, &command),
         Kind::InitAccount(command) => account::init(commit, command),
         Kind::InitAccounts(command) => account::init_all(commit, command),
@@ -251,6 +261,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::ActivateAccount(command) => directory::activate_account(commit, &command),
         Kind::CloseAccount(command) => directory::close_account(commit, &command),
         Kind::ForgetAccount(command) => directory::forget_account(commit, &command),
+        Kind::ChangeAccountStatus(command) => account_status::change(commit, command),
+        Kind::SetAccountStatus(command) => shard_status::set(commit, &command),
         Kind::SetAlias(command) => directory::set_alias(commit, command),
         Kind::SetForward(command) => forwards::set_forward(commit, command),
         Kind::SetDomainAlias(command) => forwards::set_domain_alias(commit, command),
@@ -274,6 +286,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::Checksum(_) => level::mark(commit),
         Kind::RaiseLevel(command) => level::raise(commit, &command),
         Kind::AppendEvents(command) => tracking::append(commit, command),
+        Kind::AddSamples(command) => samples::add(commit, command),
+        Kind::ForgetSamples(command) => samples::forget(commit, &command),
         Kind::RecordAct(command) => audit::record(commit, &command),
         Kind::PutRecord(command) => records::put(commit, command),
         Kind::SetDisabled(command) => match commit.space().shard().is_control() {

@@ -825,6 +825,20 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01820f0a 0801 1206 0802 1003 1804",
         ),
         (
+            Kind::ChangeSenders(proto::ChangeSendersCommand {
+                account: 1,
+                changes: vec![proto::SenderChange {
+                    key: bytes("k"),
+                    entry: Some(proto::SenderEntry {
+                        sender: "a".into(),
+                        list: proto::SenderList::Block.into(),
+                    }),
+                }],
+                correspondents: vec![bytes("c")],
+            }),
+            "01921211 0801 120a 0a016b 1205 0a0161 1002 1a0163",
+        ),
+        (
             Kind::WakeEmails(proto::WakeEmailsCommand {
                 account: 1,
                 due_ms: 2,
@@ -931,7 +945,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                     destination: Some(proto::Destination {
                         special_use: proto::SpecialUse::Junk.into(),
                         fields: "F".into(),
-                        plan: None,
+                        ..proto::Destination::default()
                     }),
                     ..target()
                 }],
@@ -1049,6 +1063,68 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01 ea0f0b 0802 120162 1a016c 220163",
         ),
         (Kind::AdoptPacks(proto::AdoptPacksCommand {}), "01 f20f00"),
+        (
+            Kind::RestoreKept(proto::RestoreKeptCommand {
+                account: 1,
+                ids: vec![2],
+                target: "t".into(),
+                mailbox_limit: 4,
+            }),
+            "01 a2100a 0801 120102 1a0174 2004",
+        ),
+        (
+            Kind::PurgeKept(proto::PurgeKeptCommand {
+                account: 1,
+                limit: 2,
+            }),
+            "01 aa1004 0801 1002",
+        ),
+        (
+            Kind::ExpireKept(proto::ExpireKeptCommand {
+                accounts: vec![1],
+                before_ms: 2,
+                size_limit: 3,
+                limit: 4,
+                clock_ms: 5,
+            }),
+            "01 b2100b 0a0101 1002 1803 2004 2805",
+        ),
+        (
+            Kind::ChangeAccountStatus(proto::ChangeAccountStatusCommand {
+                account: 1,
+                change: 2,
+                reason: "r".into(),
+                version: 4,
+                last_uid_validity: 5,
+            }),
+            "01 f2100b 0801 1002 1a0172 2004 2805",
+        ),
+        (
+            Kind::SetAccountStatus(proto::SetAccountStatusCommand {
+                account: 1,
+                version: 2,
+                held: true,
+                removed: true,
+            }),
+            "01 fa1008 0801 1002 1801 2001",
+        ),
+        (
+            Kind::AddSamples(proto::AddSamplesRequest {
+                samples: vec![proto::SpamSample {
+                    account: 7,
+                    fingerprint: 9,
+                    spam: true,
+                    features: bytes("f"),
+                    origin: proto::SampleOrigin::Move.into(),
+                    sequence: 0,
+                }],
+            }),
+            "01 c21114 0a12 0807 110900000000000000 1801 220166 2802",
+        ),
+        (
+            Kind::ForgetSamples(proto::ForgetSamplesCommand { account: Some(7) }),
+            "01 ca1102 0807",
+        ),
     ]
 }
 

@@ -98,6 +98,12 @@ row_kinds! {
     Pack: Email, super::packs::PACK, Shard;
     PackPin: Email, super::packs::PIN, Shard;
     AdoptedPacks: Email, super::packs::ADOPTED, Shard;
+    Kept: Mailbox, super::recovery::KEPT, Catalog;
+    KeptState: Mailbox, super::recovery::STATE, Catalog;
+    KeptByAge: Spool, super::recovery::BY_AGE, Shard;
+    KeptBySize: Spool, super::recovery::BY_SIZE, Shard;
+    ExpiryClock: Spool, super::recovery::CLOCK, Shard;
+    Senders: Mailbox, super::senders::SENDERS, Catalog;
 }
 
 impl RowKind {
@@ -224,6 +230,9 @@ mod tests {
             ("mailbox", account(33)),
             ("mailbox", account(28)),
             ("mailbox", account(29)),
+            ("mailbox", account(44)),
+            ("mailbox", account(45)),
+            ("mailbox", account(40)),
         ];
         assert_eq!(moved, golden);
     }

@@ -18,17 +18,22 @@
 //! | `catalog`   | Mailbox, Change     | each account's emails: threads, locations, removals     |
 //! | `metadata`  | Mailbox             | metadata entries of accounts and mailboxes              |
 //! | `sieve`     | Mailbox             | scripts, vacation and duplicate records                 |
+//! | `senders`   | Mailbox             | allow lists, block lists and correspondents             |
 //! | `documents` | Mailbox             | small values of an account, by kind and id              |
 //! | `snooze`    | Spool               | when each account's next snoozed email wakes            |
 //! | `blobs`     | Mailbox             | files that JMAP clients have uploaded                   |
+//! | `recovery`  | Mailbox, Spool      | deleted and held messages, and when they expire         |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
 //! | `grants`    | Directory           | administrators' grants                                  |
+//! | `account_status` | Directory      | legal holds and removed accounts                        |
 //! | `aliases`   | Directory           | aliases by their targets                                |
 //! | `tracking`  | Directory           | the tracking history and its index                      |
+//! | `samples`   | Directory           | the spam filter's samples, and counts of corrections    |
 //! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
 
 pub mod account;
+pub mod account_status;
 pub mod aliases;
 pub mod blobs;
 pub mod catalog;
@@ -44,8 +49,11 @@ pub mod message;
 pub mod metadata;
 pub mod packs;
 pub mod records;
+pub mod recovery;
 mod rows;
 pub(crate) mod runs;
+pub mod samples;
+pub mod senders;
 pub mod sieve;
 pub mod snooze;
 pub mod spool;

@@ -1,5 +1,6 @@
 //! Apply on a real database, with entries made up: no Raft is needed to see what a command does.
 
+mod account_status;
 mod accounts;
 mod aliases;
 mod auditing;
@@ -18,9 +19,12 @@ mod packs;
 mod placement;
 mod reaping;
 mod records;
+mod recovery;
 mod removing;
 mod runs;
+mod samples;
 mod scheduling;
+mod senders;
 mod settling;
 mod sieve;
 mod source_uids;
