@@ -9,9 +9,10 @@ pub const MAX_SENDERS: usize = 1000;
 pub const SPAM_FIELD: &str = "X-Postino-Spam";
 
 /// The stored form of an address or a domain: lower case, with A-labels. A domain may be written as
-/// `@example.org`. `None` if the text is neither, or is a domain without a dot.
+/// `@example.org` or `*@example.org`. `None` if the text is neither, or is a domain without a dot.
 pub fn normalize_sender(text: &str) -> Option<String> {
     let text = text.trim();
+    let text = text.strip_prefix("*@").unwrap_or(text);
     if text.contains('@') && !text.starts_with('@') {
         return Some(text.parse::<EmailAddress>().ok()?.folded());
     }
@@ -35,6 +36,7 @@ mod tests {
         for (text, stored) in [
             (" Ann@Example.ORG ", "ann@example.org"),
             ("Example.org", "example.org"),
+            ("*@example.org", "example.org"),
             ("@bücher.example", "xn--bcher-kva.example"),
         ] {
             assert_eq!(normalize_sender(text).as_deref(), Some(stored));

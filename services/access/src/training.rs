@@ -44,6 +44,12 @@ struct Transfer {
     uids: Vec<u32>,
 }
 
+/// Some mail clients create their own folders, such as "Deleted Items" or "Spam", without a special use.
+fn is_named_for_unwanted_mail(name: &MailboxName) -> bool {
+    use postino_types::SpecialUse::{Junk, Trash};
+    matches!(postino_archive::roles::suggested(name), Some(Junk | Trash))
+}
+
 impl Transfer {
     /// The id of the target, and the class that the transfer implies, if any.
     async fn lesson(&self) -> Result<Option<(u64, Class)>, StoreError> {
@@ -57,6 +63,7 @@ impl Transfer {
         let source = account.mailbox_state(self.source).await?;
         Ok(match (source.special_use(), target.special_use()) {
             (SpecialUse::Junk, SpecialUse::Junk) => None,
+            (SpecialUse::Junk, _) if is_named_for_unwanted_mail(&self.target) => None,
             (SpecialUse::Junk, _) => Some((target.mailbox, Class::Ham)),
             (_, SpecialUse::Junk) => Some((target.mailbox, Class::Spam)),
             _ => None,

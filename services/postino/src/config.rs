@@ -25,7 +25,8 @@ use postino_net::NetConfig;
 use postino_queue::QueueConfig;
 use postino_routing::RoutingConfig;
 use postino_store::{
-    BalancerConfig, EncryptionConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig, StoreConfig,
+    BalancerConfig, EncryptionConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig,
+    RecoveryConfig, StoreConfig,
 };
 use postino_telemetry::TelemetryConfig;
 use postino_types::Domain;
@@ -57,7 +58,7 @@ pub(crate) struct Config {
     pub(crate) object_storage: ObjectStorageConfig,
     pub(crate) encryption: EncryptionConfig,
     pub(crate) quota: QuotaConfig,
-    pub(crate) recovery: postino_store::RecoveryConfig,
+    pub(crate) recovery: RecoveryConfig,
     pub(crate) balancer: BalancerConfig,
     pub(crate) store_client: StoreClientConfig,
     pub(crate) directory: DirectoryConfig,

@@ -139,7 +139,8 @@ async fn contents(cluster: &Cluster, mailbox: &str) -> Result<Vec<(String, Vec<V
 /// Deletes Alice's mail by EXPUNGE, by POP3, and with its folder.
 async fn delete_all(cluster: &Cluster) -> Result<()> {
     let mut imap = login(cluster, ALICE).await?;
-    imap.append("Drafts", b"Subject: autosave\r\n\r\n").await?;
+    imap.ok("APPEND Drafts (\\Draft) {21+}\r\nSubject: autosave\r\n\r\n")
+        .await?;
     expunge(&mut imap, "Drafts", "1").await?;
     expunge(&mut imap, "INBOX", "1").await?;
     let mut pop3 = TcpStream::connect(cluster.address("access-1", "pop3")?).await?;

@@ -76,11 +76,11 @@ impl Query {
     /// The accounts to search, by address. Fails for a name that selects none.
     pub(super) async fn accounts(&self, target: &Target) -> Result<Vec<MailAccount>, AdminError> {
         if self.all_accounts {
-            return MailAccount::list(target, "").await;
+            return self.accounts_of(target, "").await;
         }
         let mut accounts = MailAccount::find_all(target, &self.accounts).await?;
         for domain in &self.domains {
-            let found = MailAccount::list(target, domain.as_str()).await?;
+            let found = self.accounts_of(target, domain.as_str()).await?;
             if found.is_empty() {
                 let why = format!("{domain} has no accounts; postino account list shows them");
                 return Err(AdminError::Input(why));
@@ -99,6 +99,21 @@ impl Query {
         accounts.sort_by_cached_key(|account| account.address.folded());
         accounts.dedup_by_key(|account| account.id());
         Ok(accounts)
+    }
+
+    /// A domain's accounts in use. Warns of its removed ones, whose mail is not searched and will expire.
+    async fn accounts_of(
+        &self,
+        target: &Target,
+        domain: &str,
+    ) -> Result<Vec<MailAccount>, AdminError> {
+        let removed = crate::account_removal::addresses(&target.admin()?, domain).await?;
+        for address in removed.iter().filter(|_| !self.held) {
+            crate::output::aside(&format_args!(
+                "warning: the removed account {address} is not searched; postino account restore brings it back"
+            ));
+        }
+        MailAccount::list(target, domain).await
     }
 
     pub(super) fn matcher(&self) -> Result<Matcher, AdminError> {

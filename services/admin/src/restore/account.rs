@@ -35,6 +35,19 @@ pub(super) async fn restore(
     // Before the backup is read: a wrong endpoint or --to is known at once.
     let entry = recreate::look_up(target, to).await?;
     let exists = entry.is_some() || selection.to.is_some();
+    if !exists {
+        let removed =
+            crate::account_removal::addresses(&target.admin()?, to.domain().as_str()).await?;
+        if removed
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(&to.folded()))
+        {
+            crate::output::aside(&format_args!(
+                "warning: the removed account {to} may have newer mail than this backup; \
+                 postino account restore brings it back while its address is free"
+            ));
+        }
+    }
     let sink = match exists {
         true => Some(Sink::connect(target, &to.to_string()).await?),
         false => None,

@@ -1,6 +1,7 @@
 //! The built-in spam filter. It runs after the other spam checks, and writes the field that explains
 //! the verdict of all of them. Its own verdict only selects the mailbox.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,7 +9,7 @@ use postino_classifier::{Features, Model, PREFIX_BYTES};
 use postino_learning::LiveModel;
 use postino_message::fields;
 use postino_proto::senders::SPAM_FIELD;
-use postino_types::Domain;
+use postino_types::{Domain, ReversePath};
 use tracing::Instrument;
 
 use super::{
@@ -87,11 +88,7 @@ impl Session {
             observer,
             ..
         } = &*self.check;
-        let is_allowed = |sender| config.allow_senders.iter().any(|it| it.matches(sender));
-        if earlier.is_allow_listed
-            || mail.reverse_path.address().is_some_and(is_allowed)
-            || !defaults::applies(config, mail.client.address.ip())
-        {
+        if earlier.is_allow_listed || !defaults::applies(config, mail.client.address.ip()) {
             return Explanation::default();
         }
         let observation = observer.start("defaults");
@@ -117,6 +114,15 @@ impl Session {
     }
 }
 
+/// Whether the operator allows the sender or the client. Loopback is in `allow_networks` by default, but
+/// may be a proxy.
+fn is_exempt(config: &SpamConfig, client: IpAddr, sender: &ReversePath) -> bool {
+    let is_allowed = |sender| config.allow_senders.iter().any(|it| it.matches(sender));
+    let client = client.to_canonical();
+    sender.address().is_some_and(is_allowed)
+        || (!client.is_loopback() && postino_net::is_within(&config.allow_networks, client))
+}
+
 fn verdict(explanation: &Explanation) -> Verdict {
     match explanation.is_junk {
         true => Verdict::Spam,
@@ -127,7 +133,13 @@ fn verdict(explanation: &Explanation) -> Verdict {
 impl Stages for Session {
     fn header<'a>(&'a mut self, mail: &'a Mail, header: &'a Bytes) -> Pending<'a> {
         Box::pin(async move {
-            if mail.client.port == Port::Exchange {
+            if mail.client.port == Port::Exchange
+                && !is_exempt(
+                    &self.check.config,
+                    mail.client.address.ip(),
+                    &mail.reverse_path,
+                )
+            {
                 self.model = self.check.live.active().await;
             }
             let forged = fields(header)
@@ -184,5 +196,19 @@ impl Stages for Session {
 
     fn memory(&self) -> usize {
         self.body.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_allowed_network_is_exempt_unless_it_is_loopback() {
+        let mut config = SpamConfig::default();
+        config.allow_networks.push("192.0.2.0/24".parse().unwrap());
+        let exempt = ["192.0.2.7", "198.51.100.7", "127.0.0.1"]
+            .map(|client| is_exempt(&config, client.parse().unwrap(), &ReversePath::Null));
+        assert_eq!(exempt, [true, false, false]);
     }
 }

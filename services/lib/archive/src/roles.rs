@@ -54,6 +54,11 @@ pub(crate) fn of_name(name: &str) -> Option<(SpecialUse, usize)> {
     })
 }
 
+/// The special use that the name of a mailbox suggests, or else that of a mailbox above it.
+pub fn suggested(name: &MailboxName) -> Option<SpecialUse> {
+    name.as_str().rsplit('/').find_map(of_name).map(|it| it.0)
+}
+
 /// Picks at most one folder for each special use. Each folder comes with the use that its source declares,
 /// if any. A declared use beats one that a name suggests.
 pub fn choose<'a>(
@@ -80,6 +85,18 @@ pub fn choose<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_folder_or_its_parent_suggests_a_use() {
+        for (name, role) in [
+            ("Deleted Items", Some(SpecialUse::Trash)),
+            ("Trash/2020", Some(SpecialUse::Trash)),
+            ("INBOX/spam", Some(SpecialUse::Junk)),
+            ("Not spam", None),
+        ] {
+            assert_eq!(suggested(&name.parse().unwrap()), role, "{name}");
+        }
+    }
 
     #[test]
     fn each_use_goes_to_one_folder() {

@@ -127,8 +127,16 @@ const TABLE: &[Row] = &[
     ),
     ("postino.admin.v1.Tracking", &["FollowEvents"], &[ADMIN]),
     // The spam filter: access adds users' samples, and the queue trains.
-    ("postino.store.v1.Samples", &["AddSamples"], &[ACCESS, STORE]),
-    ("postino.store.v1.Samples", &["ListSamples"], &[QUEUE, STORE]),
+    (
+        "postino.store.v1.Samples",
+        &["AddSamples"],
+        &[ACCESS, STORE],
+    ),
+    (
+        "postino.store.v1.Samples",
+        &["ListSamples"],
+        &[QUEUE, STORE],
+    ),
     (
         "postino.admin.v1.Spam",
         &[

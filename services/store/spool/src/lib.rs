@@ -9,6 +9,7 @@ mod greylist;
 pub mod lease;
 mod letter;
 pub mod letter_filter;
+mod other_shard;
 mod outbox;
 mod rates;
 mod sending;

@@ -22,6 +22,7 @@ use prost::Message;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::other_shard::alone;
 use super::{SpoolService, follow, letter};
 
 /// Letters in one page of due ones, and of those for operators.
@@ -397,7 +398,7 @@ impl SpoolService {
                 source.spooled_queue_id.clone_from(&letter.queue_id);
             }
             let mut envelope = required(notification.envelope, "the envelope")?;
-            let submission = self.filter.submission(shard, &envelope).await?;
+            let submission = alone(self.filter.submission(shard, &envelope)).await?;
             let held = HeldCopies::take(&mut envelope, submission.as_ref());
             let command = letter_command(
                 self,
@@ -408,9 +409,8 @@ impl SpoolService {
                 source,
                 octets,
             )?;
-            self.filter
-                .keep_held(shard, held, &command, Some(notification.message))
-                .await?;
+            let message = Some(notification.message);
+            alone(self.filter.keep_held(shard, held, &command, message)).await?;
             notifications.push(command);
         }
         Ok(SettledLetter {

@@ -165,6 +165,7 @@ fn shown(
         former_domain: account_status::is_former_domain(rows, space, &row.domain, account)?,
         address: row.address,
         removed_ms: removal.removed_ms,
+        was_administrator: removal.was_administrator,
         expires_ms: removal.removed_ms.saturating_add(period_ms),
     })
 }

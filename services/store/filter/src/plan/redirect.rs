@@ -100,6 +100,8 @@ impl Planner<'_, '_> {
         };
         let mut envelope = Envelope {
             recipients: targets.iter().copied().map(recipient).collect(),
+            // Spam is not redirected, so the account's allow list has overruled any such verdict.
+            spam: false,
             release_ms: 0,
             accepted_ms: self.delivery.now_ms,
             delivery_fields: Vec::new(),

@@ -12,10 +12,10 @@ use super::{SEARCHED_PAGES, Session, cut_by_id, id_cursor, local, page_size};
 
 impl Session {
     /// A domain that was removed and added again may have another owner, who must not get the earlier
-    /// owner's mail.
+    /// owner's mail. A former administrator may have had more rights than the caller.
     fn sees(&self, account: &RemovedAccount) -> bool {
         let is_own = address(&account.address).is_ok_and(|it| self.person.scope.covers(&it.domain));
-        self.is_global() || (is_own && !account.former_domain)
+        self.is_global() || (is_own && !account.former_domain && !account.was_administrator)
     }
 
     /// A request for each visible account that matches, latest first; at least one. A hidden account is

@@ -22,7 +22,7 @@ use postino_store_db::{Family, Key};
 use super::commit::{Commit, Outcome, Rejection, refuse};
 use super::directory as entries;
 use crate::model::directory::{self, AccountRow, AddressRow};
-use crate::model::{account_status as rows, encode, fixed};
+use crate::model::{account_status as rows, encode, fixed, grants};
 
 pub(super) fn change(commit: &mut Commit<'_>, command: ChangeAccountStatusCommand) -> Outcome {
     let id = command.account;
@@ -99,6 +99,7 @@ fn remove(commit: &mut Commit<'_>, id: u64, mut status: AccountStatus) -> Outcom
         removed_ms: commit.stamp_ms(),
         row: encode(&row),
         forward: address.and_then(|address| address.forward),
+        was_administrator: grants::find(&commit.rows, commit.space(), id)?.is_some(),
     });
     begin(commit, id, status);
     Ok(())

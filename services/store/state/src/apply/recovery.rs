@@ -14,12 +14,12 @@ use super::commit::{Commit, Outcome, refuse};
 use super::filing::Opened;
 use crate::levels;
 use crate::model::mailbox::MailboxRow;
-use crate::model::message::{DELETED, MessageRow};
+use crate::model::message::{DELETED, DRAFT, MessageRow};
 use crate::model::recovery::{self, KeptRow, KeptState};
 use crate::model::{Flow, fixed};
 
-/// A message that is deleted from Drafts within this time is taken for an autosave. A change of this
-/// value needs a feature level.
+/// A message with `\Draft` that is deleted from Drafts at less than this age is taken for an autosave. A
+/// change of this value needs a feature level.
 const AUTOSAVE_MS: u64 = 86_400_000;
 
 impl Commit<'_> {
@@ -68,8 +68,9 @@ impl Commit<'_> {
     /// Takes the reference of an expunged message, for [`Self::keep_last_copies`].
     pub(super) fn note_expunged(&mut self, from: &Opened, message: &MessageRow) {
         let mut row = self.deleted_row(from.id, &from.mailbox, message);
-        let saved_ms = u64::try_from(message.saved_ms.unwrap_or(message.date_ms)).unwrap_or(0);
+        let saved_ms = u64::try_from(message.date_ms).unwrap_or(0);
         if row.special_use == i32::from(SpecialUse::Drafts)
+            && message.system_flags & DRAFT != 0
             && row.deleted_ms.saturating_sub(saved_ms) < AUTOSAVE_MS
         {
             row.set_reason(KeptReason::Draft);

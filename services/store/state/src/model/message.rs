@@ -15,6 +15,8 @@ pub(crate) const MESSAGE: u8 = 6;
 pub const SEEN: u8 = 1;
 /// `\Deleted` in the system flags.
 pub const DELETED: u8 = 8;
+/// `\Draft`.
+pub(crate) const DRAFT: u8 = 16;
 /// Every system flag.
 pub(crate) const SYSTEM: u8 = 31;
 

@@ -317,5 +317,16 @@ async fn former_domain(Site { alice, olga, .. }: &Site) -> Result<()> {
         assert_eq!(olga.status(request).await?, 404);
     }
     assert_eq!(alice.status(restore).await?, 204);
+
+    // A removed administrator is hidden too.
+    alice.add_account("root@sold.test").await?;
+    let grant = json!({"domains": ["other.test", "sold.test"]});
+    alice
+        .call("PUT /administrators/root@sold.test", grant)
+        .await?;
+    assert_eq!(alice.status("DELETE /accounts/root@sold.test").await?, 204);
+    let restore = "POST /removed-accounts/root@sold.test/restore";
+    assert_eq!(olga.status(restore).await?, 404);
+    assert_eq!(alice.status(restore).await?, 204);
     Ok(())
 }

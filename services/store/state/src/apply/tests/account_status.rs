@@ -218,6 +218,7 @@ fn keys_and_rows_are_golden() {
             stage: RemovalStage::Removed.into(),
             removed_ms: 3,
             row: Bytes::from_static(b"R"),
+            was_administrator: false,
             forward: Some(Forward::default()),
         }),
     };

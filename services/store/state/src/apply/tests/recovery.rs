@@ -165,12 +165,33 @@ fn a_deleted_mailbox_returns_with_its_role_flags_and_dates() {
     assert_ne!(after.email, before.email);
     bench.check_counts(1, id);
     assert_eq!((bench.emails(), bench.gone()), (2, 0));
+}
 
-    // An autosave is erased, but an older draft is kept.
+fn mark_as_drafts(bench: &mut Bench, first: u32, last: u32) {
+    bench.done(Kind::StoreFlags(StoreFlagsCommand {
+        account: 1,
+        mailbox: INBOX,
+        uids: vec![range(first, last)],
+        operation: FlagOperation::Add.into(),
+        system_flags: message::DRAFT.into(),
+        limit: 9,
+        ..StoreFlagsCommand::default()
+    }));
+}
+
+#[test]
+fn only_a_new_draft_is_erased_as_an_autosave() {
+    let mut bench = filled(3);
+    mark_as_drafts(&mut bench, 2, 3);
+    transfer(&mut bench, TransferMode::Move, range(1, 2), "Drafts");
     expunge(&mut bench, "Drafts", range(1, 1));
-    bench.now_ms += DAY;
+    assert_eq!((kept(&bench).len(), bench.gone()), (1, 0));
     expunge(&mut bench, "Drafts", range(2, 2));
     assert_eq!((kept(&bench).len(), bench.gone()), (1, 100));
+    bench.now_ms += DAY;
+    transfer(&mut bench, TransferMode::Move, range(3, 3), "Drafts");
+    expunge(&mut bench, "Drafts", range(3, 3));
+    assert_eq!((kept(&bench).len(), bench.gone()), (2, 100));
 }
 
 #[test]
@@ -231,6 +252,7 @@ fn a_hold_keeps_everything_until_it_is_lifted() {
     assert_eq!((kept(&bench).len(), bench.gone()), (0, 300));
     expunge(&mut bench, "INBOX", range(1, 1));
     set_hold(&bench, true);
+    mark_as_drafts(&mut bench, 2, 2);
     transfer(&mut bench, TransferMode::Move, range(2, 2), "Drafts");
     expunge(&mut bench, "Drafts", range(1, 1));
     let account = bench.account(1);
