@@ -7,9 +7,27 @@ use crate::mail::v1::{EmailContent, Envelope, Recipient, Segment};
 use crate::store::v1::{Destination, SpecialUse};
 
 impl Envelope {
+    /// Whether a recipient stands for the sent copy of a delegate's message. No client has named it.
+    pub fn is_sent_copy(&self, recipient: &Recipient) -> bool {
+        let grant = self
+            .origin
+            .as_ref()
+            .and_then(|origin| origin.grant.as_ref());
+        let both = grant.zip(recipient.local.as_ref());
+        recipient.original.is_empty() && both.is_some_and(|(grant, to)| grant.owner == to.account)
+    }
+
     /// The mailbox and the header fields of a local recipient; `None` is INBOX, without fields.
     pub fn destination(&self, recipient: u32) -> Option<Destination> {
         let index = usize::try_from(recipient).ok();
+        let target = index.and_then(|index| self.recipients.get(index));
+        if target.is_some_and(|target| self.is_sent_copy(target)) {
+            return Some(Destination {
+                special_use: SpecialUse::Sent.into(),
+                sent_copy: true,
+                ..Destination::default()
+            });
+        }
         let fields = index.and_then(|index| self.delivery_fields.get(index));
         let destination = Destination {
             special_use: match self.spam {

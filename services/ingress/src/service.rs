@@ -47,8 +47,18 @@ impl Submission for SubmissionService {
         request: Request<CheckSenderRequest>,
     ) -> Result<Response<CheckSenderResponse>, Status> {
         let CheckSenderRequest { account, address } = request.into_inner();
+        let parsed = address.parse().ok();
         let request = routing::CheckSenderRequest { account, address };
-        let allowed = self.0.clients.routing.check_sender(request).await?.allowed;
+        let mut allowed = self.0.clients.routing.check_sender(request).await?.allowed;
+        if let Some(address) = parsed.filter(|_| !allowed) {
+            allowed = self
+                .0
+                .clients
+                .store
+                .send_grant(account, &address)
+                .await?
+                .is_some();
+        }
         Ok(Response::new(CheckSenderResponse { allowed }))
     }
 

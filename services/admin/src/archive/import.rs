@@ -1,5 +1,6 @@
 //! `postino import`: mail files into the mailboxes of an account.
 
+mod acls;
 mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,9 +130,14 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
         has_scripts: !scripts.is_empty(),
         summary: Summary::new(dry_run),
     };
+    let acls = acls::read(&plan, &address, &mut import.summary);
     let mut imported = import.read(plan, pop3_uidl_format, &progress).await;
     if imported.is_ok() && !scripts.is_empty() {
         imported = import.scripts(scripts, &target, &address).await;
+    }
+    if imported.is_ok() {
+        let target = (!dry_run).then_some(&target);
+        imported = acls::store(acls, target, &address, &mut import.summary).await;
     }
     progress.end();
     let address = sink

@@ -12,7 +12,7 @@ use super::report::{AccountReport, FolderReport};
 use super::server::SourceError;
 use super::source::Source;
 use super::state::StateFiles;
-use super::{Migration, Vanished, scripts};
+use super::{Migration, Vanished, acls, scripts};
 use crate::AdminError;
 use crate::archive::sink::Sink;
 
@@ -56,8 +56,12 @@ async fn copy_folders(
     reports: &mut Vec<FolderReport>,
 ) -> Result<(), Failure> {
     let sink = Sink::connect(&migration.target, &login.address).await?;
-    let spaces = source.namespaces().await?;
-    let folders = folders::map(source.list("LIST").await?, &spaces, migration.views);
+    let mut spaces = source.namespaces().await?;
+    let listed = source.list("LIST").await?;
+    if spaces.resemble_postino() && source.is_postino().await? {
+        spaces.narrow_to_addresses(listed.iter().map(|line| line.name.as_str()));
+    }
+    let folders = folders::map(listed, &spaces, migration.views);
     let subscribed = source.list("LSUB").await?.into_iter();
     let subscribed = subscribed.filter(folders::is_selectable);
     let subscribed: BTreeSet<String> = subscribed.map(|line| line.name).collect();
@@ -92,6 +96,7 @@ async fn copy_folders(
         reports.push(report);
         outcome?;
     }
+    acls::copy(migration, login, sink.address(), source, &folders, reports).await?;
     if migration.vanished == Vanished::Expunge {
         let listed: Vec<&str> = folders.iter().map(|folder| folder.wire.as_str()).collect();
         // A message or folder that left the source may have moved. Its old copies stay until all is copied.

@@ -4,6 +4,7 @@
 //! `state` of the last run; `transfer` copies what is new, and `folder` applies the other changes.
 
 mod account;
+mod acls;
 mod arguments;
 mod candidates;
 mod download;

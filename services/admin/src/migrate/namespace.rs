@@ -47,6 +47,22 @@ impl Namespaces {
         found
     }
 
+    /// Whether these are the prefixes that Postino announces.
+    pub(super) fn resemble_postino(&self) -> bool {
+        self.shared == ["Other Users/", "Shared/"]
+    }
+
+    /// In Postino, only `PREFIX/ADDRESS` is another account's: a user may have a folder `Shared/Photos`.
+    pub(super) fn narrow_to_addresses<'a>(&mut self, names: impl Iterator<Item = &'a str>) {
+        let owners = names.filter_map(|name| {
+            let prefix = self.shared.iter().find(|it| name.starts_with(*it))?;
+            let owner = name[prefix.len()..].split('/').next()?;
+            owner.contains('@').then(|| format!("{prefix}{owner}/"))
+        });
+        self.shared = owners.collect();
+        self.shared.dedup();
+    }
+
     /// Whether a folder is another user's or public. The longest prefix decides, and a tie goes to the user.
     pub(super) fn is_shared(&self, name: &str, separator: Option<char>) -> bool {
         let length = |prefix: &String| {
@@ -94,6 +110,19 @@ pub(super) fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_postino_user_keeps_own_folders_below_the_shared_prefix() {
+        let mut spaces =
+            Namespaces::parse(r#"* NAMESPACE (("" "/")) (("Other Users/" "/")) (("Shared/" "/"))"#);
+        assert!(spaces.resemble_postino());
+        let names = ["Shared", "Shared/Photos", "Shared/a@b.test/Sent"];
+        spaces.narrow_to_addresses(names.into_iter());
+        assert_eq!(
+            names.map(|name| spaces.is_shared(name, Some('/'))),
+            [false, false, true]
+        );
+    }
 
     #[test]
     fn prefixes_are_found() {

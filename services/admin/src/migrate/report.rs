@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::Mode;
 use crate::AdminError;
 use crate::output::{self, harmless};
+use crate::share::foreign::Grants;
 use crate::sieve::copy::{Outcome, ScriptReport};
 use crate::spam::imported::SpamTraining;
 
@@ -34,6 +35,8 @@ pub(super) struct FolderReport {
     skipped_messages: Vec<Skipped>,
     /// Unknown in a dry run, after an error and after a stop at the quota.
     pub(super) uids_kept: Option<bool>,
+    #[serde(skip_serializing_if = "Grants::is_empty")]
+    pub(super) shares: Grants,
     notes: Vec<String>,
     pub(super) error: Option<String>,
 }
@@ -180,6 +183,9 @@ fn details(report: &Report) {
                 folder,
             });
             let place = format!("{address} {}", folder.folder);
+            for (grantee, rights) in &folder.shares {
+                lines.push(format!("share: {place}: {grantee} {rights}"));
+            }
             for note in &folder.notes {
                 lines.push(format!("note: {place}: {note}"));
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_imap::imap_proto::{
-    AttributeValue, MailboxDatum, NameAttribute, Response, ResponseCode, Status,
+    AttributeValue, Capability, MailboxDatum, NameAttribute, Response, ResponseCode, Status,
 };
 
 use super::fetched::{Fetched, Items, uid_set};
@@ -105,6 +105,48 @@ impl<'a> Source<'a> {
             })
         })
         .await
+    }
+
+    /// Whether the source names itself Postino (RFC 2971).
+    pub(super) async fn is_postino(&mut self) -> Result<bool, SourceError> {
+        let named = self.run("ID NIL", TRIES, |response| match response {
+            Response::Id(Some(fields)) => fields.get("name").map(|name| name == "Postino"),
+            _ => None,
+        });
+        match named.await {
+            Err(SourceError::Refused(_)) => Ok(false),
+            named => Ok(named?.contains(&true)),
+        }
+    }
+
+    /// Whether the source offers the ACL extension.
+    pub(super) async fn has_acls(&mut self) -> Result<bool, SourceError> {
+        self.selected = None;
+        let is_acl = |it: &Capability<'_>| matches!(it, Capability::Atom(name) if name.eq_ignore_ascii_case("ACL"));
+        let offered = self.run("CAPABILITY", TRIES, |response| match response {
+            Response::Capabilities(all) => Some(all.iter().any(is_acl)),
+            _ => None,
+        });
+        match offered.await {
+            Err(SourceError::Refused(_)) => Ok(false),
+            offered => Ok(offered?.contains(&true)),
+        }
+    }
+
+    /// The identifiers and letters of a folder's ACL.
+    pub(super) async fn acl(&mut self, name: &str) -> Result<Vec<(String, String)>, SourceError> {
+        let command = about("GETACL", name)?;
+        let lines = self.run(&command, TRIES, |response| {
+            let Response::Acl(acl) = response else {
+                return None;
+            };
+            let entries = acl.acls.iter().map(|entry| {
+                let letters = entry.rights.iter().map(|right| char::from(*right));
+                (unescape(&entry.identifier), String::from_iter(letters))
+            });
+            Some(Vec::from_iter(entries))
+        });
+        Ok(lines.await?.concat())
     }
 
     /// Selects a folder read-only, so that no flag changes on the source.
@@ -352,11 +394,16 @@ async fn exchange<T>(
 }
 
 fn examine(name: &str) -> Result<String, SourceError> {
+    about("EXAMINE", name)
+}
+
+/// A command whose argument is a folder.
+fn about(verb: &str, name: &str) -> Result<String, SourceError> {
     match name.contains(['\r', '\n', '\0']) {
         true => Err(SourceError::Refused(
             "the folder name contains a line break; rename it on the source".to_owned(),
         )),
-        false => Ok(format!("EXAMINE \"{}\"", escape(name))),
+        false => Ok(format!("{verb} \"{}\"", escape(name))),
     }
 }
 

@@ -8,9 +8,14 @@ use std::io::{self, BufReader, BufWriter, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::logins::Login;
+use crate::share::copy::Acls;
+
+/// The file with the copied ACLs. Without an extension, it is no folder's file.
+const ACLS: &str = "acls";
 
 /// How many bytes at the start of a message identify it, together with its size.
 pub(super) const DIGESTED: usize = 4096;
@@ -77,7 +82,7 @@ impl StateFiles {
         for entry in entries {
             let path = entry?.path();
             if path.extension().is_some_and(|end| end == "json") && !known.contains(&path) {
-                others.push(read(&path)?.folder);
+                others.push(read::<FolderState>(&path)?.folder);
             }
         }
         Ok(others)
@@ -85,6 +90,21 @@ impl StateFiles {
 
     /// Replaces the folder's file atomically.
     pub(super) fn save(&self, state: &FolderState) -> io::Result<()> {
+        self.write(&self.path(&state.folder), state)
+    }
+
+    pub(super) fn load_acls(&self) -> io::Result<Acls> {
+        match read(&self.0.join(ACLS)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Acls::new()),
+            acls => acls,
+        }
+    }
+
+    pub(super) fn save_acls(&self, acls: &Acls) -> io::Result<()> {
+        self.write(&self.0.join(ACLS), acls)
+    }
+
+    fn write(&self, path: &Path, state: &impl Serialize) -> io::Result<()> {
         create(&self.0)?;
         let file = tempfile::NamedTempFile::new_in(&self.0)?;
         let mut writer = BufWriter::new(file.as_file());
@@ -92,7 +112,7 @@ impl StateFiles {
         writer.flush()?;
         drop(writer);
         file.as_file().sync_all()?;
-        file.persist(self.path(&state.folder))?;
+        file.persist(path)?;
         Ok(())
     }
 
@@ -111,7 +131,7 @@ pub(super) fn create(directory: &Path) -> io::Result<()> {
     builder.recursive(true).mode(0o700).create(directory)
 }
 
-fn read(path: &Path) -> io::Result<FolderState> {
+fn read<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
     serde_json::from_reader(BufReader::new(File::open(path)?)).map_err(|error| {
         io::Error::other(format!(
             "{} is damaged ({error}); delete it to compare the folder by content",

@@ -143,6 +143,7 @@ impl Session {
             authenticated_address: user.map(|u| u.address.to_string()).unwrap_or_default(),
             ingress: self.server.surroundings.hostname.to_string(),
             relay_listener: self.port == Port::Relay,
+            grant: None,
         };
         Ok(Letter {
             upload: store.accept(id, transaction.announced),
@@ -271,7 +272,8 @@ impl Transaction {
             .targets
             .iter()
             .map(|t| t.local.as_ref().map(|local| local.shard));
-        let first = shards.next()??;
+        // A group is on shard 0, which has no spool.
+        let first = shards.next()?.filter(|shard| *shard != 0)?;
         shards
             .all(|shard| shard == Some(first))
             .then(|| ShardId::new(first))

@@ -33,7 +33,7 @@ impl Session {
         }
         let sender = &transaction.reverse_path;
         let is_own = async |address: &EmailAddress| -> Result<bool, Reply> {
-            Ok(is_sender(sender, address) || self.owns(user.account, address).await?)
+            Ok(transaction.is_own_sender(address) || self.owns(user.account, address).await?)
         };
         let mut foreign = Vec::new();
         for field in structure.fields().filter(|field| field.is("From")) {
@@ -69,9 +69,12 @@ impl Session {
     }
 }
 
-/// Whether an address is the envelope's, which was looked up at `MAIL`.
-fn is_sender(reverse_path: &ReversePath, address: &EmailAddress) -> bool {
-    matches!(reverse_path, ReversePath::Address(sender) if sender == address)
+impl Transaction {
+    /// Whether an address is the envelope's, which `MAIL` has found to be the user's own.
+    pub(super) fn is_own_sender(&self, address: &EmailAddress) -> bool {
+        !self.is_sender_granted
+            && matches!(&self.reverse_path, ReversePath::Address(sender) if sender == address)
+    }
 }
 
 /// Whether the header is too long to be kept whole; the empty line behind it never is.

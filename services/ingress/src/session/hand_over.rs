@@ -60,7 +60,7 @@ impl Session {
         mut letter: Letter,
         transaction: &mut Transaction,
         mut summary: DataSummary,
-        outcome: Outcome,
+        mut outcome: Outcome,
     ) -> Result<QueueId, Reply> {
         let first = letter.upload.queue_id();
         if outcome.verdict == Verdict::Discard {
@@ -74,13 +74,20 @@ impl Session {
         }
         let scanner = std::mem::replace(&mut letter.scanner, Scanner::new(Limits::default()));
         let mut structure = scanner.finish();
-        self.check_from(transaction, &structure).await?;
+        let granted = self.granted_author(transaction, &structure).await?;
+        if granted.is_none() {
+            self.check_from(transaction, &structure).await?;
+        }
         let spam = outcome.is_junk();
         let assessment = self.assess(&structure, &outcome);
         let forward_path = self.admit_remote(transaction, &structure, &outcome).await?;
         // Tracking must see the targets as the envelope has them, or it misses their delivery.
         if outcome.may_be_forged || spam || transaction.reverse_path.is_null() {
             super::options::clear_success(&mut transaction.targets);
+        }
+        if let Some(granted) = granted {
+            let edits = Box::pin(self.use_grant(granted, &mut letter, transaction));
+            outcome.edits.extend(edits.await?);
         }
         let mut header = letter.header.block();
         let edited = edited(&header, &outcome.edits);

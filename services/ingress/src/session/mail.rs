@@ -22,6 +22,8 @@ use crate::server::Port;
 pub(super) struct Transaction {
     pub(super) span: Span,
     pub(super) reverse_path: ReversePath,
+    /// The reverse-path is not the user's own, and a grant covers it.
+    pub(super) is_sender_granted: bool,
     pub(super) body: BodyKind,
     /// `SIZE`, or 0.
     pub(super) announced: u64,
@@ -39,6 +41,13 @@ pub(super) struct Transaction {
     pub(super) accepted: Vec<String>,
     /// What was refused last.
     pub(super) refusal: Option<Reply>,
+}
+
+/// Why a user may send from an address.
+#[derive(PartialEq, Eq)]
+enum Entitlement {
+    Own,
+    Granted,
 }
 
 impl Transaction {
@@ -93,6 +102,7 @@ impl Session {
         self.track_transaction(&span, &mail.reverse_path);
         let began = Instant::now();
         let account = self.user.as_ref().map(|user| user.account);
+        let mut is_sender_granted = false;
         let verdict = match (&self.user, &mail.reverse_path) {
             _ if !self.server.rates.takes_letter(self.peer.ip(), account) => {
                 let of = account.map_or("network", |_| "user");
@@ -109,7 +119,9 @@ impl Session {
             (None, _) | (Some(_), ReversePath::Null) => Verdict::Accept,
             (Some(user), ReversePath::Address(address)) => {
                 let checked = self.check_owner(user.account, address);
-                checked.instrument(span.clone()).await
+                let checked = checked.instrument(span.clone()).await;
+                is_sender_granted = checked == Ok(Entitlement::Granted);
+                checked.map_or_else(Verdict::Refuse, |_| Verdict::Accept)
             }
         };
         let verdict = match verdict {
@@ -124,6 +136,7 @@ impl Session {
             Verdict::Accept => {
                 self.transaction = Some(Transaction {
                     span,
+                    is_sender_granted,
                     body: mail.body,
                     announced: mail.size.unwrap_or(0),
                     reverse_path: mail.reverse_path,
@@ -183,15 +196,17 @@ impl Session {
 
     /// Whether a user may send from an address. A letter that is put off here counts as one: its client never
     /// comes to name a recipient.
-    async fn check_owner(&self, account: AccountId, address: &EmailAddress) -> Verdict {
-        match self.owns(account, address).await {
-            Ok(true) => Verdict::Accept,
-            Ok(false) => Verdict::Refuse(not_yours()),
-            Err(reply) => {
-                self.server.metrics.letter_refused(&reply);
-                Verdict::Refuse(reply)
-            }
+    async fn check_owner(
+        &self,
+        account: AccountId,
+        address: &EmailAddress,
+    ) -> Result<Entitlement, Reply> {
+        let count = |reply: &Reply| self.server.metrics.letter_refused(reply);
+        if self.owns(account, address).await.inspect_err(count)? {
+            return Ok(Entitlement::Own);
         }
+        let grant = self.send_grant(account, address).await.inspect_err(count)?;
+        grant.map(|_| Entitlement::Granted).ok_or_else(not_yours)
     }
 
     /// Whether an address is the user's; the error is the reply while nobody can say.
@@ -218,7 +233,7 @@ fn logged_out() -> Reply {
     Reply::new(421, EnhancedStatus::temporary(7, 0), text)
 }
 
-fn not_yours() -> Reply {
+pub(super) fn not_yours() -> Reply {
     let text = "The sender address is not yours";
     Reply::new(553, EnhancedStatus::permanent(7, 1), text)
 }

@@ -10,6 +10,7 @@ mod data;
 mod delegated;
 mod finish;
 mod from;
+mod granted;
 mod hand_over;
 mod header;
 mod mail;

@@ -92,6 +92,7 @@ pub struct EndpointError {
 pub struct Channels {
     shared: Opaque<Inner>,
     cluster: OwnCluster,
+    actor: Option<u64>,
 }
 
 struct Inner {
@@ -153,6 +154,7 @@ impl Channels {
                 known: Mutex::default(),
             }),
             cluster: OwnCluster::default(),
+            actor: None,
         }
     }
 
@@ -161,6 +163,15 @@ impl Channels {
         Self {
             shared: self.shared.clone(),
             cluster: OwnCluster::default(),
+            actor: None,
+        }
+    }
+
+    /// The same connections for the calls of a delegate.
+    pub(crate) fn acting_as(&self, account: u64) -> Self {
+        Self {
+            actor: Some(account),
+            ..self.clone()
         }
     }
 
@@ -256,7 +267,7 @@ impl Channels {
     }
 
     fn marked(&self, line: Line) -> Channel {
-        InterceptedService::new(line, Marks(self.cluster.clone()))
+        InterceptedService::new(line, Marks(self.cluster.clone(), self.actor))
     }
 
     /// A connection that is nobody else's, with settings of its own. Waits until it is up.

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use postino_proto::sharing::ACTOR;
 use postino_proto::{Fault, FaultKind};
 use postino_telemetry::propagate::Inject;
 use tonic::metadata::{Ascii, MetadataValue};
@@ -40,14 +41,17 @@ impl OwnCluster {
 }
 
 /// What each call carries: the span it is made in, and the cluster that it is meant for, if that is
-/// known.
+/// known. A delegate's call also carries their account id.
 #[derive(Debug, Clone)]
-pub struct Marks(pub(crate) OwnCluster);
+pub struct Marks(pub(crate) OwnCluster, pub(crate) Option<u64>);
 
 impl Interceptor for Marks {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
         if let Some(id) = self.0.0.get() {
             request.metadata_mut().insert(CLUSTER, id.clone());
+        }
+        if let Some(actor) = self.1 {
+            request.metadata_mut().insert(ACTOR, actor.into());
         }
         Inject.call(request)
     }
@@ -60,7 +64,7 @@ mod tests {
     #[test]
     fn calls_name_the_first_cluster_that_a_client_was_told_of() {
         let own = OwnCluster::default();
-        let mut marks = Marks(own.clone());
+        let mut marks = Marks(own.clone(), None);
         let mut named = || {
             let marked = marks.call(Request::new(())).expect("marked");
             let id = marked.metadata().get(CLUSTER);

@@ -124,6 +124,9 @@ impl StoreClient {
         &self,
         request: &StoreFlagsRequest,
     ) -> Option<Result<StoreFlagsResponse, CallError>> {
+        if self.is_delegate() {
+            return None;
+        }
         let (local, account) = self.local(request.account)?;
         let began = Instant::now();
         let change = local.store.store_flags(StoreFlagsRequest {

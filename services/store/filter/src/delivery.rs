@@ -45,7 +45,11 @@ impl FilterService {
                 .map(|target| target.recipient)
                 .collect());
         };
-        let has_verdict = |to: &&DeliverTarget| to.destination.iter().any(|it| !it.spam.is_empty());
+        let has_verdict = |to: &&DeliverTarget| {
+            to.destination
+                .iter()
+                .any(|it| !it.spam.is_empty() || it.sent_copy)
+        };
         let judged = command.local.iter().filter(has_verdict);
         let mut reported: Vec<u32> = judged.map(|to| to.recipient).collect();
         if jobs.is_empty() {
@@ -199,7 +203,7 @@ impl FilterService {
         self.apply_lists(shard, targets).await?;
         for (target, row) in targets.iter().zip(rows) {
             let destination = target.destination.as_ref();
-            if destination.is_some_and(|it| it.held() != HeldCopy::Unspecified) {
+            if destination.is_some_and(|it| it.held() != HeldCopy::Unspecified || it.sent_copy) {
                 continue;
             }
             // It has no address yet, so its domain is unknown.

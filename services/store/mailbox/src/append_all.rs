@@ -46,11 +46,12 @@ impl MailAppend for MailboxService {
         request: Request<Streaming<AppendAllRequest>>,
     ) -> Result<Response<AppendResponse>, Status> {
         let _work = self.work.begin();
+        let service = self.serving(&request)?;
         let mut steps = request.into_inner();
         let Some(Step::Begin(begin)) = steps.message().await?.and_then(|first| first.step) else {
             return Err(Status::invalid_argument("an append starts with begin"));
         };
-        let mut batch = Batch::begin(self, begin).await?;
+        let mut batch = Batch::begin(&service, begin).await?;
         loop {
             match steps.message().await?.and_then(|next| next.step) {
                 Some(Step::Chunk(chunk)) => batch.chunk(chunk).await?,
@@ -221,6 +222,7 @@ impl<'a> Batch<'a> {
             message.body = Some(taken.source);
         }
         let (shards, kind) = (&self.context.shards, Kind::AppendAll(self.command));
+        let kind = self.context.attributed(kind).await?;
         let committed = shards.propose_following(&self.group, kind, taken.body);
         match committed.await?.answer {
             Answer::Appended(appended) => Ok(appended),

@@ -32,7 +32,7 @@ impl Catalog for MailboxService {
     ) -> Result<Response<Self::ReadCatalogStream>, Status> {
         let request = request.into_inner();
         let (group, id) = accounts::readable(&self.shards, request.account)?;
-        let since = request.since;
+        let (since, scope) = (request.since, request.scope);
         let read = read_account(&self.shards, &group, id, move |snapshot, space| {
             let account = standing(snapshot, space, id)?;
             if levels::of_space(snapshot, space).map_err(broken)? < Some(levels::CATALOG) {
@@ -42,7 +42,7 @@ impl Catalog for MailboxService {
             if !account.is_cataloged() {
                 return Err(Status::failed_precondition(INCOMPLETE));
             }
-            read::pages(snapshot, space, id, &account, since).map_err(broken)
+            read::pages(snapshot, space, id, &account, since, scope.as_ref()).map_err(broken)
         });
         let pages = read.await?.into_iter().map(Ok::<_, Status>);
         Ok(Response::new(Box::pin(tokio_stream::iter(pages))))
@@ -52,6 +52,7 @@ impl Catalog for MailboxService {
         &self,
         request: Request<UpdateEmailsRequest>,
     ) -> Result<Response<UpdateEmailsResponse>, Status> {
+        let service = self.serving(&request)?;
         let mut request = request.into_inner();
         let (group, account) = accounts::of(&self.shards, request.account)?;
         if request.updates.len() > MAX_UPDATES {
@@ -68,6 +69,7 @@ impl Catalog for MailboxService {
             if_mod_seq: request.if_mod_seq,
             updates: request.updates,
         });
+        let command = service.attributed(command).await?;
         match self.shards.propose(&group, command, None).await?.answer {
             Answer::UpdatedEmails(response) => Ok(Response::new(response)),
             answer => unexpected(&answer),
@@ -78,6 +80,7 @@ impl Catalog for MailboxService {
         &self,
         request: Request<EditMailboxRequest>,
     ) -> Result<Response<EditMailboxResponse>, Status> {
+        let service = self.serving(&request)?;
         let request = request.into_inner();
         let (group, account) = accounts::of(&self.shards, request.account)?;
         let special_use = request.edit.as_ref().and_then(|edit| edit.special_use);
@@ -91,6 +94,7 @@ impl Catalog for MailboxService {
             edit: request.edit,
             mailbox_limit: self.config.mailbox_limit,
         });
+        let command = service.attributed(command).await?;
         match self.shards.propose(&group, command, None).await?.answer {
             Answer::EditedMailbox(response) => {
                 if destroys {

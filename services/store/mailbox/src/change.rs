@@ -81,6 +81,10 @@ impl MailboxService {
         T: Send + 'static,
         F: FnOnce(&Snapshot<'_>, Space) -> Result<Option<T>, Status> + Clone + Send + 'static,
     {
+        // Only apply checks a delegate's rights.
+        if self.actor.is_some_and(|actor| actor != account) {
+            return Ok(None);
+        }
         // A leader without quorum fails at the barrier, where the caller can still retry elsewhere.
         if group.is_followed() {
             let seen = self.shards.look_small(group.shard(), read.clone());
@@ -266,6 +270,7 @@ impl MailboxService {
                 after_upload_id: String::new(),
             }),
         };
+        let command = self.attributed(command).await?;
         let committed = self.shards.propose_following(&group, command, taken.body);
         match committed.await?.answer {
             Answer::Appended(appended) => Ok(appended),
@@ -480,6 +485,7 @@ async fn take_back(
         limit: command.limit,
     };
     steps.renew();
+    steps.act_as_owner();
     expunge(&mut steps, command).await.map(drop)
 }
 

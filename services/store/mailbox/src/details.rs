@@ -91,6 +91,7 @@ impl MailboxDetails for MailboxService {
         &self,
         request: Request<SetMetadataRequest>,
     ) -> Result<Response<SetMetadataResponse>, Status> {
+        let service = self.serving(&request)?;
         let request = request.into_inner();
         let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = Kind::SetMetadata(SetMetadataCommand {
@@ -98,12 +99,13 @@ impl MailboxDetails for MailboxService {
             mailbox: name_or_empty(&request.mailbox)?,
             entries: request.entries,
         });
+        let command = service.attributed(command).await?;
         self.shards.propose(&group, command, None).await?;
         Ok(Response::new(SetMetadataResponse {}))
     }
 }
 
-fn name_or_empty(name: &str) -> Result<String, Status> {
+pub(crate) fn name_or_empty(name: &str) -> Result<String, Status> {
     match name {
         "" => Ok(String::new()),
         name => convert::mailbox_name(name),

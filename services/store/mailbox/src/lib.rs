@@ -2,12 +2,13 @@
 //!
 //! `mailstore` serves delivery and IMAP's changes, `reads` and `read_stream` IMAP's reads, and `catalog`,
 //! `blobs`, `documents`, `snooze` and `push` JMAP. `local` serves clients in the same process without gRPC.
-//! `recovery` serves deleted and held mail.
+//! `recovery` serves deleted and held mail, and `sharing` ACLs.
 
 mod append_all;
 mod blobs;
 mod catalog;
 mod change;
+mod delegate;
 mod details;
 mod documents;
 mod import;
@@ -20,6 +21,7 @@ mod push;
 mod read_stream;
 mod reads;
 mod recovery;
+mod sharing;
 mod snooze;
 mod steps;
 mod subscriptions;
@@ -27,6 +29,7 @@ mod watch;
 
 use std::sync::Arc;
 
+use postino_client::StoreClient;
 use postino_proto::store::v1::account_watch_server::AccountWatchServer;
 use postino_proto::store::v1::blobs_server::BlobsServer;
 use postino_proto::store::v1::catalog_server::CatalogServer;
@@ -39,6 +42,7 @@ use postino_proto::store::v1::mailbox_reads_server::MailboxReadsServer;
 use postino_proto::store::v1::push_server::PushServer;
 use postino_proto::store::v1::read_stream_server::ReadStreamServer;
 use postino_proto::store::v1::recovery_server::RecoveryServer;
+use postino_proto::store::v1::sharing_server::SharingServer;
 use postino_proto::store::v1::snooze_server::SnoozeServer;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
@@ -68,6 +72,9 @@ pub struct MailboxService {
     uploads: Uploads,
     work: Work,
     filter: FilterService,
+    everywhere: StoreClient,
+    /// The delegate whose call this clone serves.
+    actor: Option<u64>,
 }
 
 impl MailboxService {
@@ -84,6 +91,8 @@ impl MailboxService {
         let watches = usize::try_from(config.watch_limit).unwrap_or(usize::MAX);
         let watches = Arc::new(Semaphore::new(watches.min(Semaphore::MAX_PERMITS)));
         Self {
+            everywhere: shards.client(),
+            actor: None,
             config,
             shards,
             notifier,
@@ -101,7 +110,7 @@ impl MailboxService {
     pub fn add_routes(&self, router: &mut Router) {
         add_routes!(router, *self => MailStoreServer, MailboxReadsServer, MailboxDetailsServer);
         add_routes!(router, *self => MailAppendServer, MailImportServer, ReadStreamServer);
-        add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer);
+        add_routes!(router, *self => CatalogServer, BlobsServer, DocumentsServer, SharingServer);
         add_routes!(router, *self => SnoozeServer, PushServer, AccountWatchServer, RecoveryServer);
     }
 }

@@ -32,7 +32,7 @@ fn is_overloaded(status: &Status) -> bool {
 }
 
 /// A mailbox as SELECT, STATUS and LIST see it.
-fn state(
+pub(crate) fn state(
     rows: &impl Rows,
     space: Space,
     account: u64,
@@ -186,9 +186,8 @@ impl MailboxService {
             special_use: request.special_use,
             mailbox_limit: self.config.mailbox_limit,
         };
-        let committed = self
-            .shards
-            .propose(&group, Kind::CreateMailbox(command), None);
+        let kind = self.attributed(Kind::CreateMailbox(command)).await?;
+        let committed = self.shards.propose(&group, kind, None);
         match committed.await?.answer {
             Answer::Mailbox(made) => Ok(made),
             answer => unexpected(&answer),
@@ -202,9 +201,8 @@ impl MailboxService {
         let (group, account) = accounts::of(&self.shards, request.account)?;
         let name = convert::mailbox_name(&request.name)?;
         let command = DeleteMailboxCommand { account, name };
-        self.shards
-            .propose(&group, Kind::DeleteMailbox(command), None)
-            .await?;
+        let kind = self.attributed(Kind::DeleteMailbox(command)).await?;
+        self.shards.propose(&group, kind, None).await?;
         self.reaper.notify_waiters();
         Ok(DeleteMailboxResponse {})
     }

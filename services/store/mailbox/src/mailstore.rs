@@ -68,21 +68,33 @@ impl MailStore for MailboxService {
         &self,
         request: Request<CreateMailboxRequest>,
     ) -> Result<Response<CreateMailboxResponse>, Status> {
-        self.create(request.into_inner()).await.map(Response::new)
+        let service = self.serving(&request)?;
+        service
+            .create(request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     async fn delete_mailbox(
         &self,
         request: Request<DeleteMailboxRequest>,
     ) -> Result<Response<DeleteMailboxResponse>, Status> {
-        self.delete(request.into_inner()).await.map(Response::new)
+        let service = self.serving(&request)?;
+        service
+            .delete(request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     async fn rename_mailbox(
         &self,
         request: Request<RenameMailboxRequest>,
     ) -> Result<Response<RenameMailboxResponse>, Status> {
-        self.rename(request.into_inner()).await.map(Response::new)
+        let service = self.serving(&request)?;
+        service
+            .rename(request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     async fn set_subscription(
@@ -150,35 +162,44 @@ impl MailStore for MailboxService {
         &self,
         request: Request<StoreFlagsRequest>,
     ) -> Result<Response<StoreFlagsResponse>, Status> {
-        self.flags(request.into_inner()).await.map(Response::new)
+        let service = self.serving(&request)?;
+        service.flags(request.into_inner()).await.map(Response::new)
     }
 
     async fn copy_messages(
         &self,
         request: Request<CopyMessagesRequest>,
     ) -> Result<Response<CopyMessagesResponse>, Status> {
-        self.copy(request.into_inner()).await.map(Response::new)
+        let service = self.serving(&request)?;
+        service.copy(request.into_inner()).await.map(Response::new)
     }
 
     async fn move_messages(
         &self,
         request: Request<MoveMessagesRequest>,
     ) -> Result<Response<MoveMessagesResponse>, Status> {
-        self.shift(request.into_inner()).await.map(Response::new)
+        let service = self.serving(&request)?;
+        service.shift(request.into_inner()).await.map(Response::new)
     }
 
     async fn expunge(
         &self,
         request: Request<ExpungeRequest>,
     ) -> Result<Response<ExpungeResponse>, Status> {
-        self.remove(request.into_inner()).await.map(Response::new)
+        let service = self.serving(&request)?;
+        service
+            .remove(request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     async fn append(
         &self,
         request: Request<Streaming<AppendRequest>>,
     ) -> Result<Response<AppendResponse>, Status> {
-        self.append_message(request.into_inner())
+        let service = self.serving(&request)?;
+        service
+            .append_message(request.into_inner())
             .await
             .map(Response::new)
     }

@@ -70,6 +70,10 @@ impl Steps {
         if self.begun && Instant::now() >= self.deadline {
             return Err(unfinished("the change takes too long"));
         }
+        let kind = match self.context.attributed(kind).await {
+            Err(status) if self.begun => return Err(unfinished(status.message())),
+            kind => kind?,
+        };
         let patience = self.context.config.forward_patience.get();
         let end = Instant::now() + patience;
         loop {
@@ -117,6 +121,11 @@ impl Steps {
                 outcome => return outcome,
             }
         }
+    }
+
+    /// Lets what follows undo a delegate's change, whatever their rights.
+    pub(crate) fn act_as_owner(&mut self) {
+        self.context.actor = None;
     }
 
     /// Gives what follows as much time as there was for all.

@@ -7,6 +7,7 @@ use postino_types::MailboxName;
 use serde::Serialize;
 
 use crate::archive::sink::{Refused, Report, UNFINISHED, Uids};
+use crate::share::copy::Acls;
 use crate::spam::imported::{SpamTraining, is_junk};
 use crate::{AdminError, output};
 
@@ -25,6 +26,7 @@ pub(super) struct Summary {
     warnings: BTreeMap<String, Warning>,
     /// The names of the imported Sieve scripts.
     pub(super) scripts: Vec<String>,
+    pub(super) shares: Acls,
     pub(super) spam_training: Option<SpamTraining>,
 }
 
@@ -75,6 +77,8 @@ struct Totals<'a> {
     warnings: Vec<&'a Warning>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     scripts: &'a [String],
+    #[serde(skip_serializing_if = "Acls::is_empty")]
+    shares: &'a Acls,
     #[serde(skip_serializing_if = "Option::is_none")]
     spam_training: Option<&'a SpamTraining>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -240,6 +244,7 @@ impl Summary {
                 .collect(),
             warnings: self.warnings.values().collect(),
             scripts: &self.scripts,
+            shares: &self.shares,
             spam_training: self.spam_training.as_ref(),
             error: error.map(AdminError::to_string),
             next: error.and_then(AdminError::next_step),
@@ -302,8 +307,12 @@ impl Totals<'_> {
             [] => String::new(),
             names => format!("; Sieve scripts: {names:?}"),
         };
+        let shares = match self.shares.len() {
+            0 => String::new(),
+            count => format!("; shared mailboxes: {count}"),
+        };
         format!(
-            "{address}: {verb} {} {messages} into {} {mailboxes}{known}{scripts}",
+            "{address}: {verb} {} {messages} into {} {mailboxes}{known}{scripts}{shares}",
             self.messages, self.mailboxes
         )
     }

@@ -3,6 +3,7 @@
 //! [`Plan::new`] identifies the files by their content. [`Plan::read`] then reports each message, and
 //! each file that it cannot read, as an [`Event`].
 
+mod acls;
 mod compression;
 mod container;
 mod content;

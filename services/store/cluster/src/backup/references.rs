@@ -270,6 +270,7 @@ fn parts(kind: RowKind, value: &Bytes) -> Result<Vec<BodyPart>, DbError> {
         | RowKind::KeptBySize
         | RowKind::ExpiryClock
         | RowKind::Senders
+        | RowKind::Acl
         | RowKind::Story => Vec::new(),
     })
 }

@@ -70,7 +70,7 @@ pub(super) fn append_from(
     Ok(answer(&mark))
 }
 
-fn put_mark(commit: &mut Commit<'_>, account: u64, upload: &str, mark: &AppendMarkRow) {
+pub(super) fn put_mark(commit: &mut Commit<'_>, account: u64, upload: &str, mark: &AppendMarkRow) {
     let space = commit.space();
     commit.put(
         Family::Dedupe,
@@ -81,7 +81,7 @@ fn put_mark(commit: &mut Commit<'_>, account: u64, upload: &str, mark: &AppendMa
     commit.rows.put(Family::Dedupe, key, fixed(&[]));
 }
 
-fn answer(mark: &AppendMarkRow) -> Answer {
+pub(super) fn answer(mark: &AppendMarkRow) -> Answer {
     Answer::Appended(AppendResponse {
         mailbox: mark.mailbox,
         uid_validity: mark.uid_validity,

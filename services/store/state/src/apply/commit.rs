@@ -77,6 +77,8 @@ pub(crate) struct Commit<'a> {
     /// Of the command under way; joins the others when it is done.
     pub(super) freed: Vec<(u64, u32)>,
     pub(super) catalog: Pending,
+    /// The principals of the delegate who gave the current command.
+    pub(super) delegate: Option<Vec<u64>>,
     touched: BTreeSet<(u64, u64)>,
     filed: Vec<(u64, Bytes)>,
     due: Vec<(u64, String)>,
@@ -109,6 +111,7 @@ impl<'a> Commit<'a> {
             deleted: 0,
             freed: Vec::new(),
             catalog: Pending::default(),
+            delegate: None,
             touched: BTreeSet::new(),
             filed: Vec::new(),
             due: Vec::new(),

@@ -7,6 +7,7 @@ use postino_proto::store::v1::{
 
 use super::append::too_many_keywords;
 use super::commit::{Commit, Outcome, refuse};
+use super::delegate::Changeable;
 use super::filing::{Opened, runs_of};
 use crate::levels;
 use crate::model::keywords::KeywordSet;
@@ -104,12 +105,15 @@ pub(super) fn put_in(
     }
     let mod_seq = target.next_mod_seq();
     let room = KeywordSet::room(commit.shard.level());
+    let changeable = Changeable::with(commit.rights(target.account_id, target.id)?);
     let mut uids = Vec::with_capacity(messages.len());
     for (_, old) in messages {
-        let names = source.mailbox.keyword_names(old.keywords);
+        let mut names = source.mailbox.keyword_names(old.keywords);
+        names.retain(|_| changeable.keywords);
         let keywords = target.mailbox.keyword_set(&names, room);
         let keywords = keywords.ok_or_else(too_many_keywords)?;
         let row = MessageRow {
+            system_flags: old.system_flags & changeable.system,
             keywords,
             mod_seq,
             pop3_uidl: None,

@@ -17,11 +17,12 @@ use super::commit::{Commit, Outcome, Rejection, refuse};
 use super::edited::Edits;
 use super::filing::Opened;
 use super::filter;
+use super::sent_copy::{Saver, SentCopy};
 use super::spool::{queue_id, submit};
 use crate::levels;
 use crate::model::email::BodyPart;
 use crate::model::mailbox::{self, INBOX};
-use crate::model::message::MessageRow;
+use crate::model::message::{MessageRow, SEEN};
 use crate::model::{Rows, fixed, sieve, spool};
 
 /// What becomes of a letter for one recipient.
@@ -98,6 +99,8 @@ impl<'a> Filing<'a> {
         let report = if let Some(reason) = hidden(commit, target) {
             self.keep_if_held(commit, target, reason)?;
             Vec::new()
+        } else if is_sent_copy(commit, target) {
+            self.save_sent(commit, target, inbox)?.encode_to_vec()
         } else if filter::is_current(commit, &inbox, plan)? {
             commit.tell_filed(target.account, &self.trace);
             match plan {
@@ -142,6 +145,33 @@ impl<'a> Filing<'a> {
             ..FilterReport::default()
         };
         Ok(report.encode_to_vec())
+    }
+
+    /// Stores the copy of a delegate's message, unless their mail client has done so.
+    fn save_sent(
+        &mut self,
+        commit: &mut Commit<'_>,
+        target: &DeliverTarget,
+        mut opened: Opened,
+    ) -> Outcome<FilterReport> {
+        let copy = SentCopy::new(target.account, opened.id, self.content.clone());
+        if copy.take(commit, Saver::Client)?.is_some() {
+            self.keep_if_held(commit, target, KeptReason::Sent)?;
+        } else {
+            let message = MessageRow {
+                mod_seq: opened.next_mod_seq(),
+                system_flags: SEEN,
+                ..self.message_for(commit, target)?
+            };
+            let uid = commit.insert(&mut opened, &message)?;
+            commit.close(&opened);
+            copy.record(commit, Saver::Queue, uid)?;
+        }
+        Ok(FilterReport {
+            recipient: target.recipient,
+            mailboxes: vec![opened.mailbox.name],
+            ..FilterReport::default()
+        })
     }
 
     /// Gives an account on legal hold a copy outside its mailboxes.
@@ -337,6 +367,11 @@ fn hidden(commit: &Commit<'_>, target: &DeliverTarget) -> Option<KeptReason> {
         HeldCopy::Submitted => Some(KeptReason::Sent),
         HeldCopy::Forwarded => Some(KeptReason::Received),
     }
+}
+
+fn is_sent_copy(commit: &Commit<'_>, target: &DeliverTarget) -> bool {
+    commit.shard.level() >= levels::ORGANISATIONS
+        && target.destination.iter().any(|to| to.sent_copy)
 }
 
 fn spam_verdict(commit: &Commit<'_>, target: &DeliverTarget) -> String {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     EmailOutcome, EmailUpdate, RefusalKind, UpdateEmailsCommand, UpdateEmailsResponse,
@@ -9,6 +10,7 @@ use postino_proto::store::v1::{
 
 use super::append::{system_flags, too_many_keywords};
 use super::commit::{Commit, Outcome, refuse};
+use super::delegate::{Changeable, REMOVE};
 use super::filing::{Opened, runs_of};
 use crate::model::catalog::{self, Location};
 use crate::model::keywords::KeywordSet;
@@ -122,6 +124,9 @@ impl Batch {
         let Some(&(_, first)) = copies.visible().next() else {
             return Ok(EmailOutcome::NotFound);
         };
+        if let Some(refusal) = self.refusal(commit, &copies, update)? {
+            return Ok(refusal);
+        }
         if update.destroy {
             self.expunge(commit, &copies.messages)?;
             return Ok(EmailOutcome::Done);
@@ -164,12 +169,59 @@ impl Batch {
         Ok(EmailOutcome::Done)
     }
 
+    /// Why a delegate may not make an update. A flag changes only with the right in every mailbox that
+    /// keeps the email (RFC 8621 section 2).
+    fn refusal(
+        &self,
+        commit: &Commit<'_>,
+        copies: &Copies,
+        update: &EmailUpdate,
+    ) -> Outcome<Option<EmailOutcome>> {
+        if commit.delegate.is_none() {
+            return Ok(None);
+        }
+        let (before, after) = match update.destroy {
+            true => (copies.mailboxes.keys().copied().collect(), BTreeSet::new()),
+            false => (
+                copies.mailboxes_after(&EmailUpdate::default()),
+                copies.mailboxes_after(update),
+            ),
+        };
+        let flags = |update: &EmailUpdate| {
+            let (system, names) = copies.flags_after(update);
+            let names: BTreeSet<_> = names.iter().map(|it| it.to_ascii_lowercase()).collect();
+            (system, names)
+        };
+        let (old, new) = (flags(&EmailUpdate::default()), flags(update));
+        for id in after.union(&before) {
+            let rights = commit.rights(self.account, *id)?;
+            let may = Changeable::with(rights);
+            let may_flag = (old.0 ^ new.0) & !may.system == 0 && (may.keywords || old.1 == new.1);
+            let is_allowed = match (before.contains(id), after.contains(id)) {
+                _ if !rights.contains(Rights::LOOKUP) => {
+                    return Ok(Some(EmailOutcome::UnknownMailbox));
+                }
+                (true, true) => may_flag,
+                (true, false) => rights.contains(REMOVE),
+                (false, _) => may_flag && rights.contains(Rights::INSERT),
+            };
+            if !is_allowed {
+                return Ok(Some(EmailOutcome::Forbidden));
+            }
+        }
+        Ok(None)
+    }
+
+    /// For a delegate, only the messages that they can read.
     fn copies(&self, commit: &Commit<'_>, email: u64) -> Outcome<Copies> {
         let (rows, space) = (&commit.rows, commit.space());
         let mut messages = catalog::messages(rows, space, self.account, email)?;
         let mut mailboxes = BTreeMap::new();
         for same in messages.chunk_by(|one, other| one.0.mailbox == other.0.mailbox) {
             let id = same[0].0.mailbox;
+            if !commit.rights(self.account, id)?.contains(Rights::READER) {
+                continue;
+            }
             mailboxes.extend(mailbox::find(rows, space, self.account, id)?.map(|row| (id, row)));
         }
         // Messages of a deleted mailbox wait for the reaper.
@@ -190,17 +242,27 @@ impl Batch {
         names: &[String],
     ) -> Outcome<()> {
         let mut opened = commit.open(self.account, mailbox)?;
+        let mut changeable = Changeable::with(commit.rights(self.account, mailbox)?);
+        // To reuse a \Deleted message is to insert one.
+        changeable.system |= DELETED;
+        let names = if changeable.keywords { names } else { &[] };
         let keywords = keyword_set(commit, &mut opened.mailbox, names);
         let keywords = keywords.ok_or_else(too_many_keywords)?;
         let mut is_changed = reused.is_empty();
         if reused.is_empty() {
-            commit.insert(&mut opened, &MessageRow { keywords, ..*model })?;
+            let row = MessageRow {
+                system_flags: model.system_flags & changeable.system,
+                keywords,
+                ..*model
+            };
+            commit.insert(&mut opened, &row)?;
             commit.share_email(model.email, 1)?;
         }
         for (at, old) in reused {
-            if (old.system_flags, old.keywords) != (model.system_flags, keywords) {
+            let (system_flags, keywords) = changeable.merge(old, (model.system_flags, keywords));
+            if (old.system_flags, old.keywords) != (system_flags, keywords) {
                 let new = MessageRow {
-                    system_flags: model.system_flags,
+                    system_flags,
                     keywords,
                     mod_seq: self.mod_seq,
                     ..*old

@@ -6,6 +6,7 @@ use postino_store_db::{DbError, Space};
 
 use super::append::{system_flags, too_many_keywords};
 use super::commit::{Commit, Outcome, refuse};
+use super::delegate::Changeable;
 use super::filing::{read_messages, runs_of};
 use crate::model::Rows;
 use crate::model::keywords::KeywordSet;
@@ -22,6 +23,7 @@ pub(super) fn store(commit: &mut Commit<'_>, command: &StoreFlagsCommand) -> Out
     let room = KeywordSet::room(commit.shard.level());
     let change = Change::of(&mut opened.mailbox, command, room)?;
     let (messages, next_uid) = commit.messages(&opened, &command.uids, command.limit)?;
+    let changeable = Changeable::with(commit.rights(command.account, command.mailbox)?);
     let mut mod_seq = None;
     let mut shown = Vec::with_capacity(messages.len());
     let mut modified = Vec::new();
@@ -33,7 +35,7 @@ pub(super) fn store(commit: &mut Commit<'_>, command: &StoreFlagsCommand) -> Out
             modified.push(uid);
             continue;
         }
-        let (system_flags, keywords) = change.apply(&old);
+        let (system_flags, keywords) = changeable.merge(&old, change.apply(&old));
         let mut row = old;
         if (system_flags, keywords) != (old.system_flags, old.keywords) {
             row = MessageRow {

@@ -114,6 +114,7 @@ pub(super) fn add(
     }
     let id = account.last_mailbox;
     put_name(commit, account_id, name.as_str(), id);
+    super::acls::inherit(commit, account_id, name, id)?;
     commit.put_mailbox(account_id, id, &row);
     Ok((id, row))
 }
@@ -155,6 +156,7 @@ pub(super) fn delete(commit: &mut Commit<'_>, command: &DeleteMailboxCommand) ->
         commit.put(Family::Spool, key, &recoverable);
     }
     super::metadata::clear(commit, command.account, id)?;
+    super::acls::clear(commit, command.account, id)?;
     account.highest_mod_seq += 1;
     commit.catalog_delete(command.account, &mut account, id, &row)?;
     commit.put_account(command.account, &account);

@@ -1,5 +1,6 @@
 //! Edits of one mailbox by its id (RFC 8621 section 2.5), made of the commands that IMAP uses.
 
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     CreateMailboxCommand, DeleteMailboxCommand, EditMailboxCommand, EditMailboxResponse,
@@ -22,12 +23,20 @@ pub(super) fn edit(commit: &mut Commit<'_>, command: &EditMailboxCommand) -> Out
         mailbox_limit: command.mailbox_limit,
         all: mailbox::all(&commit.rows, commit.space(), account)?,
     };
-    let edit = command.edit.clone().unwrap_or_default();
-    let (outcome, mailbox) = match command.if_mod_seq {
-        Some(expected) if expected != previous_mod_seq => (MailboxOutcome::StateMismatch, 0),
+    let mut edit = command.edit.clone().unwrap_or_default();
+    let refusal = editor.refusal(commit, &edit)?;
+    edit.subscribed.take_if(|_| commit.delegate.is_some());
+    let (outcome, mut mailbox) = match (command.if_mod_seq, refusal) {
+        (Some(expected), _) if expected != previous_mod_seq => (MailboxOutcome::StateMismatch, 0),
+        (_, Some(refusal)) => (refusal, 0),
         _ if edit.destroy => (editor.destroy(commit, &edit)?, 0),
         _ => editor.put(commit, &edit)?,
     };
+    if outcome == MailboxOutcome::NameTaken
+        && !commit.rights(account, mailbox)?.contains(Rights::LOOKUP)
+    {
+        mailbox = 0;
+    }
     let row = mailbox::find(&commit.rows, commit.space(), account, mailbox)?;
     Ok(Answer::EditedMailbox(EditMailboxResponse {
         previous_mod_seq,
@@ -54,6 +63,44 @@ impl Editor {
     fn find(&self, wanted: u64) -> Option<&MailboxRow> {
         let found = self.all.iter().find(|(id, _)| *id == wanted);
         found.map(|(_, row)| row)
+    }
+
+    /// Why a delegate may not make an edit. Special uses, sort orders and subscriptions are the owner's.
+    fn refusal(&self, commit: &Commit<'_>, edit: &MailboxEdit) -> Outcome<Option<MailboxOutcome>> {
+        if commit.delegate.is_none() {
+            return Ok(None);
+        }
+        let (old, rights) = (
+            self.find(edit.mailbox),
+            commit.rights(self.account, edit.mailbox)?,
+        );
+        if edit.mailbox != 0 && (old.is_none() || !rights.contains(Rights::LOOKUP)) {
+            return Ok(Some(MailboxOutcome::NotFound));
+        }
+        let may_delete = old.is_none() || rights.contains(Rights::DELETE_MAILBOX);
+        let mut is_allowed = (may_delete || !edit.destroy)
+            && edit
+                .special_use
+                .is_none_or(|new| new == old.map_or(0, |it| it.special_use))
+            && edit
+                .sort_order
+                .is_none_or(|new| new == old.map_or(0, |it| it.sort_order))
+            && (edit.subscribed.is_none() || old.is_none());
+        if let Some(place) = &edit.place {
+            let name = self.name_at(place, old)?;
+            let sees_parent = place.parent == 0
+                || commit
+                    .rights(self.account, place.parent)?
+                    .contains(Rights::LOOKUP);
+            match name {
+                Some(name) if old.is_some_and(|old| old.name == name.as_str()) => {}
+                Some(name) if sees_parent => {
+                    is_allowed &= may_delete && commit.may_create(self.account, &name)?
+                }
+                _ => return Ok(Some(MailboxOutcome::InvalidParent)),
+            }
+        }
+        Ok((!is_allowed).then_some(MailboxOutcome::Forbidden))
     }
 
     fn destroy(&self, commit: &mut Commit<'_>, edit: &MailboxEdit) -> Outcome<MailboxOutcome> {

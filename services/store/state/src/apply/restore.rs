@@ -101,5 +101,11 @@ fn destination(
             }
         }
     }
-    filter::find_or_create(commit, account, &wanted, command.mailbox_limit)
+    let newest = commit.account(account)?.last_mailbox;
+    let id = filter::find_or_create(commit, account, &wanted, command.mailbox_limit)?;
+    // The deleted mailbox may have been private below a shared parent.
+    for created in newest + 1..=id {
+        super::acls::clear(commit, account, created)?;
+    }
+    Ok(id)
 }

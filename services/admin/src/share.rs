@@ -1,0 +1,248 @@
+//! `postino share`: access to other accounts' mailboxes, and grants to send.
+
+pub(crate) mod copy;
+pub(crate) mod foreign;
+
+use clap::Subcommand;
+use clap::builder::NonEmptyStringValueParser;
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{AddShareRequest, ListSharesRequest, RemoveShareRequest, Share};
+use postino_proto::sharing::Rights;
+use serde_json::{Value, json};
+
+use crate::target::Target;
+use crate::{AdminError, output};
+
+const SHARES: &str = "postino share list shows the shares";
+
+/// The subcommands of `postino share`.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+pub enum ShareAction {
+    /// Give an account or a group access to mailboxes, or let it send from an address.
+    #[non_exhaustive]
+    Add {
+        /// The account that is shared. A group can grant only --send-as and --send-on-behalf.
+        owner: String,
+        /// An account, a group, or "anyone" for all accounts of the owner's domain.
+        grantee: String,
+        /// Share only this mailbox. Mailboxes that are later created below it inherit the rights.
+        #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+        mailbox: Option<String>,
+        /// read, write, full, or RFC 4314 letters. They replace the grantee's rights. Default: write,
+        /// unless the command only grants sending.
+        #[arg(long, value_name = "RIGHTS")]
+        rights: Option<Rights>,
+        /// Let the grantee send from the owner's address.
+        #[arg(long)]
+        send_as: bool,
+        /// The same, with a Sender header field that names the person.
+        #[arg(long)]
+        send_on_behalf: bool,
+    },
+    /// List shares and grants to send.
+    #[non_exhaustive]
+    List {
+        /// Only those of this account or group.
+        owner: Option<String>,
+        /// Only those that name this grantee.
+        #[arg(long, value_name = "ADDRESS")]
+        grantee: Option<String>,
+        /// Only those of owners in this domain.
+        #[arg(long)]
+        domain: Option<String>,
+    },
+    /// Remove all that a grantee has from an owner, or the parts named. Open sessions lose it at once.
+    #[non_exhaustive]
+    Remove {
+        /// The account or group that shares.
+        owner: String,
+        /// An account, a group, or "anyone".
+        grantee: String,
+        /// Remove the rights on this mailbox.
+        #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+        mailbox: Option<String>,
+        /// Remove the rights on the whole account, and keep those on single mailboxes.
+        #[arg(long)]
+        account_rights: bool,
+        /// Remove send-as.
+        #[arg(long)]
+        send_as: bool,
+        /// Remove send-on-behalf.
+        #[arg(long)]
+        send_on_behalf: bool,
+    },
+}
+
+/// Runs `postino share`.
+#[postino_boxed::boxed(local)]
+pub async fn run(action: ShareAction, target: Target) -> Result<(), AdminError> {
+    let (admin, json) = (target.admin()?, target.json);
+    match action {
+        ShareAction::Add {
+            owner,
+            grantee,
+            mailbox,
+            rights,
+            send_as,
+            send_on_behalf,
+        } => {
+            let only_sends = mailbox.is_none() && (send_as || send_on_behalf);
+            let rights = rights.unwrap_or(if only_sends {
+                Rights::NONE
+            } else {
+                Rights::WRITER
+            });
+            let (mailbox, rights) = (mailbox.unwrap_or_default(), rights.to_string());
+            add(
+                &admin,
+                json,
+                Share {
+                    owner,
+                    grantee,
+                    mailbox,
+                    rights,
+                    send_as,
+                    send_on_behalf,
+                },
+            )
+            .await
+        }
+        ShareAction::List {
+            owner,
+            grantee,
+            domain,
+        } => {
+            let request = ListSharesRequest {
+                owner: owner.unwrap_or_default(),
+                grantee: grantee.unwrap_or_default(),
+                domain: domain.unwrap_or_default(),
+                after: 0,
+            };
+            list(&admin, json, request).await
+        }
+        ShareAction::Remove {
+            owner,
+            grantee,
+            mailbox,
+            account_rights,
+            send_as,
+            send_on_behalf,
+        } => {
+            let sentence = format!("removed the share of {owner} with {grantee}");
+            let result = json!({ "owner": owner, "grantee": grantee, "mailbox": mailbox });
+            let mailbox = mailbox.unwrap_or_default();
+            let request = RemoveShareRequest {
+                owner,
+                grantee,
+                mailbox,
+                account_rights,
+                send_as,
+                send_on_behalf,
+            };
+            let removed = admin.remove_share(request).await;
+            removed.map_err(|error| AdminError::from(error).or_see(SHARES, SHARES))?;
+            output::done(json, &sentence, &result);
+            Ok(())
+        }
+    }
+}
+
+async fn add(admin: &AdminClient, json: bool, share: Share) -> Result<(), AdminError> {
+    let mut granted = sending(&share)
+        .map(|how| format!("send-{how}"))
+        .collect::<Vec<_>>();
+    if !share.rights.is_empty() {
+        granted.insert(0, format!("{} access to {}", rights(&share), scope(&share)));
+    }
+    let sentence = format!(
+        "{} grants {} {}",
+        share.owner,
+        share.grantee,
+        granted.join(" and ")
+    );
+    let result = object(&share);
+    let request = AddShareRequest {
+        owner: share.owner,
+        grantee: share.grantee,
+        mailbox: share.mailbox,
+        rights: share.rights,
+        send_as: share.send_as,
+        send_on_behalf: share.send_on_behalf,
+    };
+    admin.add_share(request).await?;
+    output::done(json, &sentence, &result);
+    Ok(())
+}
+
+async fn list(
+    admin: &AdminClient,
+    json: bool,
+    mut request: ListSharesRequest,
+) -> Result<(), AdminError> {
+    let mut shares = Vec::<Share>::new();
+    loop {
+        let page = admin.list_shares(request.clone()).await?;
+        shares.extend(page.shares);
+        request.after = page.next;
+        if page.next == 0 {
+            break;
+        }
+    }
+    shares.sort_by(|a, b| a.owner.cmp(&b.owner));
+    let rows: Vec<_> = shares
+        .iter()
+        .map(if json { object } else { table_row })
+        .collect();
+    output::rows(
+        json,
+        &["owner", "grantee", "mailbox", "rights", "send"],
+        &rows,
+    );
+    Ok(())
+}
+
+fn object(share: &Share) -> Value {
+    json!({
+        "owner": share.owner,
+        "grantee": share.grantee,
+        "mailbox": Some(&share.mailbox).filter(|name| !name.is_empty()),
+        "rights": share.rights,
+        "send_as": share.send_as,
+        "send_on_behalf": share.send_on_behalf,
+    })
+}
+
+fn table_row(share: &Share) -> Value {
+    json!({
+        "owner": share.owner,
+        "grantee": share.grantee,
+        "mailbox": if share.rights.is_empty() { "" } else { scope(share) },
+        "rights": rights(share),
+        "send": Vec::from_iter(sending(share)).join(", "),
+    })
+}
+
+fn scope(share: &Share) -> &str {
+    if share.mailbox.is_empty() {
+        "all mailboxes"
+    } else {
+        &share.mailbox
+    }
+}
+
+/// The name of a preset, or else the letters.
+fn rights(share: &Share) -> &str {
+    let preset = Rights::from_letters(&share.rights)
+        .ok()
+        .and_then(Rights::preset);
+    preset.unwrap_or(&share.rights)
+}
+
+fn sending(share: &Share) -> impl Iterator<Item = &'static str> {
+    let grants = [
+        share.send_as.then_some("as"),
+        share.send_on_behalf.then_some("on-behalf"),
+    ];
+    grants.into_iter().flatten()
+}

@@ -1,0 +1,90 @@
+//! Reads on shard 0 who shares with whom.
+
+use std::collections::BTreeMap;
+
+use postino_proto::sharing::ANYONE;
+use postino_proto::store::v1::{Account, SendGrant, ShareOwner, SharedWith};
+use postino_store_db::{DbError, Space};
+use postino_store_state::model::{Rows, directory, groups, share_links};
+
+use super::principals;
+
+/// The most owners whose shares one user sees. The user's own shares come first, and those of the domain last.
+const MAX_OWNERS: usize = 1000;
+
+/// The owners that share with an account, its groups or its domain. For account 0, whether any share exists.
+pub fn shared_with(rows: &impl Rows, space: Space, user: u64) -> Result<SharedWith, DbError> {
+    let mut answer = SharedWith::default();
+    if user == 0 {
+        answer.in_use = Some(share_links::next_owner(rows, space, 0)?.is_some());
+    }
+    let Some(own) = directory::find_account(rows, space, user)? else {
+        return Ok(answer);
+    };
+    let named = std::iter::once(user).chain(groups::containing(rows, space, user)?);
+    let anyone = (ANYONE, share_links::audience_of(&own.domain));
+    let mut found = BTreeMap::<u64, Vec<u64>>::new();
+    for (principal, audience) in named.map(|id| (id, id)).chain([anyone]) {
+        for owner in share_links::owners(rows, space, audience, 0, MAX_OWNERS)? {
+            let applies = principal != ANYONE
+                || directory::find_account(rows, space, owner)?
+                    .is_some_and(|it| it.domain == own.domain);
+            if applies && owner != user && (found.len() < MAX_OWNERS || found.contains_key(&owner))
+            {
+                found.entry(owner).or_default().push(principal);
+            }
+        }
+    }
+    for (id, principals) in found {
+        answer.owners.extend(describe(rows, space, id, principals)?);
+    }
+    Ok(answer)
+}
+
+fn describe(
+    rows: &impl Rows,
+    space: Space,
+    id: u64,
+    principals: Vec<u64>,
+) -> Result<Option<ShareOwner>, DbError> {
+    let Some(entry) = principals::find(rows, space, id)? else {
+        return Ok(None);
+    };
+    let mut owner = ShareOwner {
+        id,
+        address: entry.address,
+        name: entry.name,
+        shared: entry.shared,
+        principals,
+        ..ShareOwner::default()
+    };
+    for &principal in &owner.principals {
+        let link = share_links::find(rows, space, id, principal)?;
+        owner.hint_mod_seq = owner.hint_mod_seq.max(link.acl_mod_seq);
+        owner.send_as |= link.send_as;
+        owner.send_on_behalf |= link.send_on_behalf;
+    }
+    owner.account = (owner.hint_mod_seq != 0).then_some(Account {
+        account: id,
+        shard: entry.shard,
+    });
+    Ok(Some(owner))
+}
+
+/// The accounts and groups that may send from an owner's address.
+pub fn send_grants(rows: &impl Rows, space: Space, owner: u64) -> Result<Vec<SendGrant>, DbError> {
+    let mut grants = Vec::new();
+    for (principal, link) in share_links::of_owner(rows, space, owner)? {
+        if link.send_as || link.send_on_behalf {
+            grants.extend(
+                principals::find(rows, space, principal)?.map(|entry| SendGrant {
+                    principal,
+                    grantee: entry.address,
+                    send_as: link.send_as,
+                    send_on_behalf: link.send_on_behalf,
+                }),
+            );
+        }
+    }
+    Ok(grants)
+}

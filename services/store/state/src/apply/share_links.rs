@@ -1,0 +1,97 @@
+//! The hints of ACLs and the grants to send, on shard 0.
+
+use postino_proto::sharing::ANYONE;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{Done, RefusalKind, SetSendGrantCommand, SetShareHintsCommand};
+use postino_store_db::Family;
+
+use super::commit::{Commit, Outcome, refuse};
+use crate::model::share_links::{self, LinkRow};
+use crate::model::{directory, fixed, groups};
+
+/// Records which principals the owner's ACLs name. Commands may arrive in any order: a stale hint is
+/// harmless, and a needed one is never removed.
+pub(super) fn set_hints(commit: &mut Commit<'_>, command: &SetShareHintsCommand) -> Outcome {
+    require(commit, command.owner)?;
+    for &principal in &command.present {
+        change(commit, command.owner, principal, |link| {
+            link.acl_mod_seq = link.acl_mod_seq.max(command.mod_seq);
+        })?;
+    }
+    for &principal in &command.absent {
+        change(commit, command.owner, principal, |link| {
+            if link.acl_mod_seq <= command.mod_seq {
+                link.acl_mod_seq = 0;
+            }
+        })?;
+    }
+    Ok(Answer::Done(Done {}))
+}
+
+pub(super) fn set_send_grant(commit: &mut Commit<'_>, command: &SetSendGrantCommand) -> Outcome {
+    require(commit, command.owner)?;
+    require(commit, command.principal)?;
+    change(commit, command.owner, command.principal, |link| {
+        link.send_as = command.send_as.unwrap_or(link.send_as);
+        link.send_on_behalf = command.send_on_behalf.unwrap_or(link.send_on_behalf);
+    })?;
+    Ok(Answer::Done(Done {}))
+}
+
+/// Removes the links from and to an account or group that cannot come back.
+pub(super) fn forget(commit: &mut Commit<'_>, id: u64) -> Outcome<()> {
+    let clear = |link: &mut LinkRow| *link = LinkRow::default();
+    for (principal, _) in share_links::of_owner(&commit.rows, commit.space(), id)? {
+        change(commit, id, principal, clear)?;
+    }
+    for owner in share_links::owners(&commit.rows, commit.space(), id, 0, usize::MAX)? {
+        change(commit, owner, id, clear)?;
+    }
+    Ok(())
+}
+
+/// Indexes an account's link to "anyone" under the domain that its row has now.
+pub(super) fn follow_domain(commit: &mut Commit<'_>, account: u64) -> Outcome<()> {
+    change(commit, account, ANYONE, |_| {})
+}
+
+fn require(commit: &Commit<'_>, id: u64) -> Outcome<()> {
+    let (rows, space) = (&commit.rows, commit.space());
+    if directory::find_account(rows, space, id)?.is_none()
+        && groups::find(rows, space, id)?.is_none()
+    {
+        return Err(refuse(
+            RefusalKind::NotFound,
+            "there is no such account or group",
+        ));
+    }
+    Ok(())
+}
+
+fn change(
+    commit: &mut Commit<'_>,
+    owner: u64,
+    principal: u64,
+    edit: impl FnOnce(&mut LinkRow),
+) -> Outcome<()> {
+    let space = commit.space();
+    let key = share_links::key(space, owner, principal);
+    let mut link = share_links::find(&commit.rows, space, owner, principal)?;
+    if link.audience != 0 {
+        let indexed = share_links::index_key(space, link.audience, owner);
+        commit.rows.delete(Family::Directory, indexed);
+        commit.rows.delete(Family::Directory, key.clone());
+    }
+    edit(&mut link);
+    if link.acl_mod_seq == 0 && !link.send_as && !link.send_on_behalf {
+        return Ok(());
+    }
+    link.audience = match directory::find_account(&commit.rows, space, owner)? {
+        Some(row) if principal == ANYONE => share_links::audience_of(&row.domain),
+        _ => principal,
+    };
+    commit.put(Family::Directory, key, &link);
+    let indexed = share_links::index_key(space, link.audience, owner);
+    commit.rows.put(Family::Directory, indexed, fixed(&[]));
+    Ok(())
+}

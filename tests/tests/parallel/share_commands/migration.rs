@@ -1,0 +1,80 @@
+//! The ACLs of a real Dovecot, by GETACL and from its files.
+
+use anyhow::Result;
+use postino_tests::imap::Imap;
+use postino_tests::{ALICE, BOB, Cluster};
+
+use super::{DESK, TEAM, shares};
+use crate::migration::dovecot::Dovecot;
+use crate::spam_commands::{command, result};
+
+const SETTINGS: &str = "mail_plugins = acl\nprotocol imap {\nmail_plugins = acl imap_acl\n}\n\
+                        plugin {\nacl = vfile\n}\n";
+
+pub(super) async fn brings_dovecots_acls(cluster: &Cluster) -> Result<()> {
+    let mut dovecot = Dovecot::start(&format!("{ALICE}:{{PLAIN}}old\n"), SETTINGS).await?;
+    let mut old = Imap::login(dovecot.imap, ALICE, "old").await?;
+    for line in [
+        "CREATE Work",
+        "SETACL Work bob lrst",
+        "SETACL INBOX $team lr",
+        "SETACL INBOX gone lr",
+    ] {
+        old.ok(line).await?;
+    }
+    std::fs::write(cluster.path().join("logins"), format!("{ALICE},old\n"))?;
+    let port = dovecot.imap.port();
+    let migrate = format!(
+        "migrate imap 127.0.0.1 --port {port} --tls none --no-sieve --state ~/copied --accounts ~/logins"
+    );
+    let report = command(cluster, &format!("{migrate} --dry-run"))
+        .await?
+        .success()?;
+    assert!(report.contains(&format!("Work: {BOB} lrst")), "{report}");
+    assert_eq!(shares(cluster, ALICE).await?, "");
+    let report = command(cluster, &migrate).await?.success()?;
+    assert!(
+        report.contains("not shared with gone@example.org"),
+        "{report}"
+    );
+    assert_eq!(
+        shares(cluster, ALICE).await?,
+        "alice bob Work lrst, alice team INBOX lr"
+    );
+
+    // A later run follows the source, keeps a new subfolder private, and keeps what was shared here.
+    for line in [
+        "CREATE Work/Private",
+        "DELETEACL Work/Private bob",
+        "DELETEACL INBOX $team",
+    ] {
+        old.ok(line).await?;
+    }
+    result(
+        cluster,
+        &format!("share add {ALICE} {TEAM} --mailbox Work --rights l"),
+    )
+    .await?;
+    result(cluster, &migrate).await?;
+    assert_eq!(
+        shares(cluster, ALICE).await?,
+        "alice bob Work lrst, alice team Work l"
+    );
+
+    old.ok("LOGOUT").await?;
+    dovecot.stop().await?;
+    let summary = result(
+        cluster,
+        &format!("import {DESK} {}", dovecot.maildir(ALICE).display()),
+    )
+    .await?;
+    assert_eq!(
+        summary["shares"],
+        serde_json::json!({ "Work": { BOB: "lrst" } })
+    );
+    assert_eq!(
+        shares(cluster, &format!("--grantee {BOB}")).await?,
+        "alice bob Work lrst, desk bob Work lrst"
+    );
+    Ok(())
+}
