@@ -90,12 +90,10 @@ fn a_change_marks_the_slots_of_the_answers_that_it_affects() {
         mail_shards: 1,
         ..CreateAccountCommand::default()
     });
-    let mut of_ann = vec![OLDEST, slot(b"ann"), slot(&1_u64.to_be_bytes())];
+    // `SharedWith`, in the slot of the senders, depends on each owner's state and shard.
+    let mut of_ann = vec![OLDEST, SENDERS, slot(b"ann"), slot(&1_u64.to_be_bytes())];
     of_ann.sort_unstable();
-    assert_eq!(
-        marked(create),
-        Some([&[OLDEST, SENDERS], &of_ann[1..]].concat())
-    );
+    assert_eq!(marked(create), Some(of_ann.clone()));
     let activate = Kind::ActivateAccount(ActivateAccountCommand { account: 1 });
     assert_eq!(marked(activate), Some(of_ann));
     let record = Kind::PutRecord(PutRecordRequest {
