@@ -6,6 +6,7 @@
 mod details;
 mod scripts;
 mod search;
+mod sharing;
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};

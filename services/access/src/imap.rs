@@ -20,6 +20,7 @@ mod resync;
 mod server;
 mod session;
 mod sets;
+mod sharing;
 mod span;
 mod tree;
 mod wire_name;

@@ -25,6 +25,9 @@ pub(crate) enum StoreError {
     /// Held by another session.
     #[error("in use")]
     InUse,
+    /// A delegate lacks a right.
+    #[error("permission denied")]
+    Forbidden,
     /// The store will never do this.
     #[error("refused: {0}")]
     Refused(String),
@@ -38,6 +41,9 @@ pub(crate) enum StoreError {
 
 impl From<CallError> for StoreError {
     fn from(error: CallError) -> Self {
+        if error.is_forbidden() {
+            return Self::Forbidden;
+        }
         let text = error.to_string();
         match error {
             // Of a call whose outcome is not known, the client is told that it failed: it may find

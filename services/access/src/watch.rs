@@ -74,6 +74,7 @@ impl Traces {
 }
 
 /// One account's change stream, as a session follows it.
+#[derive(Clone)]
 pub(crate) struct AccountWatch {
     heard: watch::Receiver<Heard>,
     follower: Arc<Follower>,

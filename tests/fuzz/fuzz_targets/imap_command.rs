@@ -3,7 +3,7 @@
 #![no_main]
 
 use postino_fuzz::Input;
-use postino_imap::request::{AppendStep, MessageUrl};
+use postino_imap::request::{AnyRequest, AppendStep, MessageUrl};
 use postino_imap::{Command, Event, Limits, LiteralKind, Receiver, Request, Tag};
 
 libfuzzer_sys::fuzz_target!(|raw: &[u8]| {
@@ -44,7 +44,7 @@ libfuzzer_sys::fuzz_target!(|raw: &[u8]| {
 /// What the grammar of all extensions gives.
 #[derive(Debug, PartialEq)]
 enum Seen {
-    Event(Event<Request>),
+    Event(Event<AnyRequest>),
     Step(AppendStep),
 }
 
@@ -57,13 +57,15 @@ fn receive_requests(chunks: &[&[u8]], limits: Limits) -> Vec<Seen> {
         receiver.feed(chunk);
         while let Some(next) = match appending {
             Some(_) => receiver.next_append_step().map(Seen::Step),
-            None => receiver.next_request().map(Seen::Event),
+            None => receiver.next_any_request().map(Seen::Event),
         } {
             match &next {
-                Seen::Event(Event::Command(tag, Request::Append(_))) => {
+                Seen::Event(Event::Command(tag, AnyRequest::Base(Request::Append(_)))) => {
                     appending = Some(tag.clone())
                 }
-                Seen::Event(Event::Command(_, Request::Idle)) => receiver.expect_line(),
+                Seen::Event(Event::Command(_, AnyRequest::Base(Request::Idle))) => {
+                    receiver.expect_line()
+                }
                 Seen::Step(AppendStep::Literal(..)) => {
                     appending = appending.filter(|tag| tag.as_str() != "no")
                 }

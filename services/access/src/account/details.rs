@@ -11,14 +11,14 @@ use super::{Answer, MailAccount};
 use crate::store_error::StoreError;
 
 /// `None` if the store is of an older release.
-fn if_known<T>(answer: Result<T, CallError>) -> Answer<Option<T>> {
+pub(super) fn if_known<T>(answer: Result<T, CallError>) -> Answer<Option<T>> {
     match answer {
         Err(error) if error.is_unknown_method() => Ok(None),
         answer => Ok(Some(answer?)),
     }
 }
 
-fn older_store() -> StoreError {
+pub(super) fn older_store() -> StoreError {
     StoreError::Unavailable("the store has not been upgraded yet".to_owned())
 }
 

@@ -1,5 +1,6 @@
 //! What each command does: one file per command.
 
+pub(super) mod acl;
 pub(super) mod append;
 pub(super) mod authenticate;
 pub(super) mod capability;

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use postino_imap::response::ResponseCode;
+use postino_proto::store::v1::ListMailboxesResponse;
 use postino_types::MailboxName;
 use unicode_normalization::UnicodeNormalization;
 
@@ -20,12 +21,20 @@ pub(super) async fn refuse(
     name: &MailboxName,
     leaving: Option<&MailboxName>,
 ) -> Result<(), Failure> {
-    let name = name.as_str();
-    if name.is_ascii() && !name.contains(ASCII_WITH_EQUIVALENT) {
+    if name.as_str().is_ascii() && !name.as_str().contains(ASCII_WITH_EQUIVALENT) {
         return Ok(());
     }
-    let listed = store.list_mailboxes(false).await?;
-    let mut existing: HashSet<&str> = tree::of(&listed).into_keys().collect();
+    refuse_among(&store.list_mailboxes(false).await?, name, leaving)
+}
+
+/// The same, against these mailboxes only.
+pub(super) fn refuse_among(
+    listed: &ListMailboxesResponse,
+    name: &MailboxName,
+    leaving: Option<&MailboxName>,
+) -> Result<(), Failure> {
+    let name = name.as_str();
+    let mut existing: HashSet<&str> = tree::of(listed).into_keys().collect();
     if let Some(leaving) = leaving {
         existing.remove(leaving.as_str());
     }

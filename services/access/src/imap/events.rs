@@ -2,13 +2,14 @@
 
 mod mailboxes;
 mod metadata;
+mod owners;
 
 use std::time::Duration;
 
 use postino_imap::command::Numbering;
-use postino_imap::request::{EventKind, Fetch, MessageSet, Notify};
+use postino_imap::request::{AnyRequest, EventKind, Fetch, MessageSet, Notify};
 use postino_imap::response::{self, Code, Condition};
-use postino_imap::{Event, Expunges, Request, SequenceSet};
+use postino_imap::{Event, Expunges, SequenceSet};
 use postino_proto::store::v1::ListMailboxesResponse;
 use tokio::time::Instant;
 
@@ -17,9 +18,12 @@ use super::failure::Failure;
 use super::link::Closed;
 use super::notify;
 use super::session::{LOGGED_OUT, Session, Stage};
+use super::sharing::selected::refresh;
+use crate::account::MailAccount;
 use crate::store_error::StoreError;
 use crate::watch::Heard;
 use mailboxes::Report;
+use owners::Owners;
 
 /// Pause before an unavailable store is asked again.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -34,6 +38,7 @@ pub(super) struct Events {
     digests: metadata::Digests,
     /// The position in the change stream at which `listed` was read.
     heard: Heard,
+    owners: Owners,
     /// The first UID in the selected mailbox whose fetch items are still to be sent.
     unfetched: Option<u32>,
 }
@@ -60,45 +65,67 @@ impl Events {
 
     /// Waits until [`push`] has work. Can be dropped and called again.
     pub(super) async fn due(&self, stage: &mut Stage, expunges: Expunges) {
-        match stage {
-            Stage::Selected(user, selected) => {
-                let is_behind = self.unfetched.is_some()
-                    || selected.heard != user.watch.heard()
-                    || (expunges == Expunges::Tell && selected.view.holds_expunges());
-                if !(is_behind && self.wants(EventKind::MessageNew)) {
-                    user.watch.beyond(self.heard).await;
-                }
+        let (user, selected) = match stage {
+            Stage::Selected(user, selected) if self.wants(EventKind::MessageNew) => {
+                (user, Some(selected))
             }
-            Stage::Authenticated(user) => user.watch.beyond(self.heard).await,
-            Stage::NotAuthenticated | Stage::Logout => std::future::pending().await,
+            Stage::Selected(user, _) | Stage::Authenticated(user) => (user, None),
+            Stage::NotAuthenticated | Stage::Logout => return std::future::pending().await,
+        };
+        let in_selected = async {
+            let Some(selected) = selected else {
+                return std::future::pending().await;
+            };
+            let has_expunges = expunges == Expunges::Tell && selected.view.holds_expunges();
+            if self.unfetched.is_none() && !has_expunges {
+                selected.changed().await;
+            }
+        };
+        tokio::select! {
+            () = in_selected => {}
+            () = user.watch.beyond(self.heard) => {}
+            () = self.owners.due() => {}
         }
+    }
+
+    /// Reads the user's mailboxes and metadata, and adds the shared ones.
+    async fn read(
+        &mut self,
+        user: &MailAccount,
+    ) -> Result<(ListMailboxesResponse, metadata::Digests), Failure> {
+        // The mailboxes are read last, so that the list has the mailbox of every entry.
+        let mut digests = metadata::read(user, &self.request).await?;
+        let mut listed = list(user).await?;
+        self.owners.merge(&mut listed, &mut digests);
+        Ok((listed, digests))
     }
 }
 
 /// Replaces the session's settings.
 pub(super) async fn start(session: &mut Session, request: Notify) -> Result<(), Failure> {
-    let heard = session.user()?.watch.heard();
-    let listed = match request.groups.is_empty() {
-        true => ListMailboxesResponse::default(),
-        false => list(session).await?,
-    };
-    let digests = metadata::read(session, metadata::is_wanted(&request)).await?;
-    if request.status {
-        let report = Report::new(session, &request);
-        report.put_initial(session.link.out(), &listed);
-    }
-    session.events = Some(Box::new(Events {
+    let mut events = Box::new(Events {
         request,
-        listed,
-        digests,
-        heard,
-        unfetched: None,
-    }));
+        heard: session.user()?.watch.heard(),
+        ..Events::default()
+    });
+    if !events.request.groups.is_empty() {
+        let (user, watches) = (session.store()?, &session.server.watches);
+        events
+            .owners
+            .update(&user, watches, &events.request)
+            .await?;
+        (events.listed, events.digests) = events.read(&user).await?;
+    }
+    if events.request.status {
+        let report = Report::new(session, &events.request, &[&events.listed]);
+        report.put_initial(session.link.out(), &events.listed);
+    }
+    session.events = Some(events);
     Ok(())
 }
 
-async fn list(session: &mut Session) -> Result<ListMailboxesResponse, Failure> {
-    let mut listed = session.store()?.list_mailboxes(true).await?;
+async fn list(user: &MailAccount) -> Result<ListMailboxesResponse, Failure> {
+    let mut listed = user.list_mailboxes(true).await?;
     // The session keeps the list, and has no use for these.
     for mailbox in &mut listed.mailboxes {
         mailbox.keywords = Vec::new();
@@ -108,7 +135,7 @@ async fn list(session: &mut Session) -> Result<ListMailboxesResponse, Failure> {
 
 /// Waits for the client's next event, and sends notifications meanwhile. `None`: the process stops, or
 /// the session has said goodbye.
-pub(super) async fn wait(session: &mut Session) -> Option<Result<Event<Request>, Closed>> {
+pub(super) async fn wait(session: &mut Session) -> Option<Result<Event<AnyRequest>, Closed>> {
     let deadline = Instant::now() + session.silence();
     let shutdown = session.server.shutdown.clone();
     loop {
@@ -180,6 +207,7 @@ async fn push_selected(session: &mut Session, expunges: Expunges) -> Result<(), 
     if !is_wanted || !matches!(session.stage, Stage::Selected(..)) {
         return Ok(());
     }
+    refresh(session).await?;
     notify::tell_news(session, expunges).await?;
     let Some(events) = &mut session.events else {
         return Ok(());
@@ -202,17 +230,23 @@ async fn push_selected(session: &mut Session, expunges: Expunges) -> Result<(), 
 }
 
 async fn push_others(session: &mut Session) -> Result<(), Failure> {
-    let heard = session.user()?.watch.heard();
-    let is_due = |events: &Events| events.heard != heard && !events.request.groups.is_empty();
-    let due = session.events.as_deref().filter(|events| is_due(events));
-    let listed = match due.map(|events| metadata::is_wanted(&events.request)) {
-        // The mailboxes are read last, so that the list has the mailbox of every entry.
-        Some(wanted) => Some((metadata::read(session, wanted).await?, list(session).await?)),
-        None => None,
+    let (user, heard) = (session.store()?, session.user()?.watch.heard());
+    let Some(events) = &mut session.events else {
+        return Ok(());
+    };
+    let watches = &session.server.watches;
+    let is_due = events
+        .owners
+        .update(&user, watches, &events.request)
+        .await?
+        || (events.heard != heard && !events.request.groups.is_empty());
+    let read = match is_due {
+        true => Some(events.read(&user).await?),
+        false => None,
     };
     if let Some(mut events) = session.events.take() {
-        if let Some((digests, listed)) = listed {
-            let report = Report::new(session, &events.request);
+        if let Some((listed, digests)) = read {
+            let report = Report::new(session, &events.request, &[&events.listed, &listed]);
             report.put_changes(session.link.out(), &events.listed, &listed);
             metadata::put_changes(session, &events.request, &listed, &events.digests, &digests);
             (events.listed, events.digests) = (listed, digests);

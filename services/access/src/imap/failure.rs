@@ -101,6 +101,7 @@ pub(super) fn told_of_store(error: &StoreError) -> Told {
         StoreError::TooBig => (ResponseCode::TooBig, "too large"),
         StoreError::Limit => (ResponseCode::Limit, "limit exceeded"),
         StoreError::InUse => (ResponseCode::InUse, "in use by another session"),
+        StoreError::Forbidden => (ResponseCode::NoPerm, "permission denied"),
         StoreError::Refused(_) => (ResponseCode::Cannot, "operation not permitted"),
         StoreError::Unavailable(_) => (ResponseCode::Unavailable, "try again later"),
         StoreError::Broken(_) => (ResponseCode::ServerBug, "internal error"),

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::io;
 use std::time::{Duration, Instant};
 
-use postino_imap::request::AppendStep;
+use postino_imap::request::{AnyRequest, AppendStep};
 use postino_imap::response::{self, Condition};
-use postino_imap::{Event, Limits, Receiver, Request};
+use postino_imap::{Event, Limits, Receiver};
 use postino_net::{Connection, TlsAcceptor, TlsError, TlsInfo, Wire};
 use tokio::time::timeout;
 
@@ -150,8 +150,8 @@ impl Link {
     }
 
     /// The next event, if it is here already.
-    pub(super) fn ready_event(&mut self) -> Option<Event<Request>> {
-        self.receiver.next_request()
+    pub(super) fn ready_event(&mut self) -> Option<Event<AnyRequest>> {
+        self.receiver.next_any_request()
     }
 
     /// The next event, within a time of silence. If nothing is left to be sent, the wait can be
@@ -159,8 +159,8 @@ impl Link {
     pub(super) fn event(
         &mut self,
         silence: Duration,
-    ) -> impl Future<Output = Result<Event<Request>, Closed>> {
-        self.receive(silence, Receiver::next_request)
+    ) -> impl Future<Output = Result<Event<AnyRequest>, Closed>> {
+        self.receive(silence, Receiver::next_any_request)
     }
 
     /// The next step of an append, within a time of silence.
@@ -255,9 +255,14 @@ impl Link {
             if let Ok(done) = timeout(silence, &mut work).await {
                 return Ok(done);
             }
-            response::put_untagged(&mut self.out, Condition::Ok, None, "still working");
-            self.flush().await?;
+            self.sign_of_life().await?;
         }
+    }
+
+    /// Tells the client that its command is still running.
+    pub(super) async fn sign_of_life(&mut self) -> Result<(), Closed> {
+        response::put_untagged(&mut self.out, Condition::Ok, None, "still working");
+        self.flush().await
     }
 
     /// Writes the octets of a literal, past the buffer if they are many.

@@ -10,6 +10,7 @@ use super::failure::Failure;
 use super::link::{Closed, Link};
 use super::recent::{self, Claim};
 use super::session::{CondStore, Selected, Session, Stage};
+use super::sharing::selected::refresh;
 use crate::cache::{Delta, Messages, Row, Want, runs};
 use crate::watch::News;
 
@@ -35,11 +36,11 @@ pub(super) async fn at_command_end(
 
 /// Calls the store only if the selected mailbox has changes that the change stream did not carry.
 pub(super) async fn tell_news(session: &mut Session, expunges: Expunges) -> Result<(), Failure> {
-    let Stage::Selected(user, selected) = &mut session.stage else {
+    let Stage::Selected(_, selected) = &mut session.stage else {
         return Ok(());
     };
     let known = selected.view.mod_seq().get();
-    let (heard, news) = user.watch.news(selected.heard, selected.mailbox, known);
+    let (heard, news) = selected.watch.news(selected.heard, selected.mailbox, known);
     match news {
         // Older flags must not follow those that a command has shown.
         News::Changes(delta) if delta.highest >= selected.shown => {
@@ -77,7 +78,7 @@ async fn read_changes(
 ) -> Result<(), Failure> {
     // Boxed, so that a waiting session does not hold room for it.
     Box::pin(async move {
-        let heard = session.user()?.watch.heard();
+        let heard = session.selected()?.watch.heard();
         let selected = session.selected()?;
         let since = selected.view.mod_seq().get();
         let delta = selected.cache.changes(since).await?;
@@ -104,6 +105,10 @@ async fn tell(
     expunges: Expunges,
     claim: Claim,
 ) -> Result<(), Failure> {
+    let is_empty = delta.changed.is_empty() && delta.expunged.is_empty() && !delta.gone;
+    if session.stage.is_shared() && !is_empty {
+        Box::pin(refresh(session)).await?;
+    }
     if delta.gone {
         return Err(Failure::Bye(None, "the selected mailbox no longer exists"));
     }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use postino_types::AccountId;
+
 /// The id of an email or a thread: a letter and 16 hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ObjectId([u8; 17]);
@@ -46,8 +48,12 @@ pub(super) fn thread(id: u64) -> Option<ObjectId> {
 }
 
 /// MAILBOXID. It changes with UIDVALIDITY, since it promises that UIDs stay valid (section 4).
-pub(super) fn mailbox(id: u64, uid_validity: u32) -> String {
-    format!("M{id:x}-{uid_validity:x}")
+/// That of a shared mailbox names its owner, because each account counts its mailboxes from 1.
+pub(super) fn mailbox(owner: Option<AccountId>, id: u64, uid_validity: u32) -> String {
+    match owner {
+        Some(owner) => format!("M{id:x}-{uid_validity:x}-{:x}", owner.get()),
+        None => format!("M{id:x}-{uid_validity:x}"),
+    }
 }
 
 #[cfg(test)]
@@ -60,6 +66,7 @@ mod tests {
         assert_ne!(email(0x1000_0000_00ab), "E00001000000000AB");
         assert_eq!(thread(u64::MAX).unwrap().to_string(), "Tffffffffffffffff");
         assert_eq!(thread(0), None);
-        assert_eq!(mailbox(17, 255), "M11-ff");
+        assert_eq!(mailbox(None, 17, 255), "M11-ff");
+        assert_eq!(mailbox(Some(AccountId::new(10)), 17, 255), "M11-ff-a");
     }
 }

@@ -25,17 +25,18 @@ pub(super) enum Claim {
 /// Decides which of the new messages up to `last` are `\Recent` in this session. Call it before they
 /// are added to the view.
 pub(super) async fn take_arrivals(session: &mut Session, last: u32, place: Claim) {
-    let Stage::Selected(user, selected) = &mut session.stage else {
+    let Stage::Selected(_, selected) = &mut session.stage else {
         return;
     };
     let mut first = match selected.access {
-        Access::ReadWrite => user.watch.claim_recent(selected.mailbox, last),
-        Access::ReadOnly => user.watch.first_unclaimed(selected.mailbox),
+        Access::ReadWrite => selected.watch.claim_recent(selected.mailbox, last),
+        Access::ReadOnly => selected.watch.first_unclaimed(selected.mailbox),
     };
     let takes_some = selected.access == Access::ReadWrite && first <= last;
     if takes_some && place == Claim::InStore && !session.enabled.rev2 {
         let below = last.saturating_add(1);
-        if let Some(unclaimed) = claim(user.store.clone(), selected.mailbox, below).await {
+        let account = selected.cache.account().clone();
+        if let Some(unclaimed) = claim(account, selected.mailbox, below).await {
             first = first.max(unclaimed);
             selected.claimed_below = below;
         }

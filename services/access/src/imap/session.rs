@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use postino_imap::command::Numbering;
-use postino_imap::request::MessageSet;
+use postino_imap::request::{AnyRequest, MessageSet};
 use postino_imap::response::{self, Condition, ResponseCode};
-use postino_imap::state::{Access, State, permit_request};
+use postino_imap::state::{Access, State};
 use postino_imap::{Event, Expunges, Request, Selection, SyntaxError, Tag, View};
 use postino_net::{Connection, plaintext_allowed};
 use postino_telemetry::mark;
@@ -22,6 +22,7 @@ use super::failure::{Done, Failure, Outcome, Told, told_of_store};
 use super::link::{Closed, Link};
 use super::notify;
 use super::recent;
+use super::sharing::selected::{self, Share};
 use super::span;
 use crate::account::MailAccount;
 use crate::cache;
@@ -40,7 +41,12 @@ pub(super) struct User {
 /// A selected mailbox.
 pub(super) struct Selected {
     pub(super) mailbox: u64,
+    /// As its owner sees it.
     pub(super) name: MailboxName,
+    /// Set if the owner is not the user.
+    pub(super) share: Option<Share>,
+    /// The owner's changes.
+    pub(super) watch: AccountWatch,
     pub(super) access: Access,
     pub(super) cache: cache::Mailbox,
     pub(super) view: View,
@@ -62,6 +68,8 @@ pub(super) struct Selected {
     pub(super) claimed_below: u32,
     /// Flags that were announced with FLAGS.
     pub(super) flags: FlagSet,
+    /// It had no room for another keyword when it was selected.
+    pub(super) keywords_full: bool,
     /// The saved search result, `$` (RFC 5182).
     pub(super) saved: Selection,
 }
@@ -255,7 +263,7 @@ impl Session {
     }
 
     /// Gives an event back, unless the password of the user is void by now: then the session ends.
-    async fn admitted(&mut self, event: Event<Request>) -> Option<Event<Request>> {
+    async fn admitted(&mut self, event: Event<AnyRequest>) -> Option<Event<AnyRequest>> {
         if let Ok(store) = self.store()
             && !store.is_open().await
         {
@@ -283,12 +291,23 @@ impl Session {
         self.stage = Stage::Logout;
     }
 
-    async fn command(&mut self, tag: Tag, command: Request) -> Result<(), Closed> {
+    async fn command(&mut self, tag: Tag, command: AnyRequest) -> Result<(), Closed> {
         let name = command.name();
-        let expunges = Expunges::after_request(&command);
-        let outcome = match permit_request(self.state(), &command) {
-            Ok(()) => self.dispatch(&tag, command).await,
-            Err(refusal) => Err(refusal.into()),
+        let (expunges, admitted) = match &command {
+            AnyRequest::Base(request) if self.stage.is_shared() => {
+                let admitted = Box::pin(selected::admit(self, request)).await;
+                (Expunges::after_request(request), admitted)
+            }
+            AnyRequest::Base(request) => (Expunges::after_request(request), Ok(())),
+            _ => (Expunges::Tell, Ok(())),
+        };
+        let outcome = match admitted.and_then(|()| Ok(command.permit(self.state())?)) {
+            Ok(()) => match command {
+                AnyRequest::Base(request) => self.dispatch(&tag, request).await,
+                AnyRequest::Acl(acl) => Box::pin(super::command::acl::run(self, acl)).await,
+                _ => Err(Failure::bad("unknown command")),
+            },
+            Err(failure) => Err(failure),
         };
         self.finish(&tag, name, outcome, expunges).await?;
         // Behind the answer to the log-in, whose code tells the client what has failed.
@@ -369,9 +388,9 @@ impl Session {
             Request::Examine(select) => {
                 Box::pin(c::select::run(self, select, Access::ReadOnly)).await
             }
-            Request::Create(mailbox, uses) => c::create::run(self, mailbox, uses).await,
-            Request::Delete(mailbox) => c::delete::run(self, mailbox).await,
-            Request::Rename { from, to } => c::rename::run(self, from, to).await,
+            Request::Create(mailbox, uses) => Box::pin(c::create::run(self, mailbox, uses)).await,
+            Request::Delete(mailbox) => Box::pin(c::delete::run(self, mailbox)).await,
+            Request::Rename { from, to } => Box::pin(c::rename::run(self, from, to)).await,
             Request::Subscribe(mailbox) => {
                 c::subscribe::run(self, mailbox, c::subscribe::Change::Subscribe).await
             }
@@ -422,6 +441,11 @@ impl Session {
         self.user().map(|user| user.store.clone())
     }
 
+    /// The mail of the account that has the selected mailbox.
+    pub(super) fn selected_store(&mut self) -> Result<MailAccount, Failure> {
+        Ok(self.selected()?.cache.account().clone())
+    }
+
     /// The selected mailbox; commands that need one are permitted only once there is one.
     pub(super) fn selected(&mut self) -> Result<&mut Selected, Failure> {
         match &mut self.stage {
@@ -443,10 +467,10 @@ impl Session {
         if let Some(events) = &mut self.events {
             events.unselected();
         }
-        if let Stage::Selected(user, selected) = &self.stage
+        if let Stage::Selected(_, selected) = &self.stage
             && let Some(below) = recent::unclaimed(selected)
         {
-            let (store, mailbox) = (user.store.clone(), selected.mailbox);
+            let (store, mailbox) = (selected.cache.account().clone(), selected.mailbox);
             // Boxed, so that a waiting session does not hold room for it.
             Box::pin(recent::claim(store, mailbox, below)).await;
         }
@@ -484,7 +508,7 @@ mod tests {
     async fn a_waiting_session_is_small() {
         let (mut session, _client) = super::super::tests::session().await;
         let tag = Tag::new("a").expect("a tag");
-        let idle = std::mem::size_of_val(&session.command(tag, Request::Idle));
+        let idle = std::mem::size_of_val(&session.command(tag, Request::Idle.into()));
         let waiting = std::mem::size_of_val(&session.run());
         assert!(waiting < 3 * 1024, "a session takes {waiting} octets");
         assert!(idle < 4 * 1024, "a command takes {idle} octets");
@@ -500,7 +524,7 @@ mod tests {
         });
         for command in [login, Request::Select(Mailbox::new("INBOX").into())] {
             let tag = Tag::new("a").expect("a tag");
-            session.command(tag, command).await.expect("open");
+            session.command(tag, command.into()).await.expect("open");
         }
         let own = &mut session.selected().expect("selected").own;
         own.extend((1..=1000).map(|uid| (Uid::new(uid).expect("not zero"), ModSeq::MIN)));

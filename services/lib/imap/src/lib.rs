@@ -2,7 +2,7 @@
 //! a session that need neither a socket nor a store.
 //!
 //! - [`Receiver`] turns bytes into [`Event`]s: commands, and the streamed message of `APPEND`.
-//! - [`Request`] is every command that the server accepts, with all extensions.
+//! - [`request::AnyRequest`] is every command that the server accepts: a [`Request`], or an ACL command.
 //! - [`Command`] is the subset that IMAP4rev1 clients need, with its encoder.
 //! - [`response`] writes what a server says; long contents stream past it.
 //! - [`state`] says which command is allowed when.

@@ -13,7 +13,7 @@ use crate::command::{AppendHead, Command};
 use crate::cursor::{Cursor, Parsed, SyntaxError};
 use crate::limits::Limits;
 use crate::names::NameEncoding;
-use crate::request::{Append, Request};
+use crate::request::{AnyRequest, Append, Request};
 use crate::tag::Tag;
 
 /// Longest announcement of a literal: `{`, 20 digits, `+}`, line end.
@@ -210,6 +210,11 @@ impl Receiver {
     /// Like [`next_event`](Self::next_event), with the grammar of all extensions. `APPEND` comes as a
     /// [`Request::Append`], not as an [`Event::Append`], and stray spaces are forgiven.
     pub fn next_request(&mut self) -> Option<Event<Request>> {
+        self.next_of()
+    }
+
+    /// Like [`next_request`](Self::next_request), with the ACL commands.
+    pub fn next_any_request(&mut self) -> Option<Event<AnyRequest>> {
         self.next_of()
     }
 
@@ -544,6 +549,14 @@ impl Grammar for Command {
 
 impl Grammar for Request {
     const APPEND: Option<fn(Append) -> Self> = Some(Self::Append);
+
+    fn read(cursor: &mut Cursor<'_>) -> Parsed<Self> {
+        Self::parse(cursor)
+    }
+}
+
+impl Grammar for AnyRequest {
+    const APPEND: Option<fn(Append) -> Self> = Some(|append| Request::Append(append).into());
 
     fn read(cursor: &mut Cursor<'_>) -> Parsed<Self> {
         Self::parse(cursor)

@@ -3,6 +3,8 @@
 //! [`Command`] and its parts are closed types that programs match on, so extensions have their own
 //! types here. These reuse the parsers of [`crate::command`] wherever the grammar is the same.
 
+mod acl;
+mod any;
 mod append;
 mod binary;
 mod fetch;
@@ -19,6 +21,9 @@ mod url;
 
 use postino_types::Secret;
 
+pub use acl::{Acl, AclAction, RightsChange};
+pub(crate) use acl::{RIGHTS, VIRTUAL_RIGHTS};
+pub use any::AnyRequest;
 pub use append::{Append, AppendOptions, AppendStep, LiteralContent};
 pub(crate) use append::{AppendParser, Sequel};
 pub use binary::{Binary, BinaryValue, Preview};

@@ -3,6 +3,7 @@
 //! All writers append to a byte vector that the caller sends when it is large enough; the content
 //! of a long literal does not pass through here, only its announcement.
 
+mod acl;
 mod code;
 mod decimal;
 mod extended_code;
@@ -15,6 +16,7 @@ mod status;
 mod untagged;
 mod vanished;
 
+pub use acl::{put_acl, put_list_rights, put_my_rights, put_namespaces};
 pub use code::{ResponseCode, UidSet};
 pub use extended_code::Code;
 pub use fetch::{FetchWriter, Recent};

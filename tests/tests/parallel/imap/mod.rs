@@ -1,5 +1,6 @@
 //! IMAP beside a real Dovecot, and with real clients.
 
+mod acl;
 mod capabilities;
 mod clients;
 mod differential;
@@ -7,3 +8,4 @@ mod normal_form;
 mod search;
 mod servers;
 mod session;
+mod sharing;

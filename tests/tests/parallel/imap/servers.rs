@@ -1,7 +1,10 @@
 //! Postino and Dovecot, each with the account [`BOB`].
 
+use std::net::SocketAddr;
+
 use anyhow::Result;
 use postino_tests::imap::Imap;
+use postino_tests::wait::{seconds, until};
 use postino_tests::{BOB, PASSWORD, Postino};
 
 use crate::migration::dovecot::Dovecot;
@@ -11,6 +14,15 @@ pub(crate) async fn postino() -> Result<Postino> {
     let postino = Postino::start().await?;
     postino.until_risen().await?;
     Ok(postino)
+}
+
+/// Waits until an access process has learnt that the stores can share mailboxes.
+pub(crate) async fn until_sharing(address: SocketAddr) -> Result<()> {
+    let is_named = async || {
+        let mut imap = Imap::login(address, BOB, PASSWORD).await.ok()?;
+        imap.ok("GETACL INBOX").await.ok()?.find(BOB).map(drop)
+    };
+    until("sharing is available", seconds(60), is_named).await
 }
 
 /// Both servers.

@@ -13,38 +13,48 @@ mod transfer;
 use postino_imap::command::Numbering;
 use postino_imap::request::{Append, AppendStep, LiteralContent, MessageSet};
 use postino_imap::response::{self, Code, Condition, ResponseCode, UidSet};
-use postino_imap::{AppendSize, Waits};
+use postino_imap::{AppendSize, Expunges, Waits};
 use postino_proto::store::v1::AppendResponse;
-use postino_types::{MailboxName, Uid, UidValidity};
+use postino_types::{Uid, UidValidity};
 
 use self::message::Message;
+pub(super) use self::transfer::upload_id;
 use self::transfer::{Replaced, Transfer};
-use super::copy::{read_back, try_create};
-use crate::account::Purpose;
+use super::copy::{find_target, read_back, try_create};
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::session::Session;
+use crate::imap::sharing::place::Place;
+use crate::imap::{notify, sets};
 use crate::store_error::StoreError;
 
 pub(in crate::imap) async fn run(session: &mut Session, append: Append) -> Outcome {
-    let target = append.mailbox.name()?;
+    let target = find_target(session, &append.mailbox).await?;
     let replaced = match &append.replaces {
         Some((numbering, set)) => Some(replaced(session, *numbering, set)?),
         None => None,
     };
-    let mut transfer = Transfer::new(session, target.clone(), replaced)?;
+    // One commit can replace a message only within its account.
+    let is_within = replaced.is_some() && session.selected_store()?.id() == target.account.id();
+    let mut transfer = Transfer::new(session, &target, replaced.filter(|_| is_within));
     receive(session, &mut transfer, &target).await?;
     let count = transfer.count();
     let appended = transfer.commit().await?;
-    let code = code(&appended, count)?;
-    if replaced.is_none() {
+    let code = target.shows_uids().then_some(code(&appended, count)?);
+    let Some(Replaced { mailbox, uid }) = replaced else {
         read_back(session, &target).await?;
-        return Ok(Done::with(code, "appended"));
+        return Ok(Done::Ok(code, "appended"));
+    };
+    if !is_within {
+        let uids = sets::to_ranges(&[uid..=uid]);
+        session
+            .selected_store()?
+            .remove_messages(mailbox, uids)
+            .await?;
     }
     // Before the EXPUNGE (RFC 8508 section 4.3).
     let out = session.link.out();
-    response::put_status(out, None, Condition::Ok, Some(&code), "appended");
-    let selected = session.selected()?.name.clone();
-    read_back(session, &selected).await?;
+    response::put_status(out, None, Condition::Ok, code.as_ref(), "appended");
+    notify::catch_up(session, Expunges::Tell).await?;
     Ok(Done::new("replaced"))
 }
 
@@ -69,7 +79,7 @@ fn replaced(
 async fn receive(
     session: &mut Session,
     transfer: &mut Transfer,
-    target: &MailboxName,
+    target: &Place,
 ) -> Result<(), Failure> {
     let (mut current, mut urls) = (None, 0);
     let mut is_first_literal = true;
@@ -85,9 +95,7 @@ async fn receive(
                 let is_first = std::mem::take(&mut is_first_literal);
                 if is_first && size.waits == Waits::ForContinuation {
                     // The client need not send the message in vain.
-                    let store = session.store()?;
-                    let opened = store.open_mailbox(target, Purpose::Status).await;
-                    opened.map_err(try_create)?;
+                    target.state().await.map_err(try_create)?;
                 }
                 accept(session, transfer, message, size, content).await?;
             }
@@ -99,8 +107,7 @@ async fn receive(
                 }
                 if let Err(failure) = catenate::copy(session, &url, message, transfer).await {
                     // RFC 9051 section 6.3.12: a missing mailbox must be reported as TRYCREATE.
-                    let opened = session.store()?.open_mailbox(target, Purpose::Status).await;
-                    return Err(match opened {
+                    return Err(match target.state().await {
                         Err(StoreError::NotFound) => try_create(StoreError::NotFound),
                         _ => failure,
                     });

@@ -1,14 +1,18 @@
 //! `COPY` (RFC 3501 section 6.4.7, RFC 4315 section 3).
 
+pub(super) mod across;
+
 use postino_imap::command::{Mailbox, Numbering};
 use postino_imap::request::MessageSet;
 use postino_imap::response::ResponseCode;
 use postino_imap::{Expunges, Selection, View};
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::UidPair;
-use postino_types::{MailboxName, UidValidity};
+use postino_types::UidValidity;
 
 use crate::imap::failure::{Done, Failure, Outcome};
-use crate::imap::session::{Session, Stage};
+use crate::imap::session::Session;
+use crate::imap::sharing::place::Place;
 use crate::imap::{notify, sets};
 use crate::store_error::StoreError;
 
@@ -18,7 +22,7 @@ pub(in crate::imap) async fn run(
     set: MessageSet,
     target: Mailbox,
 ) -> Outcome {
-    let target = target.name()?;
+    let target = find_target(session, &target).await?;
     let chosen = session.selected()?.choose(numbering, &set)?;
     let count = session.selected()?.view.count(&chosen);
     if chosen.uids.is_empty() {
@@ -31,22 +35,29 @@ pub(in crate::imap) async fn run(
         return Err(expunge_issued());
     }
     let mailbox = session.selected()?.mailbox;
-    let store = session.store()?;
-    let copying = store.copy_messages(mailbox, sets::to_ranges(&chosen.uids), &target);
-    let copied = session.link.during(copying).await?.map_err(try_create)?;
+    let store = session.selected_store()?;
+    let is_within = store.id() == target.account.id();
+    let copied = if is_within {
+        let copying = store.copy_messages(mailbox, sets::to_ranges(&chosen.uids), &target.name);
+        session.link.during(copying).await?.map_err(try_create)?
+    } else {
+        Box::pin(across::copy(session, &chosen, &target)).await?
+    };
     if copied.copied.is_empty() && count > 0 {
         notify::catch_up(session, Expunges::Tell).await?;
         return Err(expunge_issued());
     }
-    if let Some(trainer) = &session.server.trainer {
+    if is_within && let Some(trainer) = &session.server.trainer {
         let validity = copied.target_uid_validity;
-        trainer.transferred(&store, mailbox, &target, validity, &copied.copied);
+        trainer.transferred(&store, mailbox, &target.name, validity, &copied.copied);
     }
     read_back(session, &target).await?;
-    Ok(match code(copied.target_uid_validity, &copied.copied) {
-        Some(code) => Done::with(code, "copied"),
-        None => Done::new("copied"),
-    })
+    Ok(
+        match code(&target, copied.target_uid_validity, &copied.copied) {
+            Some(code) => Done::with(code, "copied"),
+            None => Done::new("copied"),
+        },
+    )
 }
 
 /// Whether a chosen message is expunged, and the client has not been told.
@@ -62,6 +73,14 @@ pub(super) fn expunge_issued() -> Failure {
     Failure::no(ResponseCode::ExpungeIssued, "some messages no longer exist")
 }
 
+/// The mailbox that messages are to be added to.
+pub(super) async fn find_target(session: &mut Session, name: &Mailbox) -> Result<Place, Failure> {
+    match Place::find(&session.store()?, name, Rights::INSERT).await {
+        Err(Failure::Store(error)) => Err(try_create(error)),
+        found => found,
+    }
+}
+
 /// A target that does not exist could be created (RFC 3501 section 6.4.7).
 pub(super) fn try_create(error: StoreError) -> Failure {
     match error {
@@ -70,20 +89,20 @@ pub(super) fn try_create(error: StoreError) -> Failure {
     }
 }
 
-/// COPYUID of what was copied, if anything was.
-pub(super) fn code(validity: u32, pairs: &[UidPair]) -> Option<ResponseCode> {
-    let validity = UidValidity::new(validity).ok()?;
+/// COPYUID of what was copied, if anything was and the user may read it.
+pub(super) fn code(target: &Place, validity: u32, pairs: &[UidPair]) -> Option<ResponseCode> {
+    let validity = UidValidity::new(validity)
+        .ok()
+        .filter(|_| target.shows_uids())?;
     let (sources, targets) = sets::copy_uid(pairs)?;
     Some(ResponseCode::CopyUid(validity, sources, targets))
 }
 
 /// A copy into the selected mailbox is told at once, if it can be read. It is there in any case: after a
 /// `NO`, the client would make another.
-pub(super) async fn read_back(session: &mut Session, target: &MailboxName) -> Result<(), Failure> {
-    match &session.stage {
-        Stage::Selected(_, selected) if selected.name == *target => {
-            notify::catch_up(session, Expunges::Tell).await
-        }
-        _ => Ok(()),
+pub(super) async fn read_back(session: &mut Session, target: &Place) -> Result<(), Failure> {
+    match target.is_selected(&session.stage) {
+        true => notify::catch_up(session, Expunges::Tell).await,
+        false => Ok(()),
     }
 }

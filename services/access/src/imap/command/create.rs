@@ -4,16 +4,18 @@ use postino_imap::command::{Mailbox, WantedUses};
 use postino_imap::response::{Code, ResponseCode};
 
 use crate::imap::failure::{Done, Failure, Outcome};
+use crate::imap::object_id;
 use crate::imap::session::Session;
-use crate::imap::{equivalent_name, object_id};
+use crate::imap::sharing::place::Place;
+use crate::store_error::StoreError;
 
 pub(in crate::imap) async fn run(
     session: &mut Session,
     mailbox: Mailbox,
     uses: WantedUses,
 ) -> Outcome {
-    let name = mailbox.name_to_create()?;
-    if name.is_inbox() {
+    let place = Place::vacant(&session.store()?, &mailbox, None).await?;
+    if place.name.is_inbox() {
         return Err(Failure::no(
             ResponseCode::AlreadyExists,
             "INBOX already exists",
@@ -22,10 +24,16 @@ pub(in crate::imap) async fn run(
     let special_use = uses.special_use().map_err(|error| {
         Failure::No(Some(ResponseCode::UseAttr.into()), error.to_string().into())
     })?;
-    let store = session.store()?;
-    Box::pin(equivalent_name::refuse(&store, &name, None)).await?;
-    let created = store.create_mailbox(&name, special_use).await?;
-    super::list::put_old_name(session, &name, mailbox.as_str());
-    let id = object_id::mailbox(created.mailbox, created.uid_validity);
+    if special_use.is_some() && place.owner().is_some() {
+        let why = "only the owner can assign a special use";
+        return Err(Failure::no(ResponseCode::UseAttr, why));
+    }
+    let created = match place.account.create_mailbox(&place.name, special_use).await {
+        // The parent is hidden from the user.
+        Err(StoreError::NotFound) if place.owner().is_some() => Err(StoreError::Forbidden),
+        created => created,
+    }?;
+    super::list::put_old_name(session, &place.shown(), mailbox.as_str());
+    let id = object_id::mailbox(place.owner(), created.mailbox, created.uid_validity);
     Ok(Done::with(Code::MailboxId(id), "created"))
 }

@@ -2,18 +2,20 @@
 
 use postino_imap::command::Mailbox;
 use postino_imap::response::ResponseCode;
+use postino_proto::sharing::Rights;
 
 use crate::imap::failure::{Done, Failure, Outcome};
-use crate::imap::session::{Session, Stage};
+use crate::imap::session::Session;
+use crate::imap::sharing::place::Place;
 
 pub(in crate::imap) async fn run(session: &mut Session, mailbox: Mailbox) -> Outcome {
-    let name = mailbox.name()?;
-    if name.is_inbox() {
+    let place = Place::find(&session.store()?, &mailbox, Rights::DELETE_MAILBOX).await?;
+    if place.name.is_inbox() {
         return Err(Failure::no(ResponseCode::Cannot, "INBOX cannot be deleted"));
     }
-    session.store()?.delete_mailbox(&name).await?;
+    place.account.delete_mailbox(&place.name).await?;
     // Who deletes the mailbox that is selected goes on without one.
-    if matches!(&session.stage, Stage::Selected(_, selected) if selected.name == name) {
+    if place.is_selected(&session.stage) {
         session.unselect().await;
     }
     Ok(Done::new("deleted"))

@@ -11,7 +11,7 @@ use crate::imap::session::Session;
 use crate::imap::sets;
 
 pub(in crate::imap) async fn run(session: &mut Session, uids: Option<MessageSet>) -> Outcome {
-    let store = session.store()?;
+    let store = session.selected_store()?;
     let selected = session.selected()?;
     let only = match uids {
         None => Vec::new(),

@@ -17,7 +17,9 @@ use bytes::Bytes;
 use postino_imap::command::{FetchItem, Numbering};
 use postino_imap::request::{Fetch, Item, MessageSet};
 use postino_imap::response::{FetchWriter, ResponseCode};
+use postino_imap::state::Access;
 use postino_imap::{Numbers, Selection};
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{FlagOperation, MessageDetails};
 use postino_types::{Flag, FlagSet};
 
@@ -67,7 +69,11 @@ pub(in crate::imap) async fn run(
         session.require_qresync()?;
     }
     let selected = session.selected()?;
-    let (view, access) = (&selected.view, selected.access);
+    let view = &selected.view;
+    let access = match selected.may(Rights::SEEN) {
+        true => Access::ReadWrite,
+        false => Access::ReadOnly,
+    };
     let mut selection = selected.choose(numbering, &fetch.set)?;
     if let Some(window) = fetch.window {
         // It applies before CHANGEDSINCE (RFC 9394 section 3.4).
@@ -229,13 +235,14 @@ impl Progress {
             return Ok(Vec::new());
         }
         let mailbox = session.selected()?.mailbox;
-        let (store, seen) = (session.store()?, FlagSet::from([Flag::Seen]));
+        let (store, seen) = (session.selected_store()?, FlagSet::from([Flag::Seen]));
         let storing = store.store_flags(mailbox, unseen, FlagOperation::Add, &seen, None);
         let stored = match session.link.during(storing).await? {
             Err(StoreError::Unavailable(reason)) => {
                 tracing::debug!(reason, "messages stay unseen");
                 return Ok(Vec::new());
             }
+            Err(StoreError::Forbidden) => return Ok(Vec::new()),
             stored => stored?,
         };
         let delta = Delta::of_flags(&stored)?;

@@ -1,7 +1,8 @@
 //! `IDLE` (RFC 2177): changes are told as they happen.
 
+use postino_imap::request::AnyRequest;
 use postino_imap::response::{self, Condition};
-use postino_imap::{Event, Expunges, Request};
+use postino_imap::{Event, Expunges};
 use tokio::time::{Instant, sleep_until};
 use tracing::{Instrument, Span};
 
@@ -9,12 +10,13 @@ use crate::imap::events::{self, Events};
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::notify;
 use crate::imap::session::{LOGGED_OUT, Session, Stage};
+use crate::imap::sharing::selected::refresh;
 use crate::store_error::StoreError;
 
 /// What ended one wait.
 enum Woken {
     /// The client said something.
-    Event(Event<Request>),
+    Event(Event<AnyRequest>),
     /// The account has changed.
     Changed,
     /// It is time for a sign of life.
@@ -33,10 +35,11 @@ pub(in crate::imap) async fn run(session: &mut Session) -> Outcome {
     }
     let keepalive = session.server.config.idle_keepalive.get();
     let deadline = Instant::now() + session.silence();
+    let mut next_keepalive = Instant::now() + keepalive;
     loop {
         // Before the wait, since sending must not be dropped half-way.
         session.link.flush().await?;
-        match wait(session, deadline, Instant::now() + keepalive).await? {
+        match wait(session, deadline, next_keepalive).await? {
             Woken::Event(Event::Line(line)) if line.trim_ascii().eq_ignore_ascii_case(b"DONE") => {
                 return Ok(Done::new("done"));
             }
@@ -55,6 +58,7 @@ pub(in crate::imap) async fn run(session: &mut Session) -> Outcome {
                 tell(session).instrument(span).await?;
             }
             Woken::KeepAlive => {
+                next_keepalive = Instant::now() + keepalive;
                 response::put_untagged(session.link.out(), Condition::Ok, None, "still here");
             }
             Woken::Draining => {
@@ -91,7 +95,7 @@ async fn changed(stage: &mut Stage, events: Option<&Events>) {
         return Box::pin(events.due(stage, Expunges::Tell)).await;
     }
     match stage {
-        Stage::Selected(user, selected) => user.watch.beyond(selected.heard).await,
+        Stage::Selected(_, selected) => selected.changed().await,
         _ => std::future::pending().await,
     }
 }
@@ -102,13 +106,17 @@ fn notify_span(session: &Session) -> Span {
     let span = tracing::info_span!("imap.notify", postino.account = tracing::field::Empty,);
     if let Stage::Selected(user, selected) = &session.stage {
         span.record("postino.account", user.store.id().get());
-        user.watch.link_letters(selected.heard, &span);
+        selected.watch.link_letters(selected.heard, &span);
     }
     span
 }
 
 async fn tell(session: &mut Session) -> Result<(), Failure> {
-    let told = Box::pin(notify::tell_news(session, Expunges::Tell)).await;
+    let telling = async {
+        refresh(session).await?;
+        notify::tell_news(session, Expunges::Tell).await
+    };
+    let told = Box::pin(telling).await;
     tolerate(told).await
 }
 

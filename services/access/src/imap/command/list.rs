@@ -7,11 +7,12 @@ use postino_imap::command::{ListKind, ListSelection};
 use postino_imap::request::{List, Subscriptions};
 use postino_imap::response::{self, ListAttribute, ListData, ListLine, ResponseCode};
 use postino_proto::store::v1::{ListMailboxesResponse, MailboxState};
-use postino_types::{MailboxName, SEPARATOR};
+use postino_types::SEPARATOR;
 
 use super::status;
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::session::Session;
+use crate::imap::sharing::{listing, namespace};
 use crate::imap::tree::{self, Node, ancestors};
 use crate::store_error::StoreError;
 
@@ -38,7 +39,10 @@ pub(in crate::imap) async fn run(session: &mut Session, list: List) -> Outcome {
         return Err(Failure::no(ResponseCode::Limit, "too many patterns"));
     }
     let subscriptions = list.kind == ListKind::Lsub || list.subscriptions != Subscriptions::Ignored;
-    let mailboxes = session.store()?.list_mailboxes(subscriptions).await?;
+    let user = session.store()?;
+    let mut mailboxes = user.list_mailboxes(subscriptions).await?;
+    let shared = listing::matching(&user, &shared_patterns(&list, &mailboxes)).await?;
+    listing::merge(&mut mailboxes, shared.values());
     let found = match list.kind {
         ListKind::List => listed(&mailboxes, &list),
         ListKind::Lsub => patterns(&list)
@@ -46,7 +50,12 @@ pub(in crate::imap) async fn run(session: &mut Session, list: List) -> Outcome {
             .collect(),
     };
     let names = session.names();
-    for (name, entry) in found {
+    for (name, mut entry) in found {
+        // RFC 5819 section 2: a mailbox that cannot be selected has no STATUS.
+        if !list.status.is_empty() && entry.selected.is_some_and(|it| !listing::is_readable(it)) {
+            entry.selected = None;
+            entry.attributes.push(ListAttribute::NoSelect);
+        }
         let line = ListLine {
             name,
             attributes: &entry.attributes,
@@ -54,7 +63,11 @@ pub(in crate::imap) async fn run(session: &mut Session, list: List) -> Outcome {
         };
         line.put(session.link.out(), list.kind, names);
         if let Some(state) = entry.selected.filter(|_| !list.status.is_empty()) {
-            match status::put(session, state, &list.status).await {
+            let written = match shared.get(&state.mailbox) {
+                Some(place) => status::put_place(session, place, &list.status).await,
+                None => status::put(session, None, state, &list.status).await,
+            };
+            match written {
                 // RFC 5819 section 2: a mailbox that was deleted meanwhile has no STATUS.
                 Ok(()) | Err(Failure::Store(StoreError::NotFound)) => {}
                 Err(failure) => return Err(failure),
@@ -65,12 +78,28 @@ pub(in crate::imap) async fn run(session: &mut Session, list: List) -> Outcome {
     Ok(Done::new("done"))
 }
 
+/// The whole patterns; none if the answer cannot have a shared mailbox.
+fn shared_patterns(list: &List, own: &ListMailboxesResponse) -> Vec<String> {
+    let only_subscribed =
+        list.kind == ListKind::Lsub || list.subscriptions >= Subscriptions::Selected;
+    let is_shared = |name: &String| namespace::split(name).is_some();
+    if list.selection != ListSelection::All
+        || (only_subscribed && !own.subscribed.iter().any(is_shared))
+    {
+        return Vec::new();
+    }
+    let patterns = list.patterns.iter();
+    patterns
+        .map(|it| format!("{}{it}", list.reference))
+        .collect()
+}
+
 /// Tells an IMAP4rev2 client the name that a mailbox has after CREATE or RENAME, if the client knows
 /// it by another (RFC 9051 section 6.3.9.7).
-pub(super) fn put_old_name(session: &mut Session, name: &MailboxName, old: &str) {
-    if session.enabled.rev2 && name.as_str() != old.trim_end_matches(SEPARATOR) {
+pub(super) fn put_old_name(session: &mut Session, name: &str, old: &str) {
+    if session.enabled.rev2 && name != old.trim_end_matches(SEPARATOR) {
         let line = ListLine {
-            name: name.as_str(),
+            name,
             attributes: &[],
             data: Some(ListData::OldName(old)),
         };
@@ -173,6 +202,7 @@ fn subscribed<'a>(mailboxes: &'a ListMailboxesResponse, pattern: &Pattern) -> Fo
 mod tests {
     use postino_imap::command;
     use postino_proto::store::v1::SpecialUse;
+    use postino_types::MailboxName;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! `GETMETADATA` and `SETMETADATA` (RFC 5464).
 //!
 //! Private server entries are stored with the account. Shared server entries would belong to all users,
-//! so there are none.
+//! so there are none. The private entries of a mailbox belong to its owner: a delegate has none there.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,13 @@ use bytes::Bytes;
 use postino_imap::command::Mailbox;
 use postino_imap::request::{GetMetadata, SetMetadata};
 use postino_imap::response::{self, Code, ResponseCode};
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{MetadataEntry, SpecialUse};
-use postino_types::MailboxName;
 
-use crate::account::Purpose;
+use crate::account::{MailAccount, Purpose};
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::session::Session;
+use crate::imap::sharing::place::Place;
 use crate::store_error::StoreError;
 
 /// Octets of one value.
@@ -24,24 +25,53 @@ const MAX_VALUE: usize = 32 << 10;
 const SPECIAL_USE: &str = "/private/specialuse";
 
 /// `None` is the server.
-fn owner(mailbox: &Mailbox) -> Result<Option<MailboxName>, Failure> {
-    match mailbox.as_str() {
-        "" => Ok(None),
-        _ => Ok(Some(mailbox.name()?)),
+async fn find(user: &MailAccount, mailbox: &Mailbox) -> Result<Option<Place>, Failure> {
+    if mailbox.as_str().is_empty() {
+        return Ok(None);
     }
+    let place = Place::find(user, mailbox, Rights::LOOKUP).await?;
+    may_read(&place)?;
+    Ok(Some(place))
+}
+
+/// Checks the rights that entries need beside `l` (section 3.3).
+pub(in crate::imap) fn may_read(place: &Place) -> Result<(), StoreError> {
+    place.require_any(Rights::READ | Rights::SEEN | Rights::WRITE | Rights::INSERT | Rights::POST)
+}
+
+pub(in crate::imap) fn is_shared_entry(name: &str) -> bool {
+    name.starts_with("/shared/")
+}
+
+/// The entries that the user may see.
+async fn read(user: &MailAccount, place: Option<&Place>) -> Result<Vec<MetadataEntry>, StoreError> {
+    let Some(place) = place else {
+        return user.metadata(None).await;
+    };
+    let (account, name) = (&place.account, &place.name);
+    let mut entries = account.metadata(Some(name)).await?;
+    if place.owner().is_some() {
+        place.confirm(&account.open_mailbox(name, Purpose::Status).await?)?;
+        entries.retain(|entry| is_shared_entry(&entry.name));
+    }
+    Ok(entries)
 }
 
 pub(in crate::imap) async fn get(session: &mut Session, command: GetMetadata) -> Outcome {
-    let (mailbox, store) = (owner(&command.mailbox)?, session.store()?);
+    let user = session.store()?;
+    let mailbox = find(&user, &command.mailbox).await?;
     let mut found: BTreeMap<String, Option<Bytes>> = BTreeMap::new();
     if command.depth == 0 {
         found.extend(command.entries.iter().map(|name| (name.clone(), None)));
     }
-    let stored = store.metadata(mailbox.as_ref()).await?.into_iter();
+    let stored = read(&user, mailbox.as_ref()).await?.into_iter();
     let stored = stored.filter(|entry| command.selects(&entry.name));
     found.extend(stored.map(|entry| (entry.name, entry.value)));
-    if let Some(name) = mailbox.as_ref().filter(|_| command.selects(SPECIAL_USE)) {
-        let state = store.open_mailbox(name, Purpose::Status).await?;
+    if let Some(place) = &mailbox
+        && place.owner().is_none()
+        && command.selects(SPECIAL_USE)
+    {
+        let state = place.state().await?;
         let special_use = SpecialUse::try_from(state.special_use).ok();
         if let Some(special_use) = special_use.and_then(SpecialUse::known) {
             found.insert(SPECIAL_USE.to_owned(), Some(special_use.attribute().into()));
@@ -53,7 +83,7 @@ pub(in crate::imap) async fn get(session: &mut Session, command: GetMetadata) ->
     let length = |entry: &(&str, Option<&[u8]>)| entry.1.map_or(0, <[u8]>::len);
     let (sent, long): (Vec<_>, Vec<_>) = entries.partition(|entry| length(entry) <= limit);
     if !sent.is_empty() {
-        let name = session.wire_name(mailbox.as_ref().map_or("", MailboxName::as_str));
+        let name = session.wire_name(&mailbox.as_ref().map(Place::shown).unwrap_or_default());
         response::put_metadata(session.link.out(), &name, &sent);
     }
     Ok(match long.iter().map(length).max() {
@@ -63,10 +93,15 @@ pub(in crate::imap) async fn get(session: &mut Session, command: GetMetadata) ->
 }
 
 pub(in crate::imap) async fn set(session: &mut Session, command: SetMetadata) -> Outcome {
-    let mailbox = owner(&command.mailbox)?;
+    let user = session.store()?;
+    let mailbox = find(&user, &command.mailbox).await?;
     let mut entries = Vec::with_capacity(command.entries.len());
     for (name, value) in command.entries {
-        if mailbox.is_none() && name.starts_with("/shared/") {
+        if mailbox.as_ref().and_then(Place::owner).is_some() && !is_shared_entry(&name) {
+            let why = "only the owner has private entries on a mailbox";
+            return Err(Failure::no(ResponseCode::NoPerm, why));
+        }
+        if mailbox.is_none() && is_shared_entry(&name) {
             let why = "shared server entries are read-only";
             return Err(Failure::no(ResponseCode::NoPerm, why));
         }
@@ -81,8 +116,9 @@ pub(in crate::imap) async fn set(session: &mut Session, command: SetMetadata) ->
         let value = value.map(Bytes::from);
         entries.push(MetadataEntry { name, value });
     }
-    let store = session.store()?;
-    match store.set_metadata(mailbox.as_ref(), entries).await {
+    let store = mailbox.as_ref().map_or(&user, |place| &place.account);
+    let name = mailbox.as_ref().map(|place| &place.name);
+    match store.set_metadata(name, entries).await {
         Ok(()) => Ok(Done::new("done")),
         Err(StoreError::Limit) => Err(Failure::no(Code::MetadataTooMany, "too many entries")),
         Err(error) => Err(error.into()),

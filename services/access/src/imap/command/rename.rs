@@ -2,16 +2,28 @@
 
 use postino_imap::command::Mailbox;
 use postino_imap::response::ResponseCode;
+use postino_proto::sharing::Rights;
 use postino_types::{MailboxName, SEPARATOR};
 
 use crate::account::MailAccount;
-use crate::imap::equivalent_name;
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::session::{Session, Stage};
+use crate::imap::sharing::place::Place;
 use crate::store_error::StoreError;
 
 pub(in crate::imap) async fn run(session: &mut Session, from: Mailbox, to: Mailbox) -> Outcome {
-    let (from, to) = (from.name()?, to.name_to_create()?);
+    let user = session.store()?;
+    let source = Place::find(&user, &from, Rights::DELETE_MAILBOX).await?;
+    let target = Place::vacant(&user, &to, Some(&source.name)).await?;
+    let (store, from, to) = (&source.account, &source.name, &target.name);
+    if source.owner() != target.owner() {
+        let why = "a mailbox cannot be moved to another account";
+        return Err(Failure::no(ResponseCode::Cannot, why));
+    }
+    if source.owner().is_some() && from.is_inbox() {
+        let why = "only the owner can rename INBOX";
+        return Err(Failure::no(ResponseCode::NoPerm, why));
+    }
     if to.is_inbox() {
         return Err(Failure::no(
             ResponseCode::AlreadyExists,
@@ -19,35 +31,33 @@ pub(in crate::imap) async fn run(session: &mut Session, from: Mailbox, to: Mailb
         ));
     }
     // Only the messages of INBOX go, so they may go below it.
-    if !from.is_inbox() && to.renamed(&from, &to).is_some() {
+    if !from.is_inbox() && to.renamed(from, to).is_some() {
         return Err(Failure::no(
             ResponseCode::Cannot,
             "a mailbox cannot be moved into itself",
         ));
     }
-    let store = session.store()?;
-    Box::pin(equivalent_name::refuse(&store, &to, Some(&from))).await?;
-    session.link.during(rename(&store, &from, &to)).await??;
+    session.link.during(rename(&source, to)).await??;
     if !from.is_inbox() {
-        super::list::put_old_name(session, &to, from.as_str());
+        super::list::put_old_name(session, &target.shown(), &source.shown());
     }
     // The messages of INBOX move, the mailbox stays: its view is brought up to date as always.
     if !from.is_inbox()
         && let Stage::Selected(_, selected) = &mut session.stage
-        && let Some(Ok(renamed)) = selected.name.renamed(&from, &to)
+        && selected.cache.account().id() == store.id()
+        && let Some(Ok(renamed)) = selected.name.renamed(from, to)
     {
         selected.name = renamed;
     }
     Ok(Done::new("renamed"))
 }
 
-async fn rename(
-    store: &MailAccount,
-    from: &MailboxName,
-    to: &MailboxName,
-) -> Result<(), StoreError> {
+async fn rename(source: &Place, to: &MailboxName) -> Result<(), StoreError> {
+    let (store, from) = (&source.account, &source.name);
     match store.rename_mailbox(from, to).await {
-        Err(StoreError::NotFound) => rename_level(store, from, to).await,
+        Err(StoreError::NotFound) if source.owner().is_none() => {
+            rename_level(store, from, to).await
+        }
         renamed => renamed,
     }
 }

@@ -7,6 +7,7 @@ use postino_imap::request::{Resync, Select};
 use postino_imap::response::{self, Code, Condition, ListLine, ResponseCode};
 use postino_imap::state::Access;
 use postino_imap::{Selection, SequenceSet, View};
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::MailboxState;
 use postino_types::{Flag, FlagSet, ModSeq, Uid, UidValidity};
 
@@ -14,6 +15,8 @@ use crate::account::Purpose;
 use crate::cache::Want;
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::session::{Enabled, Selected, Session, Stage};
+use crate::imap::sharing::place::Place;
+use crate::imap::sharing::selected::Share;
 use crate::imap::{notify, object_id, resync};
 use crate::store_error::StoreError;
 
@@ -31,8 +34,16 @@ pub(in crate::imap) async fn run(session: &mut Session, select: Select, access: 
     if select.cond_store {
         session.enable_cond_store();
     }
-    let (state, selected) = open(session, &select, access).await?;
-    put_state(session.link.out(), &state, &selected, session.enabled)?;
+    let place = Place::find(&session.store()?, &select.mailbox, Rights::READ).await?;
+    let (state, selected) = open(session, &place, access).await?;
+    let code = selected.access_code();
+    put_state(
+        session.link.out(),
+        &place,
+        &state,
+        &selected,
+        session.enabled,
+    )?;
     if let Stage::Authenticated(user) =
         std::mem::replace(&mut session.stage, Stage::NotAuthenticated)
     {
@@ -46,25 +57,32 @@ pub(in crate::imap) async fn run(session: &mut Session, select: Select, access: 
         session.unselect().await;
         return Err(failure);
     }
-    Ok(match access {
-        Access::ReadWrite => Done::with(ResponseCode::ReadWrite, "selected"),
-        Access::ReadOnly => Done::with(ResponseCode::ReadOnly, "selected"),
-    })
+    Ok(Done::with(code, "selected"))
 }
 
 async fn open(
     session: &mut Session,
-    select: &Select,
-    access: Access,
+    place: &Place,
+    requested: Access,
 ) -> Result<(MailboxState, Selected), Failure> {
-    let name = select.mailbox.name()?;
+    let (store, name, rights) = (place.account.clone(), place.name.clone(), place.rights);
+    let share = place.owner().map(|_| Share { rights, requested });
+    let access = share.map_or(requested, Share::access);
     let user = session.user()?;
-    let (store, heard) = (user.store.clone(), user.watch.heard());
+    let watch = match share {
+        Some(_) => session
+            .server
+            .watches
+            .follow(&user.store.unrestricted(&store)),
+        None => user.watch.clone(),
+    };
+    let heard = watch.heard();
     let purpose = match access {
         Access::ReadWrite => Purpose::Select,
         Access::ReadOnly => Purpose::Examine,
     };
     let (cache, state, uids) = session.server.cache.open(store, &name, purpose).await?;
+    place.confirm(&state)?;
     let mod_seq = ModSeq::new(state.highest_mod_seq).unwrap_or(ModSeq::MIN);
     let last_uid = uids.last().unwrap_or(0);
     let last_uid = last_uid.max(state.uid_next.saturating_sub(1));
@@ -72,12 +90,14 @@ async fn open(
         // IMAP4rev2 has no `\Recent`.
         _ if session.enabled.rev2 => u32::MAX,
         0 => state.uid_next,
-        first => first.max(session.user()?.watch.first_unclaimed(state.mailbox)),
+        first => first.max(watch.first_unclaimed(state.mailbox)),
     };
     let mut selected = Selected {
         mailbox: state.mailbox,
         cache,
         name,
+        share,
+        watch,
         access,
         view: View::new(uids, first_recent, mod_seq),
         last_uid,
@@ -88,6 +108,7 @@ async fn open(
         heard,
         claimed_below: state.uid_next,
         flags: announced_flags(&state),
+        keywords_full: state.keywords_full,
         saved: Selection::default(),
     };
     notify::settle(&mut selected);
@@ -116,6 +137,7 @@ fn announced_flags(state: &MailboxState) -> FlagSet {
 
 fn put_state(
     out: &mut Vec<u8>,
+    place: &Place,
     state: &MailboxState,
     selected: &Selected,
     enabled: Enabled,
@@ -123,21 +145,13 @@ fn put_state(
     let broken = |what: &str| StoreError::Broken(format!("a mailbox has no valid {what}"));
     let validity = UidValidity::new(state.uid_validity).map_err(|_| broken("UIDVALIDITY"))?;
     let uid_next = Uid::new(selected.last_uid.saturating_add(1)).map_err(|_| broken("UIDNEXT"))?;
-    let writable = selected.access == Access::ReadWrite;
-    let permanent = ResponseCode::PermanentFlags {
-        flags: match writable {
-            true => selected.flags.clone(),
-            false => FlagSet::new(),
-        },
-        new_keywords: writable && !state.keywords_full,
-    };
     response::put_flags(out, &selected.flags);
     response::put_exists(out, selected.view.exists());
     // RFC 9051 section 6.3.2.
     match enabled.rev2 {
         true => {
             let line = ListLine {
-                name: selected.name.as_str(),
+                name: &place.shown(),
                 attributes: &[],
                 data: None,
             };
@@ -145,7 +159,11 @@ fn put_state(
         }
         false => response::put_recent(out, selected.view.recent()),
     }
-    let id = Code::MailboxId(object_id::mailbox(state.mailbox, state.uid_validity));
+    let id = Code::MailboxId(object_id::mailbox(
+        place.owner(),
+        state.mailbox,
+        state.uid_validity,
+    ));
     response::put_status(out, None, Condition::Ok, Some(&id), "object id");
     let mut remark = |code: ResponseCode, text: &str| {
         response::put_untagged(out, Condition::Ok, Some(&code), text);
@@ -154,7 +172,7 @@ fn put_state(
     if let Some(sequence) = first_unseen.and_then(|uid| selected.view.sequence_of(uid)) {
         remark(ResponseCode::Unseen(sequence), "first unseen message");
     }
-    remark(permanent, "permanent flags");
+    remark(selected.permanent_flags(), "permanent flags");
     remark(ResponseCode::UidValidity(validity), "UIDs are valid");
     remark(ResponseCode::UidNext(uid_next), "predicted next UID");
     remark(

@@ -8,6 +8,7 @@ use postino_imap::command::{FlagOperation, Numbering, Reporting};
 use postino_imap::request::Store;
 use postino_imap::response::{Code, FetchWriter, UidSet};
 use postino_imap::{Expunges, Selection};
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{self, UidRange};
 use postino_types::{Flag, Uid};
 
@@ -106,7 +107,8 @@ impl Change {
         mut reporting: Reporting,
     ) -> Result<Vec<UidRange>, Failure> {
         let mailbox = session.selected()?.mailbox;
-        let account = session.store()?;
+        let may_answer = session.selected()?.may(Rights::WRITE);
+        let account = session.selected_store()?;
         let operation = match self.store.operation {
             FlagOperation::Replace => v1::FlagOperation::Replace,
             FlagOperation::Add => v1::FlagOperation::Add,
@@ -118,6 +120,7 @@ impl Change {
         if let Some(trainer) = &session.server.trainer
             && self.store.operation != FlagOperation::Remove
             && flags.contains(&Flag::Answered)
+            && may_answer
         {
             let uids = stored.messages.iter().map(|row| row.uid);
             trainer.answered(&account, mailbox, uids.collect());

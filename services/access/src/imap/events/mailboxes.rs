@@ -10,6 +10,7 @@ use postino_proto::store::v1::{ListMailboxesResponse, MailboxState};
 use postino_types::SEPARATOR;
 
 use crate::imap::session::{CondStore, Session, Stage};
+use crate::imap::sharing::{listing, namespace};
 use crate::imap::tree::{self, Tree, ancestors};
 
 /// What decides the responses for one session.
@@ -17,18 +18,31 @@ pub(super) struct Report<'a> {
     request: &'a Notify,
     /// The groups do not apply to its messages (RFC 5465 section 6.1).
     selected: Option<u64>,
+    /// The personal mailboxes whose names look like those of shared ones.
+    lookalikes: BTreeSet<String>,
     names: NameEncoding,
     cond_store: CondStore,
 }
 
 impl<'a> Report<'a> {
-    pub(super) fn new(session: &Session, request: &'a Notify) -> Self {
+    pub(super) fn new(
+        session: &Session,
+        request: &'a Notify,
+        lists: &[&ListMailboxesResponse],
+    ) -> Self {
+        let all = lists.iter().flat_map(|listed| &listed.mailboxes);
+        let lookalikes =
+            all.filter(|it| listing::is_personal(it) && namespace::split(&it.name).is_some());
         Self {
             request,
             selected: match &session.stage {
+                Stage::Selected(_, selected) if selected.share.is_some() => {
+                    Some(listing::key_of(selected.cache.account(), selected.mailbox))
+                }
                 Stage::Selected(_, selected) => Some(selected.mailbox),
                 _ => None,
             },
+            lookalikes: lookalikes.map(|it| it.name.clone()).collect(),
             names: session.names(),
             cond_store: session.cond_store,
         }
@@ -42,7 +56,9 @@ impl<'a> Report<'a> {
         let groups = self.request.groups.iter();
         let mut filters = groups.filter(|(_, events)| events.contains(&event));
         filters.any(|(filter, _)| match filter {
-            MailboxFilter::Personal => true,
+            MailboxFilter::Personal => {
+                namespace::split(name).is_none() || self.lookalikes.contains(name)
+            }
             MailboxFilter::Subscribed => subscribed,
             MailboxFilter::Subtree(roots) => roots.iter().any(is_below),
             MailboxFilter::Mailboxes(names) => names.iter().any(|it| it.as_str() == name),
@@ -50,7 +66,9 @@ impl<'a> Report<'a> {
     }
 
     fn monitors(&self, event: EventKind, state: &MailboxState) -> bool {
-        self.selected != Some(state.mailbox) && self.wants(event, &state.name, state.subscribed)
+        self.selected != Some(state.mailbox)
+            && listing::is_readable(state)
+            && self.wants(event, &state.name, state.subscribed)
     }
 
     /// The responses to `NOTIFY SET STATUS` (section 3.1).

@@ -7,8 +7,9 @@ use postino_imap::response;
 use postino_proto::store::v1::ListMailboxesResponse;
 
 use super::mailboxes::Report;
-use crate::imap::failure::Failure;
+use crate::account::MailAccount;
 use crate::imap::session::Session;
+use crate::store_error::StoreError;
 
 /// A hash of each entry's value, by mailbox and name. Mailbox 0 is the server.
 pub(super) type Digests = BTreeMap<(u64, String), u64>;
@@ -19,17 +20,17 @@ fn asks_for(request: &Notify, event: EventKind) -> bool {
 }
 
 /// Calls the store only if the client wants these events.
-pub(super) async fn read(session: &mut Session, wanted: bool) -> Result<Digests, Failure> {
-    if !wanted {
+pub(super) async fn read(account: &MailAccount, request: &Notify) -> Result<Digests, StoreError> {
+    if !is_wanted(request) {
         return Ok(Digests::new());
     }
-    let entries = session.store()?.metadata_digests().await?.into_iter();
+    let entries = account.metadata_digests().await?.into_iter();
     Ok(entries
         .map(|entry| ((entry.mailbox, entry.name), entry.digest))
         .collect())
 }
 
-pub(super) fn is_wanted(request: &Notify) -> bool {
+fn is_wanted(request: &Notify) -> bool {
     asks_for(request, EventKind::MailboxMetadataChange)
         || asks_for(request, EventKind::ServerMetadataChange)
 }
@@ -42,7 +43,7 @@ pub(super) fn put_changes(
     old: &Digests,
     new: &Digests,
 ) {
-    let report = Report::new(session, request);
+    let report = Report::new(session, request, &[listed]);
     let keys = old.keys().chain(new.keys());
     let changed: BTreeSet<_> = keys.filter(|key| old.get(*key) != new.get(*key)).collect();
     for (mailbox, entry) in changed {

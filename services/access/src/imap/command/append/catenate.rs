@@ -1,18 +1,20 @@
-//! The URL parts of CATENATE (RFC 4469). They are read with the user's own account, so they can name
-//! only the user's mailboxes.
+//! The URL parts of CATENATE (RFC 4469). They can name any mailbox that the user may read.
 
 use postino_imap::request::MessageUrl;
 use postino_imap::response::Code;
 use postino_message::{Email, FieldFilter, Located, locate};
-use postino_proto::store::v1::UidRange;
+use postino_proto::sharing::Rights;
+use postino_proto::store::v1::{MailboxState, UidRange};
 use postino_types::Uid;
 
 use super::message::Message;
 use super::transfer::Transfer;
-use crate::account::{MailAccount, Purpose};
+use crate::account::MailAccount;
 use crate::imap::command::fetch::section;
 use crate::imap::failure::Failure;
 use crate::imap::session::Session;
+use crate::imap::sharing::place::Place;
+use crate::imap::sharing::selected::refresh;
 use crate::store_error::StoreError;
 
 /// Adds the content of a URL to a message.
@@ -24,21 +26,16 @@ pub(super) async fn copy(
 ) -> Result<(), Failure> {
     let bad_url = || Failure::no(Code::BadUrl(text.into()), "the URL names no message part");
     let failed = |error: StoreError| match error {
-        StoreError::NotFound => bad_url(),
+        StoreError::NotFound | StoreError::Forbidden => bad_url(),
         error => Failure::Store(error),
     };
     let url = MessageUrl::parse(text).ok_or_else(bad_url)?;
     let uid = Uid::new(url.uid.get()).map_err(|_| bad_url())?;
-    let name = match &url.mailbox {
-        Some(mailbox) => mailbox.name().ok(),
-        None => session
-            .selected()
-            .ok()
-            .map(|selected| selected.name.clone()),
+    let (store, state) = match source(session, &url).await {
+        Err(Failure::Store(error)) => return Err(failed(error)),
+        Err(Failure::No(..) | Failure::Bad(_)) => return Err(bad_url()),
+        found => found?,
     };
-    let (store, name) = (session.store()?, name.ok_or_else(bad_url)?);
-    let state = store.open_mailbox(&name, Purpose::Status).await;
-    let state = state.map_err(failed)?;
     if url
         .uid_validity
         .is_some_and(|validity| validity.get() != state.uid_validity)
@@ -77,6 +74,22 @@ pub(super) async fn copy(
             }
         }
     }
+}
+
+/// The mailbox of a URL. One without a name refers to the selected mailbox.
+async fn source(
+    session: &mut Session,
+    url: &MessageUrl,
+) -> Result<(MailAccount, MailboxState), Failure> {
+    if let Some(mailbox) = &url.mailbox {
+        let place = Place::find(&session.store()?, mailbox, Rights::READ).await?;
+        let state = place.state().await?;
+        return Ok((place.account, state));
+    }
+    refresh(session).await?;
+    let (store, mailbox) = (session.selected_store()?, session.selected()?.mailbox);
+    let state = store.mailbox_state(mailbox).await?;
+    Ok((store, state))
 }
 
 async fn email(store: &MailAccount, mailbox: u64, uid: Uid) -> Result<Email, StoreError> {

@@ -17,6 +17,7 @@ use super::{no_memory, try_create};
 use crate::account::{MailAccount, Upload};
 use crate::imap::failure::Failure;
 use crate::imap::session::Session;
+use crate::imap::sharing::place::Place;
 use crate::store_error::StoreError;
 
 /// Octets of memory that a piece of a message takes, however short it is.
@@ -61,15 +62,11 @@ pub(super) struct Transfer {
 }
 
 impl Transfer {
-    pub(super) fn new(
-        session: &Session,
-        target: MailboxName,
-        replaced: Option<Replaced>,
-    ) -> Result<Self, Failure> {
+    pub(super) fn new(session: &Session, target: &Place, replaced: Option<Replaced>) -> Self {
         let share = || session.server.memory.share(session.peer.ip());
-        Ok(Self {
-            store: session.store()?,
-            target,
+        Self {
+            store: target.account.clone(),
+            target: target.name.clone(),
             replaced,
             route: Route::Held(Vec::new()),
             is_old_store: false,
@@ -80,7 +77,7 @@ impl Transfer {
             memory: share(),
             held: 0,
             email_memory: share(),
-        })
+        }
     }
 
     /// Messages so far.
@@ -233,6 +230,6 @@ fn upgrade_pending() -> Failure {
 }
 
 /// Random enough that no two uploads meet.
-fn upload_id() -> String {
+pub(in crate::imap) fn upload_id() -> String {
     format!("{:016x}{:016x}", fastrand::u64(..), fastrand::u64(..))
 }

@@ -181,7 +181,7 @@ async fn read_fields(
     header: ByteRange,
     selection: &FieldSelection,
 ) -> Result<Vec<u8>, Failure> {
-    let (store, mailbox) = (session.store()?, session.selected()?.mailbox);
+    let (store, mailbox) = (session.selected_store()?, session.selected()?.mailbox);
     let mut filter = FieldFilter::new(selection.clone());
     let mut fields = Vec::new();
     let mut chunks = store.read_message(mailbox, uid, header).await?;
@@ -216,7 +216,7 @@ async fn stream(
     uid: Uid,
     range: ByteRange,
 ) -> Result<(), Failure> {
-    let store = session.store()?;
+    let store = session.selected_store()?;
     let mailbox = session.selected()?.mailbox;
     let mut chunks = store.read_message(mailbox, uid, range).await?;
     let mut next = chunks.message().await?;

@@ -23,7 +23,7 @@ pub(super) async fn read(
     rows: &[Row],
 ) -> Result<Vec<MessageDetails>, Failure> {
     let (threads, mut details) = (plan.asks_for(&Item::ThreadId), Vec::new());
-    let (store, mailbox) = (session.store()?, session.selected()?.mailbox);
+    let (store, mailbox) = (session.selected_store()?, session.selected()?.mailbox);
     for rows in rows.chunks(DESCRIBED) {
         let uids = rows.iter().map(|row| row.uid.get()).collect();
         let reading = store.describe_if_known(mailbox, uids, threads);

@@ -31,7 +31,7 @@ impl Reader {
         range: ByteRange,
     ) -> Result<Self, Failure> {
         Ok(Self {
-            store: session.store()?,
+            store: session.selected_store()?,
             mailbox: session.selected()?.mailbox,
             uid: message.row.uid,
             rest: range,

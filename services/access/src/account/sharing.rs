@@ -1,0 +1,97 @@
+//! ACLs, and the accounts that share mailboxes with a user.
+//!
+//! The store checks a delegate's changes. The caller must check a delegate's reads.
+
+use postino_client::CallError;
+use postino_proto::store::v1::{
+    AclChange, AppendBegin, AppendFinish, AppendResponse, GetAclsRequest, GetRightsResponse,
+    MailboxAcl, ReadMessageRequest, SetAclRequest, ShareOwner,
+};
+use postino_types::{AccountId, ShardId};
+use tonic::Code;
+
+use super::details::{if_known, older_store};
+use super::{Answer, MailAccount};
+
+impl MailAccount {
+    /// The accounts that may share mailboxes with this user, by id.
+    pub(crate) async fn owners(
+        &self,
+        wanted: impl Fn(&ShareOwner) -> bool,
+    ) -> Answer<Vec<ShareOwner>> {
+        let shared = self.store.shared_with(self.id.get()).await?;
+        let owners = shared.owners.iter();
+        let owners = owners.filter(|owner| owner.account.is_some() && wanted(owner));
+        Ok(owners.cloned().collect())
+    }
+
+    /// An owner's mail, which this user changes as a delegate.
+    pub(crate) fn delegated_by(&self, owner: &ShareOwner) -> Self {
+        let shard = ShardId::new(owner.account.unwrap_or_default().shard);
+        let store = self.store.acting_as(self.id.get());
+        Self::new(store, AccountId::new(owner.id), shard)
+    }
+
+    /// The mail of `account` for the server's own calls, which no ACL limits. `self` is the user.
+    pub(crate) fn unrestricted(&self, account: &Self) -> Self {
+        Self::new(self.store.clone(), account.id, account.shard)
+    }
+
+    /// This user's current rights on one mailbox of an owner, or on all.
+    pub(crate) async fn rights_in(
+        &self,
+        owner: &Self,
+        mailbox: Option<u64>,
+    ) -> Answer<GetRightsResponse> {
+        let (user, owner) = (self.id.get(), owner.id.get());
+        Ok(self
+            .store
+            .rights_in(user, owner, mailbox.unwrap_or(0))
+            .await?)
+    }
+
+    /// The account's current address; `None` if the store is of an older release.
+    pub(crate) async fn address(&self) -> Answer<Option<String>> {
+        let entry = if_known(self.store.cached_principal(self.id.get()).await)?;
+        Ok(entry.flatten().map(|entry| entry.address))
+    }
+
+    /// The ACLs of a mailbox and of the whole account. An older store has none.
+    pub(crate) async fn acls(&self, mailbox: u64) -> Answer<Vec<MailboxAcl>> {
+        let account = Some(self.account());
+        let answer = self.store.get_acls(GetAclsRequest { account, mailbox });
+        Ok(if_known(answer.await)?.unwrap_or_default().acls)
+    }
+
+    /// Changes one entry of a mailbox's ACL. `Refused` means that the grantee cannot have an entry.
+    pub(crate) async fn set_acl(&self, mailbox: u64, change: AclChange) -> Answer<()> {
+        let request = SetAclRequest {
+            account: Some(self.account()),
+            mailbox,
+            changes: vec![change],
+            ..SetAclRequest::default()
+        };
+        match self.store.set_acl(request).await {
+            Err(error) if error.is_forbidden() => Err(error.into()),
+            // The shard is below feature level 9.
+            Err(CallError::Refused {
+                code: Code::FailedPrecondition,
+                ..
+            }) => Err(older_store()),
+            answer => if_known(answer)?.map(drop).ok_or_else(older_store),
+        }
+    }
+
+    /// Appends a message of another account.
+    pub(crate) async fn copy_from(
+        &self,
+        source: ReadMessageRequest,
+        begin: AppendBegin,
+        finish: AppendFinish,
+    ) -> Answer<AppendResponse> {
+        Ok(self
+            .store
+            .copy_between_accounts(source, begin, finish)
+            .await?)
+    }
+}
