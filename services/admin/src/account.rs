@@ -151,6 +151,10 @@ struct Row {
     used_bytes: Option<u64>,
     used_messages: Option<u64>,
     used_percent: Option<u64>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    name: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    shared: bool,
 }
 
 /// Runs `postino account`.
@@ -266,6 +270,7 @@ async fn show(admin: &AdminClient, domain: String, json: bool) -> Result<(), Adm
         "used_size",
         "used_messages",
         "used_percent",
+        "name",
     ];
     let mut printed = output::Pages::new(json, &columns);
     let mut after = String::new();
@@ -347,6 +352,7 @@ fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
     let state = match entry.state() {
         _ if entry.moving.is_some() => "moving",
         AccountState::Active if entry.disabled => "disabled",
+        AccountState::Active if entry.shared => "shared",
         AccountState::Unspecified | AccountState::Active => "active",
         AccountState::Creating => "creating",
         AccountState::Removing => "removing",
@@ -357,6 +363,8 @@ fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
         used_messages: usage.map(|it| it.messages),
         used_percent: usage.and_then(|it| usage::percent(&it, &entry)),
         address: entry.address,
+        name: entry.name,
+        shared: entry.shared,
         account: entry.account,
         shard: entry.shard,
         state,

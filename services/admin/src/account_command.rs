@@ -1,11 +1,12 @@
 //! All subcommands of `postino account`. The released [`AccountAction`] cannot get variants or fields.
 
-use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand};
 
 use crate::account::{self, AccountAction};
 use crate::account_removal::{self, RemovedArgs};
 use crate::deleted_mail::{self, RecoverArgs};
-use crate::next_step::ACCOUNTS;
+use crate::names::{self, ProfileArgs};
+use crate::next_step::{ACCOUNTS, ADDRESSES, DOMAINS};
 use crate::target::Target;
 use crate::{AdminError, confirmation};
 
@@ -15,12 +16,28 @@ pub struct AccountCommand {
     action: Action,
     /// Whether `remove` has `--purge`.
     purge: bool,
+    /// More flags of `add`.
+    profile: ProfileArgs,
 }
 
 #[derive(Debug, Subcommand)]
 enum Action {
     #[command(flatten)]
     Account(AccountAction),
+    /// Give an account another address. It keeps its mail and passwords; the old address becomes an alias.
+    Rename {
+        /// The account's address.
+        old: String,
+        /// The new address and login name, in a hosted domain.
+        new: String,
+    },
+    /// Set an account's display name.
+    Name {
+        /// The account's address.
+        address: String,
+        /// The display name. An empty one removes it.
+        name: String,
+    },
     /// Bring back deleted mail, to its mailboxes and with its flags.
     Recover(RecoverArgs),
     /// List the removed accounts that can still be restored.
@@ -47,7 +64,11 @@ enum Action {
 impl FromArgMatches for AccountCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let remove = matches.subcommand_matches("remove");
+        let profile = matches
+            .subcommand_matches("add")
+            .map(ProfileArgs::from_arg_matches);
         Ok(Self {
+            profile: profile.transpose()?.unwrap_or_default(),
             action: Action::from_arg_matches(matches)?,
             purge: remove.is_some_and(|remove| remove.get_flag("purge")),
         })
@@ -65,7 +86,9 @@ impl Subcommand for AccountCommand {
             .long("purge")
             .action(ArgAction::SetTrue)
             .help("Erase the account at once, so that it cannot be restored");
-        Action::augment_subcommands(command).mut_subcommand("remove", |it| it.arg(purge))
+        Action::augment_subcommands(command)
+            .mut_subcommand("remove", |it| it.arg(purge))
+            .mut_subcommand("add", ProfileArgs::augment_args)
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {
@@ -89,6 +112,19 @@ impl AccountCommand {
                 }
                 account_removal::erase(&target, &address).await
             }
+            Action::Account(AccountAction::Add {
+                address,
+                password_stdin,
+            }) if self.profile != ProfileArgs::default() => {
+                let added =
+                    names::add_account(&target, address, self.profile, password_stdin).await;
+                return added.map_err(|error| error.or_see(DOMAINS, ADDRESSES));
+            }
+            Action::Rename { old, new } => {
+                let renamed = names::rename_account(&target, &old, &new).await;
+                return renamed.map_err(|error| error.or_see(ACCOUNTS, ADDRESSES));
+            }
+            Action::Name { address, name } => names::set_name(&target, address, name).await,
             Action::Account(action) => return account::run(action, target).await,
             Action::Recover(arguments) => deleted_mail::recover(&target, arguments).await,
             Action::Removed { domain } => account_removal::list(&target, domain).await,

@@ -10,7 +10,7 @@ use super::next_step::{DOMAINS, HOSTED};
 use super::pages;
 use super::setup::records::{self, CheckArgs, DnsArgs};
 use super::target::Target;
-use super::{AdminError, confirmation, dkim, output};
+use super::{AdminError, confirmation, dkim, names, output};
 
 /// All subcommands of `postino domain`.
 #[derive(Debug, Subcommand)]
@@ -32,6 +32,13 @@ pub enum DomainCommand {
     Dkim {
         #[command(subcommand)]
         action: dkim::DkimAction,
+    },
+    /// Move all accounts, aliases and groups to another domain. The old one becomes a domain alias.
+    Rename {
+        /// The hosted domain.
+        old: String,
+        /// A new domain, or a hosted one without addresses.
+        new: String,
     },
 }
 
@@ -70,6 +77,7 @@ pub async fn run_command(command: DomainCommand, target: Target) -> Result<(), A
             let done = domain_alias::run(action, &target).await;
             return done.map_err(|error| error.or_see(DOMAIN_ALIASES, DOMAIN_ALIASES));
         }
+        DomainCommand::Rename { old, new } => names::rename_domain(&target, &old, &new).await,
         DomainCommand::Dns(arguments) => records::print(*arguments, &target).await,
         DomainCommand::Check(arguments) => records::check(*arguments, &target).await,
     };

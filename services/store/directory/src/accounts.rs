@@ -7,7 +7,7 @@ use postino_store_cluster::shards::Shards;
 use tokio::sync::Notify;
 
 use super::mover::{self, Mover};
-use super::saga;
+use super::{renames, saga};
 
 /// The state of account creation, removal and moves on one node.
 #[derive(Clone)]
@@ -31,10 +31,11 @@ impl Accounts {
         }
     }
 
-    /// Completes every account that is half created or half removed.
+    /// Completes every account that is half created or half removed, and every domain rename.
     #[postino_boxed::boxed]
     pub async fn advance_sagas(&self) {
         saga::advance_all(self).await;
+        renames::advance_all(self).await;
     }
 
     /// Drives account moves until the future is dropped.

@@ -2,15 +2,17 @@
 //!
 //! [`saga`] creates and removes accounts. [`mover`] drives their moves, and `transfer` copies their mail.
 //! [`bulk`] creates many at once. [`DirectoryReader`] serves the caches of other processes.
-//! `status` has the steps of legal holds and restorable removals.
+//! `status` has the steps of legal holds and restorable removals. [`renames`] drives domain renames.
 
 pub mod accounts;
 mod alias_index;
 mod announce;
 pub mod bulk;
 mod currency;
+mod groups;
 pub mod mover;
 mod reads;
+pub mod renames;
 pub mod saga;
 mod service;
 mod status;

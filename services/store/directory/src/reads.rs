@@ -8,6 +8,7 @@ use postino_proto::directory::MAX_QUESTIONS;
 use postino_proto::record_shard;
 use postino_proto::store::v1::directory_question::About;
 use postino_proto::store::v1::directory_reads_server::{DirectoryReads, DirectoryReadsServer};
+use postino_proto::store::v1::group_reads_server::GroupReadsServer;
 use postino_proto::store::v1::shards_client::ShardsClient;
 use postino_proto::store::v1::{
     DirectoryAnswer, DirectoryQuestion, DirectoryReplica, GetLoginAccountResponse,
@@ -20,9 +21,9 @@ use postino_store_raft::{Group, applied_index};
 use postino_store_request::lookup::account_entry;
 use postino_store_request::records::authorize_record;
 use postino_store_request::router::Router;
-use postino_store_request::{add_routes, required, senders};
+use postino_store_request::{add_routes, principals, required, senders, shares};
 use postino_store_state::levels;
-use postino_store_state::model::{grants, records};
+use postino_store_state::model::{grants, groups, records};
 use postino_store_state::notify::Notifier;
 use postino_telemetry::Role;
 use postino_tls::{Party, Peer};
@@ -45,7 +46,7 @@ const CONFIRM_RETRY: Duration = Duration::from_millis(500);
 /// Serves `DirectoryReads`. Clones share their state.
 #[derive(Clone)]
 pub struct DirectoryReader {
-    shards: Shards,
+    pub(crate) shards: Shards,
     notifier: Arc<Notifier>,
     currency: Arc<Currency>,
 }
@@ -60,9 +61,9 @@ impl DirectoryReader {
         }
     }
 
-    /// Adds `DirectoryReads`.
+    /// Adds `DirectoryReads` and `GroupReads`.
     pub fn add_routes(&self, router: &mut Router) {
-        add_routes!(router, *self => DirectoryReadsServer);
+        add_routes!(router, *self => DirectoryReadsServer, GroupReadsServer);
     }
 
     /// Keeps track of how current this node's replica is, until the future is dropped.
@@ -183,8 +184,11 @@ fn authorize(request: &Request<ReadDirectoryRequest>) -> Result<(), Status> {
     let has = |role: &Role| peer.is_none_or(|peer| peer.parties.contains(Party::Role(*role)));
     for question in questions {
         let roles: &[Role] = match required(question.about.as_ref(), "the question")? {
-            About::Address(_) => &[Role::Routing, Role::Ingress, Role::Access, Role::Store],
+            About::Address(_) | About::GroupsOf(_) | About::Principal(_) => {
+                &[Role::Routing, Role::Ingress, Role::Access, Role::Store]
+            }
             About::SendersOf(_) => &[Role::Access],
+            About::SharedWith(_) => &[Role::Ingress, Role::Access, Role::Store],
             About::LoginAccount(_) => &[Role::Store],
             // For deliveries on a store without a replica of shard 0.
             About::Record(record) if record.kind() == RecordKind::Sieve => &[Role::Store],
@@ -220,6 +224,15 @@ fn answer_all(
                     entry: account_entry(rows, space, *account).map_err(broken)?,
                     grant: grants::find(rows, space, *account).map_err(broken)?,
                 });
+            }
+            About::GroupsOf(id) => {
+                answer.groups = groups::containing(rows, space, *id).map_err(broken)?
+            }
+            About::Principal(id) => {
+                answer.principal = principals::find(rows, space, *id).map_err(broken)?
+            }
+            About::SharedWith(id) => {
+                answer.shared_with = Some(shares::shared_with(rows, space, *id).map_err(broken)?);
             }
             About::SendersOf(account) => {
                 answer.senders = senders::list(rows, space, *account).map_err(broken)?;

@@ -2,6 +2,7 @@
 //! the account's shard; each step is a command that can be repeated. Whoever leads the control
 //! group completes what it finds.
 
+use futures::{StreamExt as _, stream};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
@@ -21,6 +22,9 @@ use tonic::{Code, Status};
 use super::accounts::Accounts;
 use super::status::Step;
 
+/// Accounts that advance together. Their proposals share log entries.
+const AT_ONCE: usize = 250;
+
 /// Goes through all accounts that are under way.
 pub(crate) async fn advance_all(context: &Accounts) {
     let under_way = context.shards.look(ShardId::CONTROL, |snapshot, space| {
@@ -33,11 +37,15 @@ pub(crate) async fn advance_all(context: &Accounts) {
         visited.map_err(broken)?;
         Ok(ids)
     });
-    for id in under_way.await.unwrap_or_default() {
+    let mut ids = under_way.await.unwrap_or_default();
+    ids.sort_unstable();
+    ids.dedup();
+    let each = |id| async move {
         if let Err(status) = advance(context, id).await {
             tracing::info!(account = id, %status, "an account is still under way");
         }
-    }
+    };
+    stream::iter(ids).for_each_concurrent(AT_ONCE, each).await;
 }
 
 /// Whether an account was made by this very request, which is asked again since its answer was

@@ -7,7 +7,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::lookup::account_entry;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Flow, Rows, last_u64};
+use postino_store_state::model::{Flow, Rows, groups, last_u64, names};
 use postino_types::ShardId;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -106,31 +106,46 @@ fn lookup(
     let address = directory::find_address(rows, space, domain, local_part)?;
     let entry = match address {
         // As an alias, so that it is no login name, and routing of any release follows it.
-        None if !alias_of.is_empty() => {
-            directory::find_address(rows, space, &alias_of, local_part)?.map(|row| {
-                let targets = match row.account {
-                    0 => row.targets,
-                    _ => vec![row.address],
-                };
-                let address = format!("{local_part}@{domain}");
-                Entry::Alias(AliasEntry { address, targets })
-            })
-        }
-        None => None,
+        None => borrowed(rows, space, (domain, &alias_of), local_part)?.map(|row| {
+            let targets = match row.account {
+                0 => row.targets,
+                _ => vec![row.address],
+            };
+            let address = format!("{local_part}@{domain}");
+            Entry::Alias(AliasEntry { address, targets })
+        }),
         Some(alias) if alias.account == 0 => Some(Entry::Alias(AliasEntry {
             address: alias.address,
             targets: alias.targets,
         })),
         Some(AddressRow {
             account, forward, ..
-        }) => account_entry(rows, space, account)?
-            .map(|entry| Entry::Account(AccountEntry { forward, ..entry })),
+        }) => match account_entry(rows, space, account)? {
+            Some(entry) => Some(Entry::Account(AccountEntry { forward, ..entry })),
+            None => groups::find(rows, space, account)?.map(Entry::Group),
+        },
     };
     Ok(LookupResponse {
         stale: false,
         domain_is_local: true,
         entry,
     })
+}
+
+/// The row for an address that has none of its own: through a domain alias, or an unfinished rename.
+fn borrowed(
+    rows: &impl Rows,
+    space: Space,
+    (domain, alias_of): (&str, &str),
+    local_part: &str,
+) -> Result<Option<AddressRow>, DbError> {
+    if alias_of.is_empty() {
+        return names::unmoved(rows, space, domain, local_part);
+    }
+    match directory::find_address(rows, space, alias_of, local_part)? {
+        None => names::unmoved(rows, space, alias_of, local_part),
+        found => Ok(found),
+    }
 }
 
 /// The oldest account that takes mail.

@@ -1,4 +1,4 @@
-//! Carries legal holds, removals, restores and purges from the control group to the account's shard.
+//! Carries legal holds, renames, removals, restores and purges from the control group to the account's shard.
 //! Each step can be repeated, and a new leader of the control group completes the pending ones.
 
 use postino_proto::store::v1::command::Kind;
@@ -44,6 +44,10 @@ impl Step {
                 account,
                 version: status.version,
                 held: status.hold.is_some(),
+                address: row
+                    .as_ref()
+                    .map(|row| row.address.clone())
+                    .unwrap_or_default(),
                 removed: stage == Some(RemovalStage::Removing),
             }),
         };

@@ -60,8 +60,22 @@ impl FilterService {
         let found = self.everywhere.cached_lookup(address.folded()).await;
         let found = found.map_err(|error| Status::unavailable(error.to_string()))?;
         let entry = match &found.entry {
-            Some(Entry::Account(entry)) if entry.account == origin.authenticated_account => entry,
-            _ => return Ok(None),
+            Some(Entry::Account(entry)) if entry.account == origin.authenticated_account => {
+                Some(entry.clone())
+            }
+            // The account may have been renamed since the login.
+            _ => {
+                let found = self
+                    .everywhere
+                    .cached_login_account(origin.authenticated_account)
+                    .await;
+                found
+                    .map_err(|error| Status::unavailable(error.to_string()))?
+                    .entry
+            }
+        };
+        let Some(entry) = entry else {
+            return Ok(None);
         };
         Ok(Some(Submission {
             account: Account {
@@ -72,6 +86,7 @@ impl FilterService {
             recipients: envelope
                 .recipients
                 .iter()
+                .filter(|to| !envelope.is_sent_copy(to))
                 .map(|to| to.original.clone())
                 .collect(),
             is_personal: !envelope.reverse_path.is_empty()

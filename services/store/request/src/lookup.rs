@@ -5,7 +5,7 @@ use postino_proto::store::v1::*;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
-use postino_store_state::model::{Rows, account_status, directory};
+use postino_store_state::model::{Rows, account_status, directory, names};
 use postino_types::{AccountId, Domain, ShardId};
 use tonic::Status;
 
@@ -33,7 +33,19 @@ pub async fn find_account(
 
 /// An account whose credential can be changed, and where it lives.
 pub async fn owner(shards: &Shards, group: &Group, address: &str) -> Result<Owner, Status> {
+    active_owner(&find_account(shards, group, address).await?)
+}
+
+/// The same for an account that has a login.
+pub async fn login_owner(shards: &Shards, group: &Group, address: &str) -> Result<Owner, Status> {
     let entry = find_account(shards, group, address).await?;
+    match entry.shared {
+        true => Err(Status::failed_precondition("a shared account has no login")),
+        false => active_owner(&entry),
+    }
+}
+
+fn active_owner(entry: &AccountEntry) -> Result<Owner, Status> {
     match entry.state() {
         AccountState::Active => Ok(Owner {
             account: AccountId::new(entry.account),
@@ -65,9 +77,12 @@ pub fn account_entry(
     space: Space,
     id: u64,
 ) -> Result<Option<AccountEntry>, DbError> {
-    let row = directory::find_account(rows, space, id)?;
-    let held = row.is_some() && account_status::find(rows, space, id)?.hold.is_some();
-    Ok(row.map(|row| AccountEntry {
+    let Some(row) = directory::find_account(rows, space, id)? else {
+        return Ok(None);
+    };
+    let profile = names::profile(rows, space, id)?;
+    let held = account_status::find(rows, space, id)?.hold.is_some();
+    Ok(Some(AccountEntry {
         account: id,
         shard: row.shard,
         address: row.address,
@@ -78,6 +93,8 @@ pub fn account_entry(
         disabled: row.disabled,
         forward: None,
         held,
+        name: profile.name,
+        shared: profile.shared,
     }))
 }
 

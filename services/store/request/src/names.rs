@@ -5,6 +5,19 @@ use tonic::Status;
 
 use super::convert;
 
+/// The most characters of a display name, as in Active Directory.
+const NAME_LIMIT: usize = 256;
+
+/// A display name without the space around it. It may be empty.
+pub fn display_name(text: &str) -> Result<String, Status> {
+    let text = text.trim();
+    if text.chars().count() > NAME_LIMIT || text.contains(char::is_control) {
+        let why = format!("a name has at most {NAME_LIMIT} characters, and no control characters");
+        return Err(Status::invalid_argument(why));
+    }
+    Ok(text.to_owned())
+}
+
 /// A domain in its canonical form. Address literals are rejected.
 pub fn domain(text: &str) -> Result<String, Status> {
     let domain: Domain = convert::parsed(text)?;

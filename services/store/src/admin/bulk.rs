@@ -33,6 +33,7 @@ impl DirectoryAdmin {
             mail_shards: self.shards.mail_shards()?,
             quota_octets: account.quota_octets.unwrap_or(self.config.quota_size.get()),
             quota_messages: account.quota_messages.unwrap_or(self.config.quota_messages),
+            profile: None,
         })
     }
 }

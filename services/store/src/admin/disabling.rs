@@ -28,7 +28,7 @@ impl Accounts for DirectoryAdmin {
         request: Request<SetDisabledRequest>,
     ) -> Result<Response<SetDisabledResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, accounts_at.set_disabled);
-        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        let owner = lookup::login_owner(&self.shards, &group, &request.address).await?;
         let command = Kind::SetDisabled(SetDisabledCommand {
             account: owner.account.get(),
             disabled: request.disabled,

@@ -83,6 +83,48 @@ pub(super) fn credential(credential: Option<Credential>) -> Result<Credential, S
 }
 
 impl DirectoryAdmin {
+    pub(super) async fn create_account(
+        &self,
+        group: &Group,
+        text: &str,
+        asked: Credential,
+        profile: Option<AccountProfile>,
+    ) -> Result<Response<AddAccountResponse>, Status> {
+        let folded = account_address(text)?;
+        let command = CreateAccountCommand {
+            domain: folded.domain,
+            local_part: folded.local_part,
+            address: folded.address,
+            credential: Some(asked.clone()),
+            mail_shards: self.shards.mail_shards()?,
+            quota_octets: self.config.quota_size.get(),
+            quota_messages: self.config.quota_messages,
+            profile,
+        };
+        let entry = match self.control(group, Kind::CreateAccount(command)).await {
+            Ok(Answer::Account(entry)) => entry,
+            Ok(answer) => return unexpected(&answer),
+            Err(status) if status.code() == Code::AlreadyExists => {
+                let entry = lookup::find_account(&self.shards, group, text).await;
+                match entry {
+                    Ok(entry) if saga::made_by(&self.accounts, group, &entry, &asked).await? => {
+                        entry
+                    }
+                    _ => return Err(status),
+                }
+            }
+            Err(status) => return Err(status),
+        };
+        saga::advance(&self.accounts, entry.account)
+            .await
+            .map_err(|status| saga::under_way(&entry, &status))?;
+        addition_in_force().await;
+        Ok(Response::new(AddAccountResponse {
+            account: entry.account,
+            shard: entry.shard,
+        }))
+    }
+
     pub(super) async fn control(&self, group: &Group, kind: Kind) -> Result<Answer, Status> {
         let committed = self.shards.propose(group, kind, None).await?;
         Ok(committed.answer)
@@ -150,39 +192,9 @@ impl Admin for DirectoryAdmin {
         request: Request<AddAccountRequest>,
     ) -> Result<Response<AddAccountResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.add_account);
-        let folded = account_address(&request.address)?;
         let asked = credential(request.credential)?;
-        let command = CreateAccountCommand {
-            domain: folded.domain,
-            local_part: folded.local_part,
-            address: folded.address,
-            credential: Some(asked.clone()),
-            mail_shards: self.shards.mail_shards()?,
-            quota_octets: self.config.quota_size.get(),
-            quota_messages: self.config.quota_messages,
-        };
-        let entry = match self.control(&group, Kind::CreateAccount(command)).await {
-            Ok(Answer::Account(entry)) => entry,
-            Ok(answer) => return unexpected(&answer),
-            Err(status) if status.code() == Code::AlreadyExists => {
-                let entry = lookup::find_account(&self.shards, &group, &request.address).await;
-                match entry {
-                    Ok(entry) if saga::made_by(&self.accounts, &group, &entry, &asked).await? => {
-                        entry
-                    }
-                    _ => return Err(status),
-                }
-            }
-            Err(status) => return Err(status),
-        };
-        saga::advance(&self.accounts, entry.account)
+        self.create_account(&group, &request.address, asked, None)
             .await
-            .map_err(|status| saga::under_way(&entry, &status))?;
-        addition_in_force().await;
-        Ok(Response::new(AddAccountResponse {
-            account: entry.account,
-            shard: entry.shard,
-        }))
     }
 
     async fn get_credential_cost(
@@ -246,7 +258,7 @@ impl Admin for DirectoryAdmin {
     ) -> Result<Response<SetPasswordResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.set_password);
         let credential = credential(request.credential)?;
-        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        let owner = lookup::login_owner(&self.shards, &group, &request.address).await?;
         let command = SetCredentialCommand {
             account: owner.account.get(),
             credential: Some(credential),
@@ -285,7 +297,7 @@ impl Admin for DirectoryAdmin {
         request: Request<AddAppPasswordRequest>,
     ) -> Result<Response<AddAppPasswordResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.add_app_password);
-        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        let owner = lookup::login_owner(&self.shards, &group, &request.address).await?;
         let password = app_passwords::add(&self.identity, owner, &request.name).await?;
         Ok(Response::new(AddAppPasswordResponse {
             password: password.expose().to_owned(),

@@ -8,11 +8,14 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use postino_proto::directory::{OLDEST, SENDERS, SLOTS, slot};
+use postino_proto::store::v1::GroupEntry;
 use postino_store_db::{Db, DbError, Family, Space};
 
 use crate::model::directory::{ACCOUNT, ADDRESS, AccountRow, DOMAIN, DomainRow};
 use crate::model::grants::GRANT;
+use crate::model::groups::GROUP;
 use crate::model::records::RECORD;
+use crate::model::share_links::SHARE_LINK;
 use crate::model::{Rows, decode};
 
 /// The changes that this process has applied to shard 0.
@@ -77,10 +80,17 @@ impl DirectoryChanges {
                     changed.push(SENDERS);
                 }
                 [GRANT, id @ ..] => changed.push(slot(id)),
+                [SHARE_LINK, ..] => changed.push(SENDERS),
                 [ACCOUNT, id @ ..] => {
                     let new = value.cloned().map(decode::<AccountRow>).transpose()?;
                     changed.extend(new.map(|row| slot(row.local_part.as_bytes())));
-                    changed.extend([OLDEST, slot(id)]);
+                    changed.extend([OLDEST, SENDERS, slot(id)]);
+                }
+                // Each change of its members rewrites a group's row.
+                [GROUP, id @ ..] => {
+                    let new = value.cloned().map(decode::<GroupEntry>).transpose()?;
+                    changed.extend(new.map(|row| slot(row.local_part.as_bytes())));
+                    changed.extend([SENDERS, slot(id)]);
                 }
                 [RECORD, _, _, _, _, key @ ..] => changed.push(slot(key)),
                 _ => {}

@@ -14,15 +14,17 @@
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    AccountHold, AccountRemoval, AccountState, AccountStatus, ActivateAccountCommand,
-    ChangeAccountStatusCommand, Done, RefusalKind, RemovalStage, StatusChange,
+    AccountHold, AccountProfile, AccountRemoval, AccountState, AccountStatus,
+    ActivateAccountCommand, ChangeAccountStatusCommand, DomainRename, Done, RefusalKind,
+    RemovalStage, StatusChange,
 };
 use postino_store_db::{Family, Key};
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
-use super::directory as entries;
+use super::domain_rename::renamed;
+use super::{directory as entries, names};
 use crate::model::directory::{self, AccountRow, AddressRow};
-use crate::model::{account_status as rows, encode, fixed, grants};
+use crate::model::{self, account_status as rows, encode, fixed, grants};
 
 pub(super) fn change(commit: &mut Commit<'_>, command: ChangeAccountStatusCommand) -> Outcome {
     let id = command.account;
@@ -43,7 +45,7 @@ fn stage(status: &AccountStatus) -> Option<RemovalStage> {
     status.removal.as_ref().map(AccountRemoval::stage)
 }
 
-fn entry(commit: &Commit<'_>, id: u64) -> Outcome<AccountRow> {
+pub(super) fn entry(commit: &Commit<'_>, id: u64) -> Outcome<AccountRow> {
     let missing = || refuse(RefusalKind::NotFound, "there is no such account");
     commit.directory_account(id)?.ok_or_else(missing)
 }
@@ -53,12 +55,14 @@ fn not_removed() -> Rejection {
 }
 
 /// Stores a change that the account's shard still needs.
-fn begin(commit: &mut Commit<'_>, id: u64, mut status: AccountStatus) {
+pub(super) fn begin(commit: &mut Commit<'_>, id: u64, mut status: AccountStatus) -> Outcome<()> {
     let space = commit.space();
-    status.version += 1;
+    let floor = model::names::profile(&commit.rows, space, id)?.status_version;
+    status.version = status.version.max(floor) + 1;
     commit.put(Family::Directory, rows::key(space, id), &status);
     let pending = rows::pending(space, id);
     commit.rows.put(Family::Directory, pending, fixed(&[]));
+    Ok(())
 }
 
 fn set_hold(
@@ -74,7 +78,7 @@ fn set_hold(
     }
     let since_ms = status.hold.map_or(commit.stamp_ms(), |hold| hold.since_ms);
     status.hold = reason.map(|reason| AccountHold { reason, since_ms });
-    begin(commit, id, status);
+    begin(commit, id, status)?;
     // Writing the entry makes other processes drop their cached lookups.
     let key = directory::account(commit.space(), id);
     commit.put(Family::Directory, key, &row);
@@ -101,8 +105,7 @@ fn remove(commit: &mut Commit<'_>, id: u64, mut status: AccountStatus) -> Outcom
         forward: address.and_then(|address| address.forward),
         was_administrator: grants::find(&commit.rows, commit.space(), id)?.is_some(),
     });
-    begin(commit, id, status);
-    Ok(())
+    begin(commit, id, status)
 }
 
 fn restore(commit: &mut Commit<'_>, id: u64, status: AccountStatus) -> Outcome<()> {
@@ -127,7 +130,8 @@ fn restore(commit: &mut Commit<'_>, id: u64, status: AccountStatus) -> Outcome<(
         address: row.address.clone(),
         forward: removal.forward,
     };
-    entries::insert(commit, &address, &row)
+    entries::insert(commit, &address, &row)?;
+    super::share_links::follow_domain(commit, id)
 }
 
 /// `version` keeps a late expiry from erasing an account that was restored and removed again.
@@ -153,7 +157,7 @@ fn leave_removed(
     }
     removal.set_stage(next);
     status.removal = Some(removal.clone());
-    begin(commit, id, status);
+    begin(commit, id, status)?;
     Ok(removal)
 }
 
@@ -177,6 +181,12 @@ fn finish(
     let pending = rows::pending(space, id);
     commit.rows.delete(Family::Directory, pending);
     let Some(removal) = &mut status.removal else {
+        // The lists of holds and removals scan the statuses, so renames must not leave any.
+        let is_renamed = model::names::profile(&commit.rows, space, id)?.status_version > 0;
+        if is_renamed && status.hold.is_none() {
+            names::change_profile(commit, id, |it| it.status_version = status.version)?;
+            commit.rows.delete(Family::Directory, rows::key(space, id));
+        }
         return Ok(());
     };
     match removal.stage() {
@@ -205,15 +215,19 @@ pub(super) fn check_not_held(commit: &Commit<'_>, id: u64) -> Outcome<()> {
     let why = if status.hold.is_some() {
         "the account is on legal hold; lift the hold first"
     } else if status.removal.is_none() && rows::is_pending(&commit.rows, commit.space(), id)? {
-        "the account's legal hold is still being lifted; try again soon"
+        "the account's last change has not reached its shard; try again soon"
     } else {
         return Ok(());
     };
     Err(refuse(RefusalKind::FailedPrecondition, why))
 }
 
-/// Deletes the status of an account that is being erased.
+/// Deletes the status, profile, memberships and links of an account that is being erased.
 pub(super) fn forget(commit: &mut Commit<'_>, id: u64) -> Outcome<()> {
+    super::groups::leave_all(commit, id)?;
+    super::external::forget(commit, id)?;
+    super::share_links::forget(commit, id)?;
+    names::change_profile(commit, id, |it| *it = AccountProfile::default())?;
     let space = commit.space();
     if rows::find(&commit.rows, space, id)?.version > 0 {
         for key in [rows::key(space, id), rows::pending(space, id)] {
@@ -231,5 +245,36 @@ pub(super) fn start_domain(commit: &mut Commit<'_>, domain: &str) -> Outcome<()>
         let key = rows::domain_start(space, domain);
         commit.rows.put(Family::Directory, key, fixed(&[&last]));
     }
+    Ok(())
+}
+
+/// Applies a domain's rename to a restorable account, and to its forwarding.
+pub(super) fn follow_domain(
+    commit: &mut Commit<'_>,
+    id: u64,
+    rename: &DomainRename,
+) -> Outcome<()> {
+    let space = commit.space();
+    let mut status = rows::find(&commit.rows, space, id)?;
+    let Some(removal) = &mut status.removal else {
+        return Ok(());
+    };
+    if let Some(forward) = &mut removal.forward {
+        names::replace_targets(&mut forward.targets, |target| renamed(rename, target));
+    }
+    let mut row = rows::former_row(removal)?;
+    if let Some(address) = renamed(rename, &row.address)
+        && !rows::is_former_domain(&commit.rows, space, &row.domain, id)?
+    {
+        let index = |domain| rows::by_address(space, domain, &row.local_part).u64(id);
+        commit.rows.delete(Family::Directory, index(&rename.from));
+        commit
+            .rows
+            .put(Family::Directory, index(&rename.to), fixed(&[]));
+        (row.address, row.domain) = (address, rename.to.clone());
+        removal.row = encode(&row);
+        names::join(commit, id, &rename.to)?;
+    }
+    commit.put(Family::Directory, rows::key(space, id), &status);
     Ok(())
 }

@@ -25,7 +25,9 @@ use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use crate::model::directory::{self, AccountRow, AddressRow, ControlRow, DomainRow, NodeRow};
-use crate::model::{Rows, account_status, fixed};
+use crate::model::{Rows, account_status, fixed, groups};
+
+const IS_GROUP: &str = "the address is a group; remove that first";
 
 impl Commit<'_> {
     pub(super) fn domain(&self, domain: &str) -> Outcome<DomainRow> {
@@ -38,8 +40,15 @@ impl Commit<'_> {
     }
 
     /// Counts an address of a domain in or out.
-    fn count_address(&mut self, domain: &str, change: impl Fn(u64) -> u64) -> Outcome<()> {
+    pub(super) fn count_address(
+        &mut self,
+        domain: &str,
+        change: impl Fn(u64) -> u64,
+    ) -> Outcome<()> {
         let mut row = self.domain(domain)?;
+        if change(row.addresses) > row.addresses {
+            self.check_not_renaming(domain)?;
+        }
         row.addresses = change(row.addresses);
         let key = directory::domain(self.space(), domain);
         self.put(Family::Directory, key, &row);
@@ -94,6 +103,7 @@ pub(super) fn add_domain(commit: &mut Commit<'_>, command: &AddDomainCommand) ->
 }
 
 pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainCommand) -> Outcome {
+    commit.check_not_renaming(&command.domain)?;
     let key = directory::domain(commit.space(), &command.domain);
     let row: Option<DomainRow> = commit.rows.row(Family::Directory, key)?;
     match row {
@@ -114,6 +124,8 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
     super::records::delete(commit, RecordKind::Dkim, &command.domain)?;
     super::records::delete(commit, RecordKind::Sieve, &command.domain)?;
     super::records::delete(commit, RecordKind::Retention, &command.domain)?;
+    super::records::delete(commit, RecordKind::Ldap, &command.domain)?;
+    super::records::delete(commit, RecordKind::Sso, &command.domain)?;
     let start = account_status::domain_start(commit.space(), &command.domain);
     commit.rows.delete(Family::Directory, start);
     Ok(Answer::Done(Done {}))
@@ -150,6 +162,9 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
         disabled: false,
     };
     insert(commit, &address, &row)?;
+    if let Some(profile) = command.profile {
+        super::names::change_profile(commit, id, |it| *it = profile)?;
+    }
     commit
         .rows
         .put(Family::Directory, directory::saga(space, id), fixed(&[]));
@@ -188,6 +203,7 @@ pub(super) fn entry(id: u64, row: AccountRow) -> Answer {
 fn address_taken(commit: &Commit<'_>, taken: &AddressRow) -> Outcome<super::Rejection> {
     let message = match taken.account {
         0 => "the address is an alias; remove that first",
+        id if groups::find(&commit.rows, commit.space(), id)?.is_some() => IS_GROUP,
         id => match commit.directory_account(id)?.map(|row| row.state) {
             Some(state) if state == i32::from(AccountState::Removing) => {
                 "the address's last account is still being removed; try again soon"
@@ -354,7 +370,10 @@ pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
     }
     match old {
         Some(taken) if taken.account != 0 => {
-            let message = "the address is an account; remove that first";
+            let message = match groups::find(&commit.rows, commit.space(), taken.account)? {
+                Some(_) => IS_GROUP,
+                None => "the address is an account; remove that first",
+            };
             return Err(refuse(RefusalKind::AlreadyExists, message));
         }
         Some(old) => super::aliases::unindex(commit, name, &old.targets),

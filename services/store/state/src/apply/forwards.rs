@@ -25,6 +25,7 @@ pub(super) fn set_forward(commit: &mut Commit<'_>, command: SetForwardCommand) -
 /// Domain aliases form no chains, so they cannot form loops.
 pub(super) fn set_domain_alias(commit: &mut Commit<'_>, command: SetDomainAliasCommand) -> Outcome {
     let SetDomainAliasCommand { domain, target } = command;
+    commit.check_not_renaming(&domain)?;
     if target.is_empty() {
         let row = commit.domain(&domain)?;
         if row.alias_of.is_empty() {

@@ -5,7 +5,7 @@ use postino_proto::store::v1::{Done, RefusalKind, SetGrantCommand};
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
-use crate::model::grants;
+use crate::model::{grants, names};
 
 /// Replaces or removes an account's grant.
 pub(super) fn set(commit: &mut Commit<'_>, command: &SetGrantCommand) -> Outcome {
@@ -14,6 +14,10 @@ pub(super) fn set(commit: &mut Commit<'_>, command: &SetGrantCommand) -> Outcome
     }
     let key = grants::key(commit.space(), command.account);
     match &command.grant {
+        Some(_) if names::profile(&commit.rows, commit.space(), command.account)?.shared => {
+            let why = "a shared account has no login, so it cannot be an administrator";
+            return Err(refuse(RefusalKind::FailedPrecondition, why));
+        }
         Some(grant) => {
             for domain in &grant.domains {
                 commit.domain(domain)?;
@@ -45,6 +49,23 @@ pub(super) fn forget_domain(commit: &mut Commit<'_>, domain: &str) -> Outcome<()
         match grant.domains.is_empty() {
             true => commit.rows.delete(Family::Directory, key),
             false => commit.put(Family::Directory, key, &grant),
+        }
+    }
+    Ok(())
+}
+
+/// Extends the grants of a renamed domain to its new name.
+pub(super) fn follow_domain(commit: &mut Commit<'_>, from: &str, to: &str) -> Outcome<()> {
+    for (account, mut grant) in grants::all(&commit.rows, commit.space())? {
+        let has = |domain| grant.domains.iter().any(|own| own == domain);
+        if has(from) && !has(to) {
+            grant.domains.push(to.to_owned());
+            grant.domains.sort();
+            commit.put(
+                Family::Directory,
+                grants::key(commit.space(), account),
+                &grant,
+            );
         }
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! An account's shard follows the control group's decisions on legal holds and removals.
+//! An account's shard follows the control group's decisions on legal holds, removals and renames.
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{DropAccountAnswer, RefusalKind, SetAccountStatusCommand};
@@ -23,6 +23,10 @@ pub(super) fn set(commit: &mut Commit<'_>, command: &SetAccountStatusCommand) ->
     if command.version > applied.map_or(Ok(0), |row| last_u64(&row))? {
         let version = fixed(&[&command.version.to_be_bytes()]);
         commit.rows.put(Family::Directory, key, version);
+        if !command.address.is_empty() && command.address != row.address {
+            row.address.clone_from(&command.address);
+            commit.put_account(id, &row);
+        }
         match (row.gone, command.removed) {
             (false, false) => super::recovery::set_hold(commit, id, command.held)?,
             (false, true) => remove(commit, id, &mut row)?,

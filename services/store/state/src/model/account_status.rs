@@ -38,6 +38,11 @@ pub(crate) fn by_time(space: Space, removed_ms: u64, account: u64) -> Key {
     space.key().u8(BY_TIME).u64(removed_ms).u64(account)
 }
 
+/// The restorable accounts; each key ends with the id.
+pub(crate) fn all_removed(space: Space) -> Range {
+    Range::prefix(space.key().u8(BY_TIME))
+}
+
 /// The prefix of an address's removed accounts. Other addresses may share it.
 pub(crate) fn by_address(space: Space, domain: &str, local_part: &str) -> Key {
     let address = format!("{local_part}@{domain}");
@@ -90,7 +95,7 @@ pub fn all_pending(rows: &impl Rows, space: Space) -> Result<Vec<u64>, DbError> 
 
 /// Removal time and id of the restorable account that was removed first.
 pub fn oldest_removed(rows: &impl Rows, space: Space) -> Result<Option<(u64, u64)>, DbError> {
-    let range = Range::prefix(space.key().u8(BY_TIME));
+    let range = all_removed(space);
     let Some((key, _)) = rows.head(Family::Directory, &range)? else {
         return Ok(None);
     };
@@ -126,6 +131,7 @@ pub fn is_former_domain(
 ) -> Result<bool, DbError> {
     let hosted = rows.get(Family::Directory, directory::domain(space, domain))?;
     let start = rows.get(Family::Directory, domain_start(space, domain))?;
+    let account = account.max(super::names::profile(rows, space, account)?.joined);
     Ok(hosted.is_none() || account <= start.map_or(Ok(0), |row| last_u64(&row))?)
 }
 

@@ -46,3 +46,20 @@ pub fn of(
         |value: &[u8]| String::from_utf8_lossy(value.get(1..).unwrap_or_default()).into_owned();
     Ok(found.map(|(_, value)| text(&value)).collect())
 }
+
+/// Domain and folded local part of the first `limit` aliases of an address.
+pub(crate) fn names(
+    rows: &impl Rows,
+    space: Space,
+    target: &str,
+    limit: usize,
+) -> Result<Vec<(String, String)>, DbError> {
+    let range = Range::prefix(of_target(space, target));
+    let name = |(key, _): (Vec<u8>, _)| {
+        let text = std::str::from_utf8(&key[range.start.len()..key.len() - 1]).ok()?;
+        let (domain, local_part) = text.split_once('\0')?;
+        Some((domain.to_owned(), local_part.to_owned()))
+    };
+    let found = rows.page(Family::Directory, &range, limit)?;
+    Ok(found.into_iter().filter_map(name).collect())
+}

@@ -14,6 +14,7 @@
 //! | Directory 10, time, number          | `postino.admin.v1.AuditEvent`, never changed   |
 //! | Directory 11, 12                    | see `records`                                  |
 //! | Directory 20 to 22                  | see `tracking`                                 |
+//! | Directory 80, 81                    | see `names`                                    |
 //! | Directory 200                       | see `grants`                                   |
 //! | Directory 202, 203                  | see `aliases`                                  |
 //! | Directory 210, 211                  | see `apply::bulk_audit`                        |

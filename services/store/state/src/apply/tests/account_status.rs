@@ -170,6 +170,7 @@ fn a_shard_hides_a_removed_account_and_ignores_late_commands() {
             version,
             held: false,
             removed,
+            address: String::new(),
         })
     };
     let before = (bench.account(1), bench.messages(1, INBOX));

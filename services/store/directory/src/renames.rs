@@ -1,0 +1,48 @@
+//! Drives domain renames. The leader of the control group completes those that it finds.
+
+use postino_proto::store::v1::RenameDomainCommand;
+use postino_proto::store::v1::command::Kind;
+use postino_store_cluster::shards::broken;
+use postino_store_state::model::names;
+use postino_types::ShardId;
+use tonic::Status;
+
+use super::accounts::Accounts;
+use super::saga;
+
+/// Rows in one command.
+const PAGE: u32 = 250;
+
+pub(crate) async fn advance_all(context: &Accounts) {
+    let found = context.shards.look(ShardId::CONTROL, |rows, space| {
+        names::renames(rows, space).map_err(broken)
+    });
+    for rename in found.await.unwrap_or_default() {
+        if let Err(status) = advance(context, &rename.from).await {
+            tracing::info!(domain = rename.from, %status, "a domain rename is still under way");
+        }
+    }
+}
+
+/// Proposes the remaining pages of a domain's rename, and carries the new addresses to the accounts'
+/// shards. The future may be dropped at any time.
+#[postino_boxed::boxed]
+pub async fn advance(context: &Accounts, domain: &str) -> Result<(), Status> {
+    loop {
+        saga::advance_all(context).await;
+        let group = context.shards.led(ShardId::CONTROL)?;
+        let domain = domain.to_owned();
+        let found = context.shards.read(&group, move |rows, space| {
+            names::rename(rows, space, &domain).map_err(broken)
+        });
+        let Some(rename) = found.await? else {
+            return Ok(());
+        };
+        let page = Kind::RenameDomain(RenameDomainCommand {
+            from: rename.from,
+            to: rename.to,
+            limit: PAGE,
+        });
+        context.shards.propose(&group, page, None).await?;
+    }
+}

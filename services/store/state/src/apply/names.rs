@@ -1,0 +1,202 @@
+//! Display names and renames of accounts.
+
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{
+    AccountProfile, AccountState, Done, RefusalKind, RemoveAliasCommand, RenameAccountCommand,
+    SetAccountNameCommand, SetAliasCommand,
+};
+use postino_store_db::Family;
+
+use super::commit::{Commit, Outcome, refuse};
+use super::{account_status, aliases, directory as entries};
+use crate::model::directory::{self, AccountRow, AddressRow};
+use crate::model::{self, Rows, last_u64, names};
+
+/// The most aliases that one rename rewrites. The others reach the account through its old address.
+const RETARGETED: usize = 1000;
+
+pub(super) fn change_profile(
+    commit: &mut Commit<'_>,
+    id: u64,
+    change: impl FnOnce(&mut AccountProfile),
+) -> Outcome<()> {
+    let old = names::profile(&commit.rows, commit.space(), id)?;
+    let mut profile = old.clone();
+    change(&mut profile);
+    let key = names::profile_key(commit.space(), id);
+    if profile != AccountProfile::default() {
+        commit.put(Family::Directory, key, &profile);
+    } else if profile != old {
+        commit.rows.delete(Family::Directory, key);
+    }
+    Ok(())
+}
+
+pub(super) fn set_name(commit: &mut Commit<'_>, command: &SetAccountNameCommand) -> Outcome {
+    let id = command.account;
+    let row = active(commit, id)?;
+    change_profile(commit, id, |it| it.name.clone_from(&command.name))?;
+    // Writing the entry makes other processes drop their cached lookups.
+    let key = directory::account(commit.space(), id);
+    commit.put(Family::Directory, key, &row);
+    Ok(Answer::Done(Done {}))
+}
+
+/// The entry of an account that is in use.
+pub(super) fn active(commit: &Commit<'_>, id: u64) -> Outcome<AccountRow> {
+    let row = account_status::entry(commit, id)?;
+    if row.state != i32::from(AccountState::Active) {
+        let why = format!(
+            "{} is being created or removed; try again soon",
+            row.address
+        );
+        return Err(refuse(RefusalKind::FailedPrecondition, why));
+    }
+    Ok(row)
+}
+
+pub(super) fn rename_account(commit: &mut Commit<'_>, command: &RenameAccountCommand) -> Outcome {
+    let old = active(commit, command.account)?;
+    if old.address == command.address {
+        return Ok(Answer::Done(Done {}));
+    }
+    commit.check_not_renaming(&old.domain)?;
+    if (&old.domain, &old.local_part) == (&command.domain, &command.local_part) {
+        // Only the spelling changes.
+        readdress(commit, old, command)?;
+        return Ok(Answer::Done(Done {}));
+    }
+    vacate(commit, &old, command)?;
+    commit.count_address(&command.domain, |count| count + 1)?;
+    commit.count_address(&old.domain, |count| count.saturating_sub(1))?;
+    readdress(commit, old.clone(), command)?;
+    let mut leading =
+        model::aliases::names(&commit.rows, commit.space(), &old.address, RETARGETED)?;
+    leading.push((old.domain.clone(), String::new()));
+    for (domain, local_part) in &leading {
+        retarget(commit, (domain, local_part), |target| {
+            target
+                .eq_ignore_ascii_case(&old.address)
+                .then(|| command.address.clone())
+        })?;
+    }
+    let alias = SetAliasCommand {
+        domain: old.domain,
+        local_part: old.local_part,
+        address: old.address,
+        targets: vec![command.address.clone()],
+        if_targets: Vec::new(),
+    };
+    entries::set_alias(commit, alias)
+}
+
+/// Removes the alias at the new address if it leads only to the account, and refuses anything else there.
+fn vacate(commit: &mut Commit<'_>, old: &AccountRow, new: &RenameAccountCommand) -> Outcome<()> {
+    let Some(taken) = commit.address(&new.domain, &new.local_part)? else {
+        return Ok(());
+    };
+    if !matches!(&taken.targets[..], [only] if only.eq_ignore_ascii_case(&old.address)) {
+        let why = format!(
+            "{} is in use by another account, alias or group",
+            new.address
+        );
+        return Err(refuse(RefusalKind::AlreadyExists, why));
+    }
+    let (domain, local_part) = (new.domain.clone(), new.local_part.clone());
+    entries::remove_alias(commit, &RemoveAliasCommand { domain, local_part }).map(drop)
+}
+
+/// Moves an account's rows to a free address, and marks the change as pending for its shard. The caller
+/// counts the addresses.
+pub(super) fn readdress(
+    commit: &mut Commit<'_>,
+    old: AccountRow,
+    new: &RenameAccountCommand,
+) -> Outcome<()> {
+    let (space, id) = (commit.space(), new.account);
+    let address = AddressRow {
+        address: new.address.clone(),
+        ..commit
+            .address(&old.domain, &old.local_part)?
+            .unwrap_or_default()
+    };
+    let key = directory::address(space, &old.domain, &old.local_part);
+    commit.rows.delete(Family::Directory, key);
+    let key = directory::address(space, &new.domain, &new.local_part);
+    commit.put(Family::Directory, key, &address);
+    let row = AccountRow {
+        address: new.address.clone(),
+        domain: new.domain.clone(),
+        local_part: new.local_part.clone(),
+        ..old
+    };
+    commit.put(Family::Directory, directory::account(space, id), &row);
+    join(commit, id, &new.domain)?;
+    super::share_links::follow_domain(commit, id)?;
+    change_profile(commit, id, |it| {
+        it.status_version = it.status_version.max(1)
+    })?;
+    let status = model::account_status::find(&commit.rows, space, id)?;
+    account_status::begin(commit, id, status)
+}
+
+/// Records that an account belongs to a domain that may be newer than the account.
+pub(super) fn join(commit: &mut Commit<'_>, id: u64, domain: &str) -> Outcome<()> {
+    let key = model::account_status::domain_start(commit.space(), domain);
+    let Some(start) = commit.rows.get(Family::Directory, key)? else {
+        return Ok(());
+    };
+    let joined = last_u64(&start)? + 1;
+    // A later domain of the same name must start at this number or above.
+    let mut control = commit.control()?;
+    control.last_account = control.last_account.max(joined);
+    commit.put(
+        Family::Directory,
+        directory::control(commit.space()),
+        &control,
+    );
+    change_profile(commit, id, |it| it.joined = joined)
+}
+
+/// Replaces the targets for which `renamed` has a new address, in an alias or in an account's forwarding.
+pub(super) fn retarget(
+    commit: &mut Commit<'_>,
+    name: (&str, &str),
+    renamed: impl Fn(&str) -> Option<String>,
+) -> Outcome<()> {
+    let Some(mut row) = commit.address(name.0, name.1)? else {
+        return Ok(());
+    };
+    let targets = match &mut row.forward {
+        Some(forward) => &mut forward.targets,
+        None => &mut row.targets,
+    };
+    let (old, new) = replace_targets(targets, renamed);
+    if old.is_empty() {
+        return Ok(());
+    }
+    if row.account == 0 {
+        aliases::unindex(commit, name, &old);
+        aliases::index(commit, name, &new, &row.address);
+    }
+    let key = directory::address(commit.space(), name.0, name.1);
+    commit.put(Family::Directory, key, &row);
+    Ok(())
+}
+
+/// Returns the targets that were replaced, and their replacements. Leaves no duplicates.
+pub(super) fn replace_targets(
+    targets: &mut Vec<String>,
+    renamed: impl Fn(&str) -> Option<String>,
+) -> (Vec<String>, Vec<String>) {
+    let (mut old, mut new) = (Vec::new(), Vec::new());
+    let mut seen = std::collections::BTreeSet::new();
+    targets.retain_mut(|target| {
+        if let Some(address) = renamed(target) {
+            old.push(std::mem::replace(target, address.clone()));
+            new.push(address);
+        }
+        seen.insert(target.clone())
+    });
+    (old, new)
+}
