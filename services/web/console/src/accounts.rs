@@ -8,9 +8,9 @@ use futures::future::join_all;
 use postino_proto::admin::v1::{
     EraseAccountRequest, RemoveAccountRequest, SetDisabledRequest, SetQuotaRequest,
 };
-use postino_proto::console::v1::{Name, NewPassword};
+use postino_proto::console::v1::{Name, NewNamedAccount, NewPassword};
 use postino_proto::store::v1::{self as store, AccountEntry, GetUsageRequest};
-use postino_web_login::Json;
+use postino_web_login::{Json, Problem};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -24,6 +24,12 @@ const USAGE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Account {
     address: String,
+    /// The display name. Left out if empty.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    name: String,
+    /// It is a shared mailbox, and has no login. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    shared: bool,
     state: AccountState,
     /// It cannot log in, and still receives mail.
     disabled: bool,
@@ -57,7 +63,14 @@ pub(crate) struct Amount {
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewAccount {
     address: String,
-    password: String,
+    /// Required, except for a shared mailbox.
+    password: Option<String>,
+    /// The display name.
+    #[serde(default)]
+    name: String,
+    /// A shared mailbox, which has no login.
+    #[serde(default)]
+    shared: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -100,6 +113,8 @@ pub(crate) async fn described(console: &Console, entry: AccountEntry) -> Account
             _ => AccountState::Creating,
         },
         address: entry.address,
+        name: entry.name,
+        shared: entry.shared,
         disabled: entry.disabled,
         held: entry.held,
         shard: entry.shard,
@@ -134,12 +149,25 @@ pub(crate) async fn list_accounts(
 #[utoipa::path(post, path = "/api/admin/accounts", request_body = NewAccount,
     responses((status = 204, description = "Added")))]
 pub(crate) async fn add_account(Admin(admin): Admin, Json(body): Json<NewAccount>) -> Done {
+    if body.password.is_none() && !body.shared {
+        return Err(Problem::bad_request("The account needs a \"password\"."));
+    }
     let request = NewPassword {
         address: body.address,
-        password: body.password,
+        password: body.password.unwrap_or_default(),
         revoke_app_passwords: false,
     };
-    admin.add_account(request).await?;
+    // Stores of the previous release know only the first call.
+    if body.name.is_empty() && !body.shared {
+        admin.add_account(request).await?;
+    } else {
+        let request = NewNamedAccount {
+            account: Some(request),
+            name: body.name,
+            shared: body.shared,
+        };
+        admin.add_named_account(request).await?;
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -60,7 +60,7 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for Named<T
     }
 }
 
-/// A JSON body that contains a file. It may have [`FILE_LIMIT`] bytes.
+/// A JSON body that contains a file or a long list. It may have [`FILE_LIMIT`] bytes.
 pub(crate) struct LargeJson<T>(pub(crate) T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for LargeJson<T> {

@@ -10,16 +10,20 @@ mod aliases;
 mod audit;
 mod cluster;
 mod deleted_mail;
+mod directories;
+mod directory_syncs;
 mod domain_aliases;
 mod domains;
 mod extract;
 mod flow;
 mod global_scripts;
+mod groups;
 mod holds;
 mod import;
 mod logins;
 mod messages;
 mod moves;
+mod names;
 mod openapi;
 mod page;
 mod queue;
@@ -27,7 +31,9 @@ mod removed;
 mod reports;
 mod retention;
 mod routes;
+mod scim;
 mod scripts;
+mod shares;
 mod spam;
 
 use axum::Router;
@@ -56,5 +62,5 @@ impl FromRef<Console> for Logins {
 
 /// All routes, with their whole paths.
 pub fn router(console: Console) -> Router {
-    routes::all().with_state(console)
+    routes::all().merge(scim::routes()).with_state(console)
 }

@@ -86,10 +86,12 @@ impl From<ListQuery> for Listing {
 pub(crate) fn cursor<T: Default + FromStr>(after: &str) -> Result<T, Problem> {
     match after {
         "" => Ok(T::default()),
-        after => after.parse().map_err(|_| {
-            Problem::bad_request("\"after\" must be the \"next\" of the previous page.")
-        }),
+        after => after.parse().map_err(|_| bad_cursor()),
     }
+}
+
+pub(crate) fn bad_cursor() -> Problem {
+    Problem::bad_request("\"after\" must be the \"next\" of the previous page.")
 }
 
 pub(crate) fn converted<S: Into<T>, T>(items: Vec<S>) -> Vec<T> {

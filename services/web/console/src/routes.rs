@@ -5,8 +5,9 @@ use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
     Console, account_details, accounts, administrators, aliases, audit, cluster, deleted_mail,
-    domain_aliases, domains, flow, global_scripts, holds, import, logins, messages, moves, openapi,
-    queue, removed, reports, retention, scripts, spam,
+    directories, directory_syncs, domain_aliases, domains, flow, global_scripts, groups, holds,
+    import, logins, messages, moves, names, openapi, queue, removed, reports, retention, scripts,
+    shares, spam,
 };
 
 macro_rules! routes {
@@ -98,6 +99,25 @@ routes! {
     put "/api/admin/aliases/{address}" => aliases::set_alias;
     patch "/api/admin/aliases/{address}" => aliases::change_alias;
     delete "/api/admin/aliases/{address}" => aliases::remove_alias;
+    put "/api/admin/accounts/{address}/name" => names::set_name;
+    post "/api/admin/accounts/{address}/rename" => names::rename_account;
+    post "/api/admin/domains/{domain}/rename" => names::rename_domain;
+    get "/api/admin/groups" => groups::list_groups;
+    post "/api/admin/groups" => groups::add_group;
+    get "/api/admin/groups/{address}" => groups::get_group;
+    patch "/api/admin/groups/{address}" => groups::change_group;
+    delete "/api/admin/groups/{address}" => groups::remove_group;
+    get "/api/admin/groups/{address}/members" => groups::list_members;
+    get "/api/admin/shares" => shares::list_shares;
+    get "/api/admin/shares/{address}" => shares::list_owner_shares;
+    post "/api/admin/shares/{address}" => shares::add_share;
+    delete "/api/admin/shares/{address}/{grantee}" => shares::remove_share;
+    get "/api/admin/directories" => directories::list_directories;
+    get "/api/admin/directories/{domain}" => directories::get_directory;
+    put "/api/admin/directories/{domain}" => directories::set_directory;
+    delete "/api/admin/directories/{domain}" => directories::remove_directory;
+    post "/api/admin/directories/{domain}/syncs" => directory_syncs::start_sync;
+    get "/api/admin/directories/{domain}/syncs/{id}" => directory_syncs::get_sync;
     get "/api/admin/reports/dmarc" => reports::sum_dmarc_reports;
     get "/api/admin/reports/tls" => reports::sum_tls_reports;
     get "/api/admin/cluster" => cluster::get_cluster;

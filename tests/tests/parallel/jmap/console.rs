@@ -4,6 +4,7 @@ mod account;
 mod commands;
 mod global;
 mod import;
+mod organisation;
 mod protection;
 mod scope;
 

@@ -6,8 +6,10 @@ use postino_proto::admin::v1 as admin;
 use postino_proto::cluster::v1 as cluster;
 use postino_proto::console::v1 as console;
 use postino_proto::console::v1::console_client::ConsoleClient as Stub;
+use postino_proto::console::v1::organisation_client::OrganisationClient;
 use postino_proto::console::v1::protection_client::ProtectionClient;
 use postino_proto::console::v1::provisioning_client::ProvisioningClient;
+use postino_proto::console::v1::scim_client::ScimClient;
 use postino_proto::store::v1 as store;
 use postino_types::{Secret, ShardId};
 use tonic::metadata::{AsciiMetadataValue, BinaryMetadataValue};
@@ -54,7 +56,7 @@ impl AdminToken {
     }
 }
 
-/// The store's `Console`, `Provisioning` and `Protection` services, called as one administrator.
+/// The store's console services, called as one administrator.
 #[derive(Clone)]
 pub struct ConsoleClient {
     store: StoreClient,
@@ -135,6 +137,34 @@ impl ConsoleClient {
         list_holds(console::Listing) -> console::HoldPage;
         add_hold(admin::AddHoldRequest) -> console::Empty;
         lift_hold(admin::LiftHoldRequest) -> console::Empty;
+    }
+
+    calls! { OrganisationClient:
+        add_named_account(console::NewNamedAccount) -> console::Empty;
+        set_account_name(admin::SetAccountNameRequest) -> console::Empty;
+        rename_account(admin::RenameAccountRequest) -> console::Empty;
+        list_groups(console::Listing) -> console::GroupPage;
+        get_group(console::Name) -> admin::GroupSummary;
+        list_members(console::ListMembersRequest) -> admin::GetGroupResponse;
+        add_group(admin::ChangeGroupRequest) -> console::Empty;
+        change_group(admin::ChangeGroupRequest) -> console::Empty;
+        remove_group(admin::RemoveGroupRequest) -> console::Empty;
+        list_shares(console::ShareListing) -> console::SharePage;
+        add_share(admin::AddShareRequest) -> console::Empty;
+        remove_share(admin::RemoveShareRequest) -> console::Empty;
+        rename_domain(admin::RenameDomainRequest) -> admin::DomainRenameProgress;
+        list_directories(admin::ListDirectoriesRequest) -> admin::ListDirectoriesResponse;
+        get_directory(admin::GetDirectoryRequest) -> admin::DirectoryStatus;
+        add_directory(admin::AddDirectoryRequest) -> admin::DirectoryStatus;
+        remove_directory(admin::RemoveDirectoryRequest) -> console::Empty;
+        sync_directory(admin::SyncDirectoryRequest) -> admin::DirectorySync;
+        get_directory_sync(admin::GetDirectorySyncRequest) -> admin::DirectorySync;
+    }
+
+    calls! { ScimClient:
+        find_resources(console::FindResourcesRequest) -> console::ResourcePage;
+        put_resource(console::PutResourceRequest) -> console::ResourceId;
+        delete_resource(console::ResourceId) -> console::Empty;
     }
 
     calls! { Stub:

@@ -10,7 +10,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::names::{Folded, address};
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Flow, Rows, decode};
+use postino_store_state::model::{Flow, Rows, decode, groups};
 use postino_types::EmailAddress;
 use tokio::time::timeout;
 use tonic::Status;
@@ -88,6 +88,7 @@ fn from_directory(
     own: &Folded,
 ) -> Result<AccountDetails, DbError> {
     let row = directory::find_address(rows, space, &own.domain, &own.local_part)?;
+    let id = row.as_ref().map_or(0, |row| row.account);
     let stored = row.and_then(|row| row.forward).unwrap_or_default();
     let mut forward = targets::visible(view, own.address.clone(), stored.targets);
     Targets::new((rows, space), view).mark(&mut forward)?;
@@ -96,6 +97,12 @@ fn from_directory(
         no_copy: stored.no_copy,
         ..AccountDetails::default()
     };
+    for group in groups::containing(rows, space, id)? {
+        let address = groups::find(rows, space, group)?.map(|it| it.address);
+        details
+            .lists
+            .extend(address.filter(|it| view.side(it) == Side::Own));
+    }
     add_addresses((rows, space), view, own, &mut details)?;
     Ok(details)
 }

@@ -17,7 +17,7 @@ use super::{Session, bad_cursor, cut, page_size, until_past};
 /// How long after the end of a page the outcomes of its actions are looked for.
 const OUTCOME_MS: u64 = 600_000;
 
-/// Actions whose argument `address` or `domain` is all that they concern.
+/// Actions whose argument `address`, `owner` or `domain` is all that they concern.
 const OF_ONE_DOMAIN: &[&str] = &[
     "Admin/AddDomain",
     "Admin/AddAccount",
@@ -47,6 +47,26 @@ const OF_ONE_DOMAIN: &[&str] = &[
     "RemovedAccounts/EraseAccount",
     "Retention/SetRetention",
     "Retention/RemoveRetention",
+    "Names/AddNamedAccount",
+    "Names/SetAccountName",
+    "Names/RenameAccount",
+    "Groups/AddGroup",
+    "Groups/ChangeGroup",
+    "Groups/RemoveGroup",
+    "Shares/AddShare",
+    "Shares/RemoveShare",
+    "Scim/PutResource",
+    "Scim/DeleteResource",
+];
+
+/// Arguments with addresses that may be in other domains.
+const ADDRESSES: &[&str] = &[
+    "targets",
+    "add",
+    "remove",
+    "senders",
+    "grantee",
+    "new_address",
 ];
 
 /// Calls `each` with the id of each action up to `until_ms` and the action, newest first.
@@ -93,7 +113,7 @@ fn visible(view: &View, reader: &str, mut action: Action) -> Option<Action> {
     if !is_peer {
         let is_done = action.outcome.as_ref().is_some_and(|it| it.code == 0);
         let concerns_own = arguments.iter().any(|it| match it.name.as_str() {
-            "address" => view.side(&it.value) == Side::Own,
+            "address" | "owner" => view.side(&it.value) == Side::Own,
             "domain" => is_own(&it.value),
             _ => false,
         });
@@ -102,7 +122,7 @@ fn visible(view: &View, reader: &str, mut action: Action) -> Option<Action> {
         }
         arguments.retain(|it| it.name != "target" || is_own(&it.value));
         let lists = arguments.iter_mut();
-        for targets in lists.filter(|it| matches!(it.name.as_str(), "targets" | "add" | "remove")) {
+        for targets in lists.filter(|it| ADDRESSES.contains(&it.name.as_str())) {
             // The domain of a target that was cut off is not known.
             let is_shown = |to: &&str| view.side(to) != Side::Other && !to.ends_with('…');
             let shown: Vec<&str> = targets.value.split(' ').filter(is_shown).collect();

@@ -75,6 +75,7 @@ fn conflict(rows: &impl Rows, space: Space, new: &Account) -> Result<Option<Stri
         return Ok(None);
     };
     let why = match directory::find_account(rows, space, row.account)? {
+        None if row.account != 0 => "is a group",
         None => "is an alias",
         Some(old) if new.disabled && !old.disabled => {
             "exists already and is enabled, but the file marks it as disabled"

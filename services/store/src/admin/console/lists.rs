@@ -20,7 +20,7 @@ use postino_store_identity::administrators::Scope;
 use postino_store_request::lookup::{self, account_entry};
 use postino_store_request::names::{Folded, address, alias_address, domain};
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Flow, Rows, decode};
+use postino_store_state::model::{Flow, Rows, decode, groups, names};
 use tonic::Status;
 
 use super::targets::{self, Targets};
@@ -122,7 +122,8 @@ impl Session {
         let shards = &self.context.shards;
         let page = shards.read(&self.group, move |snapshot, space| {
             let found = list.scan((snapshot, space), |row| {
-                match row.account != 0 && list.has_text(&row.address) {
+                let name = || names::profile(snapshot, space, row.account).map(|it| it.name);
+                match row.account != 0 && (list.has_text(&row.address) || list.has_text(&name()?)) {
                     true => account_entry(snapshot, space, row.account),
                     false => Ok(None),
                 }
@@ -217,6 +218,7 @@ impl Session {
             let visited = snapshot.visit(Family::Directory, &range, &mut |_, value| {
                 match decode::<AddressRow>(Bytes::copy_from_slice(value))?.account {
                     0 => details.aliases += 1,
+                    id if groups::find(snapshot, space, id)?.is_some() => {}
                     _ => details.accounts += 1,
                 }
                 Ok(Flow::Continue(()))

@@ -31,8 +31,9 @@ impl Session {
         let has_successor = shards.read(&self.group, move |snapshot, space| {
             for (account, grant) in grants::all(snapshot, space).map_err(broken)? {
                 let other = account_entry(snapshot, space, account).map_err(broken)?;
-                let can_log_in =
-                    other.is_some_and(|it| it.state() == AccountState::Active && !it.disabled);
+                let can_log_in = other.is_some_and(|it| {
+                    it.state() == AccountState::Active && !it.disabled && !it.shared
+                });
                 if account != entry.account && can_log_in && Scope::from(grant).includes(&scope) {
                     return Ok(true);
                 }

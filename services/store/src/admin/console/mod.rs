@@ -1,5 +1,5 @@
-//! `Console`, `Provisioning` and `Protection`: admin calls that the web process makes with an
-//! administrator's token.
+//! `Console`, `Provisioning`, `Protection` and `Organisation`: admin calls that the web process makes
+//! with an administrator's token.
 //!
 //! Every call first becomes a [`Session`], which needs a valid token. The table below says who may make
 //! each call; the session's methods limit it to the administrator's domains, and leave the work to the
@@ -11,17 +11,22 @@ mod actions;
 mod backups;
 mod changes;
 mod deleted_mail;
+mod directories;
+mod groups;
 mod history;
 mod holds;
 mod import;
 mod lists;
 mod lockout;
+mod naming;
 mod provisioning;
 mod queue;
 mod removed;
 mod reports;
 mod retention;
+mod scim;
 mod scripts;
+mod shares;
 mod spam;
 mod targets;
 mod view;
@@ -35,8 +40,10 @@ use postino_config::AuthConfig;
 use postino_proto::admin::v1 as admin;
 use postino_proto::cluster::v1::Overview;
 use postino_proto::console::v1::console_server::Console;
+use postino_proto::console::v1::organisation_server::Organisation;
 use postino_proto::console::v1::protection_server::Protection;
 use postino_proto::console::v1::provisioning_server::Provisioning;
+use postino_proto::console::v1::scim_server::Scim;
 use postino_proto::console::v1::*;
 use postino_proto::store::v1::{
     AccountEntry, GetScriptResponse, PurgeKeptResponse, RestoreKeptResponse, ScriptSet,
@@ -241,6 +248,41 @@ calls! { Protection:
         add_hold(admin::AddHoldRequest) -> Empty;
         lift_hold(admin::LiftHoldRequest) -> Empty;
     }
+}
+
+calls! { Organisation:
+    scoped {
+        add_named_account(NewNamedAccount) -> Empty;
+        set_account_name(admin::SetAccountNameRequest) -> Empty;
+        rename_account(admin::RenameAccountRequest) -> Empty;
+        list_groups(Listing) -> GroupPage;
+        get_group(Name) -> admin::GroupSummary;
+        list_members(ListMembersRequest) -> admin::GetGroupResponse;
+        add_group(admin::ChangeGroupRequest) -> Empty;
+        change_group(admin::ChangeGroupRequest) -> Empty;
+        remove_group(admin::RemoveGroupRequest) -> Empty;
+        list_shares(ShareListing) -> SharePage;
+        add_share(admin::AddShareRequest) -> Empty;
+        remove_share(admin::RemoveShareRequest) -> Empty;
+    }
+    global {
+        rename_domain(admin::RenameDomainRequest) -> admin::DomainRenameProgress;
+        list_directories(admin::ListDirectoriesRequest) -> admin::ListDirectoriesResponse;
+        get_directory(admin::GetDirectoryRequest) -> admin::DirectoryStatus;
+        add_directory(admin::AddDirectoryRequest) -> admin::DirectoryStatus;
+        remove_directory(admin::RemoveDirectoryRequest) -> Empty;
+        sync_directory(admin::SyncDirectoryRequest) -> admin::DirectorySync;
+        get_directory_sync(admin::GetDirectorySyncRequest) -> admin::DirectorySync;
+    }
+}
+
+calls! { Scim:
+    scoped {
+        find_resources(FindResourcesRequest) -> ResourcePage;
+        put_resource(PutResourceRequest) -> ResourceId;
+        delete_resource(ResourceId) -> Empty;
+    }
+    global {}
 }
 
 impl Session {

@@ -61,6 +61,12 @@ impl View {
         self.0.as_ref().map(|domains| &domains.own)
     }
 
+    /// The domain of a view that has exactly one; otherwise empty.
+    pub(super) fn only_domain(&self) -> String {
+        let one = self.domains().filter(|domains| domains.len() == 1);
+        one.and_then(BTreeSet::first).cloned().unwrap_or_default()
+    }
+
     pub(super) fn side(&self, address: &str) -> Side {
         let domain = address.rsplit_once('@').map_or("", |(_, domain)| domain);
         self.side_of_domain(domain)

@@ -4,6 +4,7 @@ import {
   Braces,
   ChartColumn,
   CircleUser,
+  Contact,
   DatabaseBackup,
   Gauge,
   Globe,
@@ -15,9 +16,11 @@ import {
   Mail,
   MailWarning,
   Moon,
+  Network,
   Scale,
   ScrollText,
   Server,
+  Share2,
   ShieldCheck,
   ShieldOff,
   Sun,
@@ -32,10 +35,12 @@ import { Menu } from "../shared/Menu";
 import { common } from "../shared/messages";
 import { toastError } from "../shared/overlays";
 import { href, route } from "../shared/router";
+import { StrongLoginRequired } from "../shared/SignOn";
 import { Empty } from "../shared/Status";
 import { logOut, me } from "../shared/session";
 import { isDark, themeChoice } from "../shared/theme";
 import { isGlobal } from "./api";
+import { lazy } from "./lazy";
 import { text } from "./messages";
 import { Account } from "./pages/Account";
 import { Accounts } from "./pages/Accounts";
@@ -55,6 +60,7 @@ import { Overview } from "./pages/Overview";
 import { Queue } from "./pages/Queue";
 import { RemovedAccounts } from "./pages/RemovedAccounts";
 import { Reports } from "./pages/Reports";
+import { Shares } from "./pages/Shares";
 import { Spam } from "./pages/Spam";
 import "./admin.css";
 
@@ -81,6 +87,11 @@ const own = messages(
   },
 );
 
+const Groups = lazy(async () => (await import("./pages/Groups")).Groups);
+const Group = lazy(async () => (await import("./pages/Group")).Group);
+const Directories = lazy(async () => (await import("./pages/Directories")).Directories);
+const Directory = lazy(async () => (await import("./pages/Directory")).Directory);
+
 const PAGES = [
   ["overview", Gauge, Overview],
   ["messages", Mail, Messages],
@@ -89,6 +100,9 @@ const PAGES = [
   ["domains", Globe, Domains],
   ["accounts", Users, Accounts],
   ["aliases", AtSign, Aliases],
+  ["groups", Contact, Groups],
+  ["shares", Share2, Shares],
+  ["directories", Network, Directories],
   ["reports", ChartColumn, Reports],
   ["cluster", Server, Cluster],
   ["backups", DatabaseBackup, Backups],
@@ -97,7 +111,7 @@ const PAGES = [
   ["administrators", ShieldCheck, Administrators],
   ["api", Braces, Api],
 ] as const satisfies [string, LucideIcon, ComponentType][];
-const GLOBAL_PAGES: string[] = ["cluster", "backups", "holds"];
+const GLOBAL_PAGES: string[] = ["directories", "cluster", "backups", "holds"];
 
 function AccountMenu(): JSX.Element {
   function switchTheme(): void {
@@ -142,6 +156,7 @@ function accountPage(id: string): JSX.Element {
 export function Console(): JSX.Element {
   const [isNavigating, setNavigating] = useState(false);
   useEffect(() => setNavigating(false), [route.value]);
+  if (me.value?.adminWithheld) return <StrongLoginRequired />;
   if (!me.value?.admin) return <Refusal address={me.value?.address ?? ""} />;
   const pages = PAGES.filter(([name]) => isGlobal() || !GLOBAL_PAGES.includes(name));
   const [wanted, id] = route.value.path;
@@ -152,6 +167,8 @@ export function Console(): JSX.Element {
       messages: <Message key={id} id={id} />,
       domains: <Domain key={id} name={id} />,
       accounts: accountPage(id),
+      groups: <Group key={id} address={id} />,
+      directories: <Directory key={id} domain={id} />,
     }[current as string];
   return (
     <div class="console">

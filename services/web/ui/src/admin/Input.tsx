@@ -41,3 +41,25 @@ export function Checkbox({
     </label>
   );
 }
+
+interface SelectProps extends Pick<Props, "label" | "name" | "hint" | "value"> {
+  /** Labels by value. */
+  options: Record<string, string>;
+  onChange?: (value: string) => void;
+}
+
+export function Select({ label, name, hint, value, options, onChange }: SelectProps): JSX.Element {
+  return (
+    <Field label={label} hint={hint}>
+      {(field) => (
+        <select {...field} name={name} onChange={(event) => onChange?.(event.currentTarget.value)}>
+          {Object.entries(options).map(([key, text]) => (
+            <option key={key} value={key} selected={key === value}>
+              {text}
+            </option>
+          ))}
+        </select>
+      )}
+    </Field>
+  );
+}

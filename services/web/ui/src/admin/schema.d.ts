@@ -13,12 +13,16 @@ export interface components {
             disabled: boolean;
             /** @description It is on legal hold. Left out if false, and for a domain administrator. */
             held?: boolean;
+            /** @description The display name. Left out if empty. */
+            name?: string;
             quota: components["schemas"]["Amount"];
             /**
              * Format: int32
              * @description The shard that stores its mail.
              */
             shard: number;
+            /** @description It is a shared mailbox, and has no login. Left out if false. */
+            shared?: boolean;
             state: components["schemas"]["AccountState"];
             usage?: components["schemas"]["Amount"] | null;
         };
@@ -239,8 +243,90 @@ export interface components {
             /** Format: int64 */
             suspended: number;
         };
+        Directory: {
+            domain: string;
+            /** Format: int64 */
+            lastSuccess?: number | null;
+            lastSync?: components["schemas"]["DirectorySync"] | null;
+            running: boolean;
+            /** @description Whether syncs run by themselves. They start after the first requested one has succeeded. */
+            scheduled: boolean;
+            settings: components["schemas"]["DirectorySettings"];
+        };
+        /** @enum {string} */
+        DirectorySchema: "openldap" | "activeDirectory";
+        /** @description Empty filters and attributes get the schema's defaults. */
+        DirectorySettings: {
+            /** @default  */
+            aliasAttribute?: string;
+            /**
+             * @description Empty: the server's default naming context.
+             * @default
+             */
+            baseDn?: string;
+            /**
+             * @description The service account. Empty: anonymous.
+             * @default
+             */
+            bindDn?: string;
+            /**
+             * @description PEM. Empty: the system's CAs.
+             * @default
+             */
+            caCertificates?: string;
+            /** @default  */
+            disabledFilter?: string;
+            /** @default  */
+            groupFilter?: string;
+            /** @default  */
+            idAttribute?: string;
+            /**
+             * Format: int32
+             * @description Between syncs. Null: 300; 0: only on request.
+             * @default null
+             */
+            intervalSeconds?: number | null;
+            /** @default  */
+            mailAttribute?: string;
+            /**
+             * Format: int32
+             * @description A sync stops if it would disable more than 5 accounts and more than this share. Null: 10.
+             * @default null
+             */
+            maxDisabledPercent?: number | null;
+            /** @default  */
+            nameAttribute?: string;
+            /**
+             * @description Uses `ldap://` without StartTLS.
+             * @default false
+             */
+            plaintext?: boolean;
+            /** @default null */
+            schema?: components["schemas"]["DirectorySchema"] | null;
+            /**
+             * @description 1 to 8, tried in order: `ldaps://HOST`, or `ldap://HOST` for StartTLS.
+             * @default []
+             */
+            urls?: string[];
+            /** @default  */
+            userFilter?: string;
+        };
+        DirectorySync: {
+            dryRun: boolean;
+            /** Format: int64 */
+            finished?: number | null;
+            /** Format: int64 */
+            id: number;
+            report?: components["schemas"]["SyncReport"] | null;
+            /** Format: int64 */
+            started?: number | null;
+        };
         Disabled: {
             disabled: boolean;
+        };
+        DisplayName: {
+            /** @description At most 256 characters. Empty removes it. */
+            name: string;
         };
         DkimKey: {
             algorithm: string;
@@ -371,6 +457,31 @@ export interface components {
             /** @default false */
             global?: boolean;
         };
+        Group: {
+            address: string;
+            /**
+             * Format: int64
+             * @description The number of direct members.
+             */
+            members: number;
+            name: string;
+            /** @description Who may write to it: `anyone`, `internal`, or `members` and addresses of accounts and groups. */
+            senders: string[];
+        };
+        /** @description An absent field stays as it is. */
+        GroupChange: {
+            /**
+             * @description Members; with `remove` at most 5,000.
+             * @default []
+             */
+            add?: string[];
+            /** @default null */
+            name?: string | null;
+            /** @default [] */
+            remove?: string[];
+            /** @default null */
+            senders?: string[] | null;
+        };
         /**
          * @description A shard is degraded if a voter is down or halted, and unavailable without a leader or a quorum.
          * @enum {string}
@@ -453,6 +564,12 @@ export interface components {
             /** @description The server's host name. */
             hostname: string;
         };
+        Member: {
+            address: string;
+            /** @description `account`, `group` or `outside`. */
+            kind: string;
+            name: string;
+        };
         /**
          * @description A message has the first of these that applies to one of its recipients.
          * @enum {string}
@@ -472,10 +589,22 @@ export interface components {
         MoveStep: "waiting" | "emails" | "rows" | "clearing" | "cancelled";
         NewAccount: {
             address: string;
-            password: string;
+            /** @description The display name. */
+            name?: string;
+            /** @description Required, except for a shared mailbox. */
+            password?: string | null;
+            /** @description A shared mailbox, which has no login. */
+            shared?: boolean;
         };
         NewAppPassword: {
             name: string;
+        };
+        NewDirectory: {
+            /** @description With `replace`, empty keeps the stored one if the URLs, TLS settings and bind DN are the same. */
+            bindPassword?: string;
+            /** @description Replaces the directory that the domain has. */
+            replace?: boolean;
+            settings: components["schemas"]["DirectorySettings"];
         };
         NewDomain: {
             name: string;
@@ -485,6 +614,14 @@ export interface components {
             keepsCopy?: boolean | null;
             /** @description At most 100; none ends forwarding. */
             targets: string[];
+        };
+        NewGroup: {
+            address: string;
+            /** @description At most 5,000. */
+            members?: string[];
+            name?: string | null;
+            /** @description The default is `internal`. */
+            senders?: string[] | null;
         };
         NewHold: {
             /** @description 1 to 500 characters. */
@@ -504,6 +641,26 @@ export interface components {
              * @description The destination shard.
              */
             to: number;
+        };
+        /** @description The fields are those of Share. An absent or false one changes nothing. */
+        NewShare: {
+            grantee: string;
+            mailbox?: string | null;
+            rights?: string | null;
+            sendAs?: boolean;
+            sendOnBehalf?: boolean;
+        };
+        NewSync: {
+            /**
+             * @description Only reports the changes.
+             * @default false
+             */
+            dryRun?: boolean;
+            /**
+             * @description Ignores `maxDisabledPercent`.
+             * @default false
+             */
+            force?: boolean;
         };
         NewToken: {
             /**
@@ -549,12 +706,16 @@ export interface components {
                 disabled: boolean;
                 /** @description It is on legal hold. Left out if false, and for a domain administrator. */
                 held?: boolean;
+                /** @description The display name. Left out if empty. */
+                name?: string;
                 quota: components["schemas"]["Amount"];
                 /**
                  * Format: int32
                  * @description The shard that stores its mail.
                  */
                 shard: number;
+                /** @description It is a shared mailbox, and has no login. Left out if false. */
+                shared?: boolean;
                 state: components["schemas"]["AccountState"];
                 usage?: components["schemas"]["Amount"] | null;
             }[];
@@ -647,6 +808,21 @@ export interface components {
             next?: string | null;
         };
         /** @description A part of a list. It may be short or empty although more follows. */
+        Page_Directory: {
+            items: {
+                domain: string;
+                /** Format: int64 */
+                lastSuccess?: number | null;
+                lastSync?: components["schemas"]["DirectorySync"] | null;
+                running: boolean;
+                /** @description Whether syncs run by themselves. They start after the first requested one has succeeded. */
+                scheduled: boolean;
+                settings: components["schemas"]["DirectorySettings"];
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
         Page_Domain: {
             items: {
                 aliasOf?: string | null;
@@ -680,12 +856,39 @@ export interface components {
             next?: string | null;
         };
         /** @description A part of a list. It may be short or empty although more follows. */
+        Page_Group: {
+            items: {
+                address: string;
+                /**
+                 * Format: int64
+                 * @description The number of direct members.
+                 */
+                members: number;
+                name: string;
+                /** @description Who may write to it: `anyone`, `internal`, or `members` and addresses of accounts and groups. */
+                senders: string[];
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
         Page_Hold: {
             items: {
                 address: string;
                 reason: string;
                 /** Format: int64 */
                 since: number;
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
+        Page_Member: {
+            items: {
+                address: string;
+                /** @description `account`, `group` or `outside`. */
+                kind: string;
+                name: string;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
@@ -732,6 +935,23 @@ export interface components {
                  * @description In bytes.
                  */
                 size: number;
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
+        Page_Share: {
+            items: {
+                /** @description An account, a group, or `anyone`: the accounts of the owner's domain. */
+                grantee: string;
+                /** @description Null: the whole account. */
+                mailbox?: string | null;
+                /** @description An account; or a group, which has only grants to send. */
+                owner: string;
+                /** @description `read`, `write`, `full`, or RFC 4314 letters. Null if there are only grants to send. */
+                rights?: string | null;
+                sendAs: boolean;
+                sendOnBehalf: boolean;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
@@ -894,6 +1114,24 @@ export interface components {
              */
             periodMs: number;
         };
+        Rename: {
+            /** @description The new address or domain. */
+            to: string;
+        };
+        RenameProgress: {
+            /** @description If false, the store goes on by itself. Repeat the request to see its progress. */
+            done: boolean;
+            /**
+             * Format: int64
+             * @description Addresses in the new domain.
+             */
+            moved: number;
+            /**
+             * Format: int64
+             * @description Addresses in the old domain.
+             */
+            remaining: number;
+        };
         Replica: {
             alive: boolean;
             /** Format: int64 */
@@ -987,6 +1225,18 @@ export interface components {
             /** Format: int64 */
             term: number;
         };
+        Share: {
+            /** @description An account, a group, or `anyone`: the accounts of the owner's domain. */
+            grantee: string;
+            /** @description Null: the whole account. */
+            mailbox?: string | null;
+            /** @description An account; or a group, which has only grants to send. */
+            owner: string;
+            /** @description `read`, `write`, `full`, or RFC 4314 letters. Null if there are only grants to send. */
+            rights?: string | null;
+            sendAs: boolean;
+            sendOnBehalf: boolean;
+        };
         Source: {
             /** Format: int64 */
             dkimAligned: number;
@@ -1026,6 +1276,32 @@ export interface components {
             reports: number;
             /** @description A list has only its largest 200 rows. */
             truncated: boolean;
+        };
+        SyncChange: {
+            /** @description Such as `create`, `disable` or `add-member`. */
+            action: string;
+            address: string;
+            detail: string;
+        };
+        SyncReport: {
+            /** @description The first 200 of each action. */
+            changes: components["schemas"]["SyncChange"][];
+            /** @description The number of changes by action. */
+            counts: {
+                [key: string]: number;
+            };
+            /** @description Why the sync failed or stopped. */
+            error?: string | null;
+            /** Format: int64 */
+            groups: number;
+            /** Format: int64 */
+            problemCount: number;
+            /** @description The first 200 skipped entries, each with its reason. */
+            problems: string[];
+            /** @description `maxDisabledPercent` stopped it before any change. */
+            stopped: boolean;
+            /** Format: int64 */
+            users: number;
         };
         TargetChange: {
             /** @default [] */

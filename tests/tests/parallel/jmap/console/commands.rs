@@ -8,19 +8,24 @@ use serde_json::{Value, json};
 use super::Bench;
 
 /// The commands whose subcommands are compared.
-const GROUPS: [&str; 7] = [
+const GROUPS: [&str; 10] = [
     "account",
     "admin",
     "alias",
+    "directory",
     "domain",
+    "group",
     "hold",
     "retention",
+    "share",
     "sieve",
 ];
 
 /// Each command and its routes. A command without one has the reason in brackets.
 const TABLE: &str = "
 account add: POST /accounts
+account name: PUT /accounts/{address}/name
+account rename: POST /accounts/{address}/rename
 account list: GET /accounts
 account remove: DELETE /accounts/{address}
 account removed: GET /removed-accounts
@@ -51,9 +56,15 @@ alias member remove: PATCH /aliases/{address}
 alias list: GET /aliases
 alias remove: DELETE /aliases/{address}
 alias import: PUT /aliases/{address}, PUT /accounts/{address}/forwarding, PUT /domains/{domain}/alias
+directory add: PUT /directories/{domain}
+directory list: GET /directories
+directory show: GET /directories/{domain}
+directory remove: DELETE /directories/{domain}
+directory sync: POST /directories/{domain}/syncs, GET /directories/{domain}/syncs/{id}
 domain add: POST /domains
 domain list: GET /domains
 domain remove: DELETE /domains/{domain}
+domain rename: POST /domains/{domain}/rename
 domain dns: GET /domains/{domain}/dns
 domain check: GET /domains/{domain}/dns
 domain alias add: PUT /domains/{domain}/alias
@@ -64,6 +75,13 @@ domain dkim rotate: POST /domains/{domain}/keys
 domain dkim import: PUT /domains/{domain}/keys/{selector}
 domain dkim retire: DELETE /domains/{domain}/keys/{selector}
 domain dkim list: GET /domains/{domain}
+group add: POST /groups
+group list: GET /groups
+group show: GET /groups/{address}, GET /groups/{address}/members
+group set: PATCH /groups/{address}
+group member add: PATCH /groups/{address}
+group member remove: PATCH /groups/{address}
+group remove: DELETE /groups/{address}
 hold add: PUT /holds/{address}
 hold list: GET /holds
 hold lift: DELETE /holds/{address}
@@ -71,6 +89,9 @@ retention set: PUT /domains/{domain}/retention/{role}
 retention list: GET /domains/{domain}/retention
 retention remove: DELETE /domains/{domain}/retention/{role}
 retention preview: GET /domains/{domain}/retention-preview
+share add: POST /shares/{address}
+share list: GET /shares, GET /shares/{address}
+share remove: DELETE /shares/{address}/{grantee}
 sieve put: PUT /accounts/{address}/scripts/{name}, PUT /domains/{domain}/scripts/{stage}, PUT /scripts/{name}
 sieve get: GET /accounts/{address}/scripts/{name}, GET /domains/{domain}/scripts, GET /scripts/{name}
 sieve list: GET /accounts/{address}/scripts, GET /domains/{domain}/scripts, GET /scripts

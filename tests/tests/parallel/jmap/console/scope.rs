@@ -106,6 +106,15 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "DELETE /domains/{domain}/retention/{role}",
         "GET /holds",
         "DELETE /holds/{address}",
+        "GET /groups/{address}",
+        "DELETE /groups/{address}",
+        "GET /groups/{address}/members",
+        "GET /shares/{address}",
+        "DELETE /shares/{address}/{grantee}",
+        "GET /directories",
+        "GET /directories/{domain}",
+        "DELETE /directories/{domain}",
+        "GET /directories/{domain}/syncs/{id}",
     ];
     let (named, source) = (json!({"name": "n"}), json!({"source": "keep;"}));
     let refused_changes = [
@@ -136,6 +145,20 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         ),
         ("PUT /holds/{address}", json!({"reason": "r"})),
         ("PUT /spam/enabled", json!({"enabled": false})),
+        ("PUT /accounts/{address}/name", json!({"name": "n"})),
+        (
+            "POST /accounts/{address}/rename",
+            json!({"to": "taken@other.test"}),
+        ),
+        ("POST /domains/{domain}/rename", json!({"to": "new.test"})),
+        ("POST /groups", json!({"address": "new@example.org"})),
+        ("PATCH /groups/{address}", json!({"add": [OLGA]})),
+        (
+            "POST /shares/{address}",
+            json!({"grantee": OLGA, "rights": "full"}),
+        ),
+        ("PUT /directories/{domain}", json!({"settings": {}})),
+        ("POST /directories/{domain}/syncs", json!({})),
     ];
     all.extend(refused_changes.map(|(route, body)| (route, body, 403)));
     let filtered = [
@@ -154,6 +177,8 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "GET /spam",
         "GET /spam/rates",
         "GET /removed-accounts",
+        "GET /groups",
+        "GET /shares",
     ];
     // The lists come first: her own refused attempts are in her audit log.
     all.splice(..0, filtered.map(|route| (route, none.clone(), 200)));
@@ -227,6 +252,8 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
             .replace("{selector}", "s1")
             .replace("{name}", "n")
             .replace("{stage}", "before")
+            .replace("{grantee}", OLGA)
+            .replace("{id}", "1")
             .replace("{role}", "trash")
             .replace("{address}", BOB);
         for (name, caller, status) in &callers {
@@ -247,6 +274,8 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
         "reports/tls",
         "spam/rates",
         "removed-accounts",
+        "groups",
+        "shares",
     ] {
         let request = format!("GET /{list}?domain=example.org");
         assert_eq!(olga.send(&request, &Value::Null).await?.status, 403);

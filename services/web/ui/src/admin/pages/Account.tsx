@@ -17,6 +17,7 @@ import type { AccountDetails } from "../types";
 import { AccountLogins } from "./AccountLogins";
 import { AccountState, Actions, usage } from "./Accounts";
 import { DeletedMail } from "./DeletedMail";
+import { OwnerShares } from "./Shares";
 
 const own = messages(
   {
@@ -144,6 +145,7 @@ export function Account({ address }: { address: string }): JSX.Element {
             <div class="card account-facts">
               <Facts
                 facts={[
+                  [text.displayName, account.name],
                   [text.state, <AccountState key="state" account={account} />],
                   [text.storage, usage(account, "bytes", size)],
                   [text.messages, usage(account, "messages", count)],
@@ -162,7 +164,10 @@ export function Account({ address }: { address: string }): JSX.Element {
               />
               {account.truncated && <p class="muted">{own.truncated}</p>}
             </section>
-            {account.logins && <AccountLogins address={address} logins={account.logins} onDone={details.reload} />}
+            <OwnerShares owner={address} />
+            {account.logins && !account.shared && (
+              <AccountLogins address={address} logins={account.logins} onDone={details.reload} />
+            )}
             <DeletedMail address={address} onDone={details.reload} />
           </>
         )}

@@ -1,5 +1,6 @@
 import { ArchiveRestore, Plus, Upload } from "lucide-preact";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import { Button } from "../../shared/Button";
 import { count, size } from "../../shared/format";
 import { request } from "../../shared/http";
@@ -10,9 +11,10 @@ import { ask, toast, toastError } from "../../shared/overlays";
 import { href, navigate } from "../../shared/router";
 import { url, usePaged } from "../api";
 import { Filters, filters } from "../Filters";
-import { Checkbox, Input } from "../Input";
+import { Checkbox, Input, Select } from "../Input";
 import { text } from "../messages";
 import { Page } from "../Page";
+import { renaming } from "../rename";
 import { State } from "../State";
 import { PagedTable } from "../Table";
 import type { Account } from "../types";
@@ -21,6 +23,10 @@ import { removeAccount } from "./RemovedAccounts";
 const own = messages(
   {
     add: "Add account",
+    kind: "Type",
+    person: "Person",
+    shared: "Shared mailbox, without a login",
+    setName: "Set display name",
     of: (used: string, limit: string) => `${used} of ${limit}`,
     setPassword: "Set password",
     revoke: "Also revoke the app passwords",
@@ -32,6 +38,10 @@ const own = messages(
   },
   {
     add: "Aggiungi account",
+    kind: "Tipo",
+    person: "Persona",
+    shared: "Casella condivisa, senza accesso",
+    setName: "Imposta il nome visualizzato",
     of: (used, limit) => `${used} di ${limit}`,
     setPassword: "Imposta la password",
     revoke: "Revoca anche le password per le app",
@@ -52,7 +62,7 @@ interface Props {
 }
 
 export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Element {
-  const { address, quota, disabled } = account;
+  const { address, quota, disabled, shared } = account;
   async function put(part: string, body: object): Promise<void> {
     await request("PUT", url(["accounts", address, part]), body);
     toast({ text: common.saved });
@@ -70,6 +80,13 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
       submit: common.save,
       onSubmit: (value) =>
         put("password", { password: value("password"), revokeAppPasswords: Boolean(value("revoke")) }),
+    });
+  const setName = (): void =>
+    ask({
+      title: `${own.setName}: ${address}`,
+      body: <Input label={text.displayName} name="name" value={account.name} isOptional />,
+      submit: common.save,
+      onSubmit: (value) => put("name", { name: value("name").trim() }),
     });
   const limit = { kind: "number", hint: own.noLimit, isOptional: true } as const;
   const setQuota = (): void =>
@@ -92,9 +109,11 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
     <Menu
       label={text.actionsFor(address)}
       items={[
-        { label: own.setPassword, run: setPassword },
+        !shared && { label: own.setPassword, run: setPassword },
         { label: own.setQuota, run: setQuota },
-        {
+        { label: own.setName, run: setName },
+        renaming("account", address),
+        !shared && {
           label: disabled ? own.enable : own.disable,
           run: () => put("disabled", { disabled: !disabled }).catch(toastError),
         },
@@ -107,7 +126,9 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
 export function AccountState({ account }: { account: Account }): JSX.Element {
   return (
     <span class="badges">
-      <State name={account.disabled ? "disabled" : account.state} />
+      <State
+        name={account.shared && account.state === "active" ? "shared" : account.disabled ? "disabled" : account.state}
+      />
       {account.held && <State name="legalHold" />}
     </span>
   );
@@ -118,22 +139,32 @@ export function usage(account: Account, unit: "bytes" | "messages", format: (val
   return account.quota[unit] ? own.of(used, format(account.quota[unit])) : used;
 }
 
+function NewAccount(): JSX.Element {
+  const [kind, setKind] = useState("person");
+  return (
+    <>
+      <Input label={common.address} name="address" />
+      <Input label={text.displayName} name="name" isOptional />
+      <Select label={own.kind} name="kind" options={{ person: own.person, shared: own.shared }} onChange={setKind} />
+      {kind === "person" && <Input label={common.password} name="password" kind="password" />}
+    </>
+  );
+}
+
 export function Accounts(): JSX.Element {
   const list = usePaged<Account>(["accounts"], { q: filters().q });
   const add = (): void =>
     ask({
       title: own.add,
-      body: (
-        <>
-          <Input label={common.address} name="address" />
-          <Input label={common.password} name="password" kind="password" />
-        </>
-      ),
+      body: <NewAccount />,
       submit: text.add,
       onSubmit: (value) =>
-        request("POST", url(["accounts"]), { address: value("address").trim(), password: value("password") }).then(
-          list.reload,
-        ),
+        request("POST", url(["accounts"]), {
+          address: value("address").trim(),
+          password: value("password"),
+          name: value("name").trim() || undefined,
+          shared: value("kind") === "shared" || undefined,
+        }).then(list.reload),
     });
   const buttons = (
     <>
@@ -150,13 +181,14 @@ export function Accounts(): JSX.Element {
   );
   return (
     <Page title={text.accounts} actions={buttons} source={list}>
-      <Filters fields={{ q: text.address }} />
+      <Filters fields={{ q: text.addressOrName }} />
       <PagedTable
         label={text.accounts}
         list={list}
         id={(row) => row.address}
         columns={[
           { title: text.address, cell: ({ address }) => <a href={href(["accounts", address])}>{address}</a> },
+          { title: text.name, cell: (row) => row.name },
           { title: text.state, kind: "short", cell: (row) => <AccountState account={row} /> },
           { title: text.messages, kind: "number", cell: (row) => usage(row, "messages", count) },
           { title: text.storage, kind: "number", cell: (row) => usage(row, "bytes", size) },

@@ -8,7 +8,9 @@ import { request } from "../../shared/http";
 import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { ask } from "../../shared/overlays";
+import { RecentSignOn } from "../../shared/SignOn";
 import { Await, Notice } from "../../shared/Status";
+import { me } from "../../shared/session";
 import type { Token } from "../../shared/token";
 import { url } from "../api";
 import { CopyButton } from "../CopyButton";
@@ -65,7 +67,7 @@ export function Api(): JSX.Element {
         <>
           <Input label={own.name} name="name" />
           <Input label={own.days} name="days" kind="number" hint={own.daysHint} value="90" isOptional />
-          <Input label={own.password} name="password" kind="password" />
+          {me.value?.sso ? <RecentSignOn /> : <Input label={own.password} name="password" kind="password" />}
         </>
       ),
       submit: text.add,

@@ -13,6 +13,7 @@ import { Input } from "../Input";
 import { text } from "../messages";
 import { Page } from "../Page";
 import { removal } from "../remove";
+import { renaming } from "../rename";
 import { PagedTable } from "../Table";
 import type { Domain } from "../types";
 
@@ -65,6 +66,7 @@ export function Domains(): JSX.Element {
                 label={text.actionsFor(domain.name)}
                 items={[
                   domainAlias(domain, list.reload),
+                  isGlobal() && !domain.aliasOf && renaming("domain", domain.name),
                   isGlobal() && removal(domain.name, own.removal, url(["domains", domain.name]), list.reload),
                 ]}
               />

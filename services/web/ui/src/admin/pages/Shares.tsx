@@ -1,0 +1,210 @@
+import { Plus } from "lucide-preact";
+import type { JSX } from "preact";
+import { Button } from "../../shared/Button";
+import { request } from "../../shared/http";
+import { messages } from "../../shared/i18n";
+import { Menu } from "../../shared/Menu";
+import { common } from "../../shared/messages";
+import { ask } from "../../shared/overlays";
+import { url, usePaged } from "../api";
+import { Filters, filters } from "../Filters";
+import { Checkbox, Input, Select } from "../Input";
+import { text } from "../messages";
+import { Page } from "../Page";
+import type { Column } from "../Table";
+import { PagedTable } from "../Table";
+import type { Schemas } from "../types";
+
+const own = messages(
+  {
+    add: "Add share",
+    owner: "Mailbox",
+    unshared: "Nothing is shared.",
+    grantee: "Shared with",
+    granteeHint: "An account, a group, or “anyone” for the mailbox’s domain.",
+    folderHint: "Such as INBOX or Projects/2026. Leave it empty for all folders.",
+    all: "All folders",
+    access: "Access",
+    read: "Read",
+    write: "Read and change",
+    full: "Manage and share",
+    sending: "Sending",
+    sendAs: "Send as",
+    onBehalf: "Send on behalf",
+    removal: (name: string) => `This share of ${name} ends at once, also in open sessions.`,
+  },
+  {
+    add: "Aggiungi condivisione",
+    owner: "Casella",
+    unshared: "Nessuna condivisione.",
+    grantee: "Condivisa con",
+    granteeHint: "Un account, un gruppo, oppure “anyone” per il dominio della casella.",
+    folderHint: "Ad esempio INBOX o Progetti/2026. Lascia vuoto per tutte le cartelle.",
+    all: "Tutte le cartelle",
+    access: "Accesso",
+    read: "Lettura",
+    write: "Lettura e modifica",
+    full: "Gestione e condivisione",
+    sending: "Invio",
+    sendAs: "Invio a nome della casella",
+    onBehalf: "Invio per conto della casella",
+    removal: (name) => `Questa condivisione di ${name} termina subito, anche nelle sessioni aperte.`,
+  },
+);
+
+type Share = Schemas["Share"];
+type Grant = Pick<Share, "rights" | "sendAs" | "sendOnBehalf">;
+
+const NOTHING: Grant = { rights: null, sendAs: false, sendOnBehalf: false };
+const levels = (): Record<string, string> => ({ read: own.read, write: own.write, full: own.full, "": text.none });
+const levelOf = ({ rights }: Grant): string => levels()[rights ?? ""] ?? rights ?? "";
+
+/** Removes the parts of a share that `kept` lacks. */
+async function revoke(old: Share, kept: Grant): Promise<void> {
+  const ends = (part: keyof Grant) => (old[part] && !kept[part] ? "true" : undefined);
+  const parts = old.mailbox
+    ? { mailbox: ends("rights") && old.mailbox }
+    : { accountRights: ends("rights"), sendAs: ends("sendAs"), sendOnBehalf: ends("sendOnBehalf") };
+  // Without a part, the request would remove all that the grantee has.
+  if (Object.values(parts).some(Boolean)) await request("DELETE", url(["shares", old.owner, old.grantee], parts));
+}
+
+function sendFields(old?: Share): JSX.Element {
+  return (
+    <>
+      <Checkbox label={own.sendAs} name="sendAs" isChecked={old?.sendAs} />
+      <Checkbox label={own.onBehalf} name="onBehalf" isChecked={old?.sendOnBehalf} />
+    </>
+  );
+}
+
+function grantFields(old?: Share): JSX.Element {
+  const rights = old ? (old.rights ?? "") : "read";
+  return (
+    <>
+      <Select
+        label={own.access}
+        name="rights"
+        value={rights}
+        options={{ ...levels(), ...(old && { [rights]: levelOf(old) }) }}
+      />
+      {!old?.mailbox && sendFields(old)}
+    </>
+  );
+}
+
+function grantOf(value: (name: string) => string): Grant {
+  return {
+    rights: value("rights") || null,
+    sendAs: Boolean(value("sendAs")),
+    sendOnBehalf: Boolean(value("onBehalf")),
+  };
+}
+
+interface Owner {
+  owner: string;
+  /** A group has no mail, so it only grants sending. */
+  isGroup?: boolean;
+}
+
+function add({ owner, isGroup }: Partial<Owner>, onDone: () => void): void {
+  ask({
+    title: own.add,
+    body: (
+      <>
+        {!owner && <Input label={own.owner} name="owner" />}
+        <Input label={own.grantee} name="grantee" hint={own.granteeHint} />
+        {!isGroup && <Input label={text.folder} name="mailbox" hint={own.folderHint} isOptional />}
+        {isGroup ? sendFields() : grantFields()}
+      </>
+    ),
+    submit: text.add,
+    onSubmit: (value) => {
+      const body = { grantee: value("grantee").trim(), mailbox: value("mailbox").trim(), ...grantOf(value) };
+      return request("POST", url(["shares", owner ?? value("owner").trim()]), body).then(onDone);
+    },
+  });
+}
+
+function Actions({ share, onDone }: { share: Share; onDone: () => void }): JSX.Element {
+  const { owner, grantee, mailbox } = share;
+  const name = mailbox ? `${owner}/${mailbox}` : owner;
+  const edit = (): void =>
+    ask({
+      title: `${name}: ${grantee}`,
+      body: grantFields(share),
+      submit: common.save,
+      onSubmit: async (value) => {
+        const grant = grantOf(value);
+        if (Object.values(grant).some(Boolean))
+          await request("POST", url(["shares", owner]), { grantee, mailbox, ...grant });
+        await revoke(share, grant).finally(onDone);
+      },
+    });
+  const remove = (): void =>
+    ask({
+      title: text.removeNamed(grantee),
+      body: own.removal(name),
+      submit: text.remove,
+      isDestructive: true,
+      onSubmit: () => revoke(share, NOTHING).then(onDone),
+    });
+  return (
+    <Menu
+      label={text.actionsFor(`${name}: ${grantee}`)}
+      items={[
+        { label: text.edit, run: edit },
+        { label: text.remove, isDestructive: true, run: remove },
+      ]}
+    />
+  );
+}
+
+const idOf = ({ owner, grantee, mailbox }: Share): string => JSON.stringify([owner, grantee, mailbox]);
+
+function columns(onDone: () => void): Column<Share>[] {
+  return [
+    { title: own.grantee, cell: (row) => row.grantee },
+    { title: text.folder, cell: (row) => row.mailbox ?? (row.rights && <span class="muted">{own.all}</span>) },
+    { title: own.access, cell: levelOf },
+    {
+      title: own.sending,
+      cell: (row) => [row.sendAs && own.sendAs, row.sendOnBehalf && own.onBehalf].filter(Boolean).join(", "),
+    },
+    { title: text.actions, kind: "actions", cell: (row) => <Actions share={row} onDone={onDone} /> },
+  ];
+}
+
+/** A section of an account's or a group's page. */
+export function OwnerShares({ owner, isGroup }: Owner): JSX.Element {
+  const list = usePaged<Share>(["shares", owner]);
+  return (
+    <>
+      <div class="page-head">
+        <h2>{text.shares}</h2>
+        <Button onClick={() => add({ owner, isGroup }, list.reload)}>{own.add}</Button>
+      </div>
+      <PagedTable label={text.shares} list={list} id={idOf} columns={columns(list.reload)} empty={own.unshared} />
+    </>
+  );
+}
+
+export function Shares(): JSX.Element {
+  const list = usePaged<Share>(["shares"], { q: filters().q });
+  const button = (
+    <Button variant="primary" icon={Plus} onClick={() => add({}, list.reload)}>
+      {own.add}
+    </Button>
+  );
+  return (
+    <Page title={text.shares} actions={button} source={list}>
+      <Filters fields={{ q: text.address }} />
+      <PagedTable
+        label={text.shares}
+        list={list}
+        id={idOf}
+        columns={[{ title: own.owner, cell: (row) => row.owner }, ...columns(list.reload)]}
+      />
+    </Page>
+  );
+}
