@@ -49,9 +49,12 @@ export async function serveFrom(context: BrowserContext, directory: string): Pro
     route.fulfill({ path: join(directory, new URL(route.request().url()).pathname) }),
   );
   for (const [path, file] of Object.entries({ "/": "mail.html", "/admin": "admin.html" })) {
-    await context.route(path, async (route) => {
-      const policy = (await route.fetch()).headers()["content-security-policy"] ?? "";
-      await route.fulfill({ path: join(directory, file), headers: { "content-security-policy": policy } });
-    });
+    await context.route(
+      (url) => url.pathname === path,
+      async (route) => {
+        const policy = (await route.fetch()).headers()["content-security-policy"] ?? "";
+        await route.fulfill({ path: join(directory, file), headers: { "content-security-policy": policy } });
+      },
+    );
   }
 }

@@ -136,7 +136,7 @@ export class Postino {
   async jmap(account: Account, method: string, given: object = {}): Promise<any> {
     const headers = { Authorization: `Basic ${btoa(`${account.address}:${account.password}`)}` };
     const session = await (await fetch(`${this.url}/.well-known/jmap`, { headers })).json();
-    const methodCalls = [[method, { accountId: Object.keys(session.accounts)[0], ...given }, "0"]];
+    const methodCalls = [[method, { accountId: session.primaryAccounts["urn:ietf:params:jmap:mail"], ...given }, "0"]];
     const response = await fetch(session.apiUrl, {
       method: "POST",
       headers: { ...headers, "Content-Type": "application/json" },

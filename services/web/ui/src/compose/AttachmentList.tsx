@@ -1,6 +1,7 @@
 import { Paperclip, RotateCw, X } from "lucide-preact";
 import type { JSX } from "preact";
 import { downloadUrl } from "../jmap/blobs";
+import { session } from "../jmap/client";
 import { IconButton } from "../shared/Button";
 import { size } from "../shared/format";
 import { common } from "../shared/messages";
@@ -18,7 +19,11 @@ export function AttachmentList({ draft }: { draft: Draft }): JSX.Element | null 
       {files.map((file) => (
         <li key={file.key} class="row">
           <Paperclip size={14} aria-hidden />
-          <a class="truncate" href={downloadUrl(file.blobId, file.name, file.type)} download={file.name}>
+          <a
+            class="truncate"
+            href={downloadUrl(file.blobId, file.name, file.type, session().ownId)}
+            download={file.name}
+          >
             {file.name}
           </a>
           <span class="muted">{size(file.size)}</span>

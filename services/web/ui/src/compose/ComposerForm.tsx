@@ -2,6 +2,7 @@ import { Clock, Paperclip, Send, Trash2, Type } from "lucide-preact";
 import type { JSX } from "preact";
 import { useRef } from "preact/hooks";
 import { downloadUrl } from "../jmap/blobs";
+import { session } from "../jmap/client";
 import { preferences } from "../settings/preferences";
 import { Button, IconButton } from "../shared/Button";
 import { ask } from "../shared/overlays";
@@ -85,7 +86,7 @@ export function ComposerForm({ draft }: { draft: Draft }): JSX.Element {
 
   function imageUrl(cid: string): string | undefined {
     const file = draft.content.value.attachments.find((file) => file.cid === cid);
-    return draft.previews.get(cid) ?? (file && downloadUrl(file.blobId, file.name, file.type));
+    return draft.previews.get(cid) ?? (file && downloadUrl(file.blobId, file.name, file.type, session().ownId));
   }
 
   return (

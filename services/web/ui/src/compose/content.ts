@@ -29,7 +29,7 @@ export interface Content extends Recipients {
   inReplyTo: string[] | null;
   references: string[] | null;
   /** The message that gets a keyword once this one is sent. Null if it has the keyword already. */
-  origin: { emailId: string; keyword: "$answered" | "$forwarded" } | null;
+  origin: { emailId: string; keyword: "$answered" | "$forwarded"; accountId?: string } | null;
   /** The forwarded message, if the body lacks its remote images. The user can attach it. */
   original?: Attachment | undefined;
 }

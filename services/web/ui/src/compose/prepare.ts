@@ -1,8 +1,9 @@
 // Makes the first state of a composer.
-import { batch, call, JmapError, ref } from "../jmap/client";
+import { openShared, sharedId } from "../jmap/accounts";
+import { batch, call, inOwn, JmapError, ref } from "../jmap/client";
 import type { BodyPart, Email, GetResponse, Identity } from "../jmap/types";
 import { fileName } from "../mail/files";
-import { findRole, withRole } from "../mail/mailboxes";
+import { findRole, ownMailboxId } from "../mail/mailboxes";
 import { preferences } from "../settings/preferences";
 import { me } from "../shared/session";
 import { distinct } from "./addresses";
@@ -15,6 +16,7 @@ import { LIST_POST, listAddress } from "./list";
 import { t } from "./messages";
 import { withoutPrivateFields } from "./privateFields";
 import { identityFor, namedIdentities, prefixed, referencesOf, replyRecipients } from "./reply";
+import { ownBlob, ownFiles } from "./sharedFiles";
 import { WRITER } from "./versions";
 
 const PROPERTIES = `threadId keywords messageId inReplyTo references from to cc bcc replyTo subject sentAt receivedAt
@@ -24,9 +26,10 @@ const PROPERTIES = `threadId keywords messageId inReplyTo references from to cc 
 
 const PART_PROPERTIES = ["partId", "blobId", "size", "name", "type", "cid", "header:Content-Type"];
 
-async function fetchOriginal(id: string): Promise<Original> {
-  const given = { ids: [id], properties: PROPERTIES, bodyProperties: PART_PROPERTIES, fetchTextBodyValues: true };
-  const [email] = (await call<GetResponse<Original>>("Email/get", given)).list;
+/** A draft is in the user's own account; any other message is in the open one. */
+async function fetchOriginal({ kind, emailId }: Exclude<ComposeRequest, { kind: "new" }>): Promise<Original> {
+  const given = { ids: [emailId], properties: PROPERTIES, bodyProperties: PART_PROPERTIES, fetchTextBodyValues: true };
+  const [email] = (await call<GetResponse<Original>>("Email/get", kind === "draft" ? inOwn(given) : given)).list;
   if (!email) throw new Error(t.gone);
   return email;
 }
@@ -68,13 +71,20 @@ function attachmentsOf(email: Original, format: Content["format"]): Attachment[]
 
 async function asAttachment(email: Original): Promise<Attachment> {
   const { subject } = email;
-  const { blobId, size } = email.bcc?.length || email[WRITER] ? await withoutPrivateFields(email.blobId) : email;
+  const { blobId, size } =
+    email.bcc?.length || email[WRITER]
+      ? await withoutPrivateFields(email.blobId)
+      : { size: email.size, blobId: await ownBlob(email.blobId) };
   const stem = [...(subject ?? "").replace(/[\p{C}\s/\\:*?"<>|]+/gu, " ")].slice(0, 60).join("").trim();
   return { key: randomId(), blobId, size, name: `${stem || "message"}.eml`, type: "message/rfc822", cid: null };
 }
 
-function originOf(email: Pick<Email, "id" | "keywords"> | undefined, keyword: "$answered" | "$forwarded") {
-  return email && !email.keywords[keyword] ? { emailId: email.id, keyword } : null;
+function originOf(
+  email: Pick<Email, "id" | "keywords"> | undefined,
+  keyword: "$answered" | "$forwarded",
+  accountId?: string,
+) {
+  return email && !email.keywords[keyword] ? { emailId: email.id, keyword, accountId } : null;
 }
 
 /** The message in the draft's conversation that it answers. */
@@ -82,8 +92,8 @@ async function parentOf(draft: Original): Promise<Email | undefined> {
   const [parent] = draft.inReplyTo ?? [];
   if (!parent) return undefined;
   const [, { list }] = await batch<[unknown, GetResponse<Email>]>(
-    ["Thread/get", { ids: [draft.threadId] }],
-    ["Email/get", { "#ids": ref(0, "Thread/get", "/list/*/emailIds"), properties: ["messageId", "keywords"] }],
+    ["Thread/get", inOwn({ ids: [draft.threadId] })],
+    ["Email/get", inOwn({ "#ids": ref(0, "Thread/get", "/list/*/emailIds"), properties: ["messageId", "keywords"] })],
   );
   return list.find(({ messageId }) => messageId?.includes(parent));
 }
@@ -98,8 +108,8 @@ export async function earlierReply(id: string): Promise<Record<"messageId" | "dr
   ).catch(() => [undefined, undefined, undefined] as const); // A very long conversation exceeds the limit of a /get.
   const messageId = parent?.list[0]?.messageId?.[0];
   const replies = thread?.list.filter(({ keywords, inReplyTo }) => keywords.$draft && inReplyTo?.[0] === messageId);
-  if (!messageId || !replies?.length) return { messageId, draftId: undefined };
-  const drafts = (await withRole("drafts")).id;
+  if (sharedId || !messageId || !replies?.length) return { messageId, draftId: undefined };
+  const drafts = await ownMailboxId("drafts");
   return { messageId, draftId: replies.findLast(({ mailboxIds }) => mailboxIds[drafts])?.id };
 }
 
@@ -123,13 +133,17 @@ async function reopened(email: Original): Promise<Partial<Content>> {
 export async function prepare(request: ComposeRequest): Promise<Snapshot> {
   const [all, email] = await Promise.all([
     knownIdentities(),
-    request.kind === "new" ? undefined : fetchOriginal(request.emailId),
+    request.kind === "new" ? undefined : fetchOriginal(request),
   ]);
-  const own = email && request.kind !== "draft" ? await personal(all, email) : all;
+  // In a shared account, the user writes under its address if a grant allows that.
+  const delegated = all.filter(
+    ({ email: address }) => request.kind !== "draft" && address === openShared.value?.address,
+  );
+  const own = email && request.kind !== "draft" ? [...delegated, ...(await personal(all, email))] : all;
   // A follow-up to a message that went out under a shared alias keeps that sender.
   const isSent = Boolean(email?.mailboxIds[findRole("sent")?.id ?? ""]);
   const known = isSent ? [...own, ...all.filter(({ email: address }) => address === email?.from?.[0]?.email)] : own;
-  const identity = (email && identityFor(email, known)) ?? identityOf("");
+  const identity = delegated[0] ?? (email && identityFor(email, known)) ?? identityOf("");
   const { format } = preferences.value;
   const content: Content = {
     identityId: identity.id,
@@ -155,17 +169,17 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
   if (!email) throw new Error(t.gone);
   if (request.kind === "draft") {
     if (!email.keywords.$draft) throw new Error(t.notDraft);
-    const isOutsideDrafts = !email.mailboxIds[(await withRole("drafts")).id];
+    const isOutsideDrafts = !email.mailboxIds[await ownMailboxId("drafts")];
     const saved = { messageId: email.messageId?.[0] ?? messageId, emailId: email.id, isOutsideDrafts };
     return { ...start(await reopened(email)), ...saved };
   }
-  const forward = { subject: prefixed("Fwd", email.subject), origin: originOf(email, "$forwarded") };
+  const forward = { subject: prefixed("Fwd", email.subject), origin: originOf(email, "$forwarded", sharedId) };
   if (request.kind === "forwardAttached") return start({ ...forward, attachments: [await asAttachment(email)] });
   if (request.kind === "forward") {
     return start({
       ...forward,
       body: firstBody(identity, format, forwarded(email, format)),
-      attachments: attachmentsOf(email, format),
+      attachments: await ownFiles(attachmentsOf(email, format)),
       original: email.hasRemoteImages ? await asAttachment(email) : undefined,
     });
   }
@@ -176,8 +190,8 @@ export async function prepare(request: ComposeRequest): Promise<Snapshot> {
     bcc: content.bcc,
     subject: prefixed("Re", email.subject),
     body: firstBody(identity, format, quoted(email, format)),
-    attachments: attachmentsOf(email, format).filter(({ cid }) => cid),
+    attachments: await ownFiles(attachmentsOf(email, format).filter(({ cid }) => cid)),
     inReplyTo: email.messageId,
-    origin: originOf(email, "$answered"),
+    origin: originOf(email, "$answered", sharedId),
   });
 }

@@ -1,5 +1,5 @@
 // From the Send button to the server's answer.
-import { call, isTemporary } from "../jmap/client";
+import { call, isTemporary, session } from "../jmap/client";
 import type { Failure } from "../jmap/types";
 import { unsend } from "../sent/submission";
 import { dateTime } from "../shared/format";
@@ -29,8 +29,11 @@ function problemOf({ type, description, replies, invalidRecipients }: Failure): 
 
 function markOrigin({ origin }: Content, value: true | null): void {
   if (!origin) return;
+  const accountId = origin.accountId ?? session().ownId;
   // The mark is a convenience, and an error here could be taken for a failure to send.
-  call("Email/set", { update: { [origin.emailId]: { [`keywords/${origin.keyword}`]: value } } }).catch(() => undefined);
+  call("Email/set", { accountId, update: { [origin.emailId]: { [`keywords/${origin.keyword}`]: value } } }).catch(
+    () => undefined,
+  );
 }
 
 function announce(content: Content, request: SendRequest, id: string | null): void {

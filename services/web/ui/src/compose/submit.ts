@@ -1,7 +1,7 @@
 // Sends a saved draft, at most once.
-import { callWithImplicit, isTemporary, JmapError, set } from "../jmap/client";
+import { callWithImplicit, inOwn, isTemporary, JmapError, set } from "../jmap/client";
 import type { Failure, SetResponse } from "../jmap/types";
-import { withRole } from "../mail/mailboxes";
+import { ownMailboxId } from "../mail/mailboxes";
 import { findSubmission, type Submission } from "../sent/submission";
 import { distinct } from "./addresses";
 import type { Content, SendRequest } from "./content";
@@ -31,7 +31,7 @@ async function file(emailId: string, patch: object): Promise<boolean> {
   for (const delay of MOVE_DELAYS_MS) {
     await new Promise((resolve) => setTimeout(resolve, delay));
     try {
-      await set("Email", { update: { [emailId]: patch } });
+      await set("Email", inOwn({ update: { [emailId]: patch } }));
       return true;
     } catch (error) {
       if (error instanceof JmapError && error.failure.type === "notFound") return true;
@@ -42,7 +42,7 @@ async function file(emailId: string, patch: object): Promise<boolean> {
 
 /** Throws if it is unknown whether the message was sent. The same request must then be made again. */
 export async function submit({ startedAt, ...send }: SendRequest): Promise<Outcome> {
-  const filed = { mailboxIds: { [(await withRole("sent")).id]: true }, "keywords/$draft": null };
+  const filed = { mailboxIds: { [await ownMailboxId("sent")]: true }, "keywords/$draft": null };
   let refusal: Failure = { type: "expired", description: t.notSentInTime };
   if (Date.now() - startedAt < REPEAT_MS) {
     try {

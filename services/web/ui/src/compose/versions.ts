@@ -1,7 +1,7 @@
 // A draft's versions on the server. An Email cannot change, so a save creates one and destroys its earlier ones.
-import { batch, call, JmapError, ref, set } from "../jmap/client";
+import { batch, call, inOwn, JmapError, ref, set } from "../jmap/client";
 import type { Address, Email, GetResponse, SetResponse } from "../jmap/types";
-import { withRole } from "../mail/mailboxes";
+import { ownMailboxId } from "../mail/mailboxes";
 import { isValid } from "./addresses";
 import type { Attachment, Content, Snapshot } from "./content";
 import { exportHtml, htmlToText } from "./html";
@@ -61,7 +61,7 @@ export async function createVersion({ messageId, writer, content }: Snapshot, da
   const identity = identityOf(content.identityId);
   const { parts, attached } = bodyOf(content);
   const draft = {
-    mailboxIds: { [(await withRole("drafts")).id]: true },
+    mailboxIds: { [await ownMailboxId("drafts")]: true },
     keywords: { $draft: true, $seen: true },
     messageId: [messageId],
     [WRITER]: writer,
@@ -76,11 +76,14 @@ export async function createVersion({ messageId, writer, content }: Snapshot, da
     sentAt: localDate(date),
     ...parts,
   };
-  const emailId = (await set("Email", { create: { draft } })).created?.draft?.id;
+  const emailId = (await set("Email", inOwn({ create: { draft } }))).created?.draft?.id;
   if (!emailId) throw new JmapError({ type: "serverFail" });
   const blobs = new Map<string, string>();
   if (attached.length) {
-    const { list } = await call<GetResponse<Email>>("Email/get", { ids: [emailId], properties: ["attachments"] });
+    const { list } = await call<GetResponse<Email>>(
+      "Email/get",
+      inOwn({ ids: [emailId], properties: ["attachments"] }),
+    );
     const stored = list[0]?.attachments ?? [];
     const files = stored.filter(({ cid }) => !cid);
     for (const { key, cid } of attached) {
@@ -103,13 +106,13 @@ export interface Versions {
 export async function findVersions(snapshot: Snapshot): Promise<Versions> {
   const { messageId, emailId, writer, replaced = [] } = snapshot;
   const known = emailId ? [...replaced, emailId] : replaced;
-  const drafts = (await withRole("drafts")).id;
+  const drafts = await ownMailboxId("drafts");
   const properties = ["messageId", "keywords", "mailboxIds", WRITER];
   type Found = GetResponse<Email & { [WRITER]: string | null }>;
   const [, found, named] = await batch<[unknown, Found, Found]>(
-    ["Email/query", { filter: { inMailbox: drafts, header: ["Message-ID", messageId] }, limit: 100 }],
-    ["Email/get", { "#ids": ref(0, "Email/query", "/ids"), properties }],
-    ["Email/get", { ids: known, properties }],
+    ["Email/query", inOwn({ filter: { inMailbox: drafts, header: ["Message-ID", messageId] }, limit: 100 })],
+    ["Email/get", inOwn({ "#ids": ref(0, "Email/query", "/ids"), properties })],
+    ["Email/get", inOwn({ ids: known, properties })],
   );
   const related = [...found.list.filter((email) => email.messageId?.[0] === messageId), ...named.list];
   const all = related.filter(({ keywords }) => keywords.$draft);
@@ -126,7 +129,7 @@ export async function findVersions(snapshot: Snapshot): Promise<Versions> {
 export async function destroyVersions(snapshot: Snapshot, keep: string | null): Promise<void> {
   const destroy = (await findVersions(snapshot)).own.filter((id) => id !== keep);
   if (!destroy.length) return;
-  const { notDestroyed } = await call<SetResponse>("Email/set", { destroy });
+  const { notDestroyed } = await call<SetResponse>("Email/set", inOwn({ destroy }));
   const failure = Object.values(notDestroyed ?? {}).find(({ type }) => type !== "notFound");
   if (failure) throw new JmapError(failure);
 }

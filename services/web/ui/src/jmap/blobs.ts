@@ -7,10 +7,10 @@ export interface Uploaded {
   size: number;
 }
 
-export function downloadUrl(blobId: string, name: string, type: string): string {
+export function downloadUrl(blobId: string, name: string, type: string, accountId = session().accountId): string {
   // A browser would resolve "." and ".." as path segments.
   const file = /^\.*$/.test(name) ? "file" : name;
-  const path = [session().accountId, blobId, file].map(encodeURIComponent).join("/");
+  const path = [accountId, blobId, file].map(encodeURIComponent).join("/");
   return `/jmap/download/${path}?${new URLSearchParams({ type })}`;
 }
 
@@ -20,11 +20,11 @@ interface Options {
   signal?: AbortSignal;
 }
 
-/** Uses XMLHttpRequest, because fetch reports no upload progress. */
+/** Uploads to the user's own account. Uses XMLHttpRequest, because fetch reports no upload progress. */
 export function upload(content: Blob, { onProgress, signal }: Options = {}): Promise<Uploaded> {
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
-    request.open("POST", `/jmap/upload/${session().accountId}`);
+    request.open("POST", `/jmap/upload/${session().ownId}`);
     request.setRequestHeader("X-Requested-With", "postino");
     request.setRequestHeader("Content-Type", content.type || "application/octet-stream");
     request.upload.onprogress = (event) => onProgress?.(event.loaded / Math.max(event.total, 1));

@@ -1,9 +1,13 @@
 import { HttpError, isExpired, request } from "../shared/http";
 import { common } from "../shared/messages";
+import { adoptAccounts, isRevoked, openShared, sharedAccounts, sharedId } from "./accounts";
 import type { Failure, SetResponse } from "./types";
 
 export interface Session {
+  /** The account whose mail the page shows. */
   accountId: string;
+  ownId: string;
+  mayCreateTopLevel: boolean;
   using: string[];
   maxSizeUpload: number;
   maxSizeAttachments: number;
@@ -16,14 +20,22 @@ export interface Session {
 const CORE = "urn:ietf:params:jmap:core";
 const MAIL = "urn:ietf:params:jmap:mail";
 const VAPID = "urn:ietf:params:jmap:webpush-vapid";
+const SHARING = ["urn:ietf:params:jmap:principals", "urn:ietf:params:jmap:mail:share"];
 
 interface SessionObject {
   capabilities: {
     [CORE]: Pick<Session, "maxSizeUpload" | "maxObjectsInGet" | "maxObjectsInSet">;
     [VAPID]?: { applicationServerKey: string };
   };
-  accounts: Record<string, { accountCapabilities: { [MAIL]: { maxSizeAttachmentsPerEmail: number } } }>;
+  accounts: Record<
+    string,
+    {
+      name: string;
+      accountCapabilities: { [MAIL]: { maxSizeAttachmentsPerEmail: number; mayCreateTopLevelMailbox: boolean } };
+    }
+  >;
   primaryAccounts: { [MAIL]: string };
+  state: string;
 }
 
 type Invocation = [name: string, arguments: unknown, id: string];
@@ -31,9 +43,12 @@ type Invocation = [name: string, arguments: unknown, id: string];
 interface Exchange {
   methodCalls: unknown[];
   methodResponses: Invocation[];
+  sessionState?: string;
 }
 
 let current: Session | undefined;
+let refreshes = 0;
+let knownState: string | undefined;
 /** Responses that came with the session. */
 let prefetched: Exchange[] = [];
 
@@ -59,15 +74,21 @@ async function fetchStart(): Promise<{ session: SessionObject; exchanges: Exchan
  */
 export async function connect(load: () => Promise<void>): Promise<void> {
   const { session: found, exchanges } = await fetchStart();
-  const accountId = found.primaryAccounts[MAIL];
+  const ownId = found.primaryAccounts[MAIL];
   current = {
     ...found.capabilities[CORE],
-    accountId,
-    // An older process of the same cluster would refuse VAPID, and no method needs it.
-    using: Object.keys(found.capabilities).filter((name) => name !== VAPID),
+    accountId: sharedId ?? ownId,
+    ownId,
+    mayCreateTopLevel: Boolean(found.accounts[sharedId ?? ownId]?.accountCapabilities[MAIL].mayCreateTopLevelMailbox),
+    // An older process of the same cluster would refuse these, and reading mail needs none of them.
+    using: Object.keys(found.capabilities).filter((name) => name !== VAPID && !SHARING.includes(name)),
     applicationServerKey: found.capabilities[VAPID]?.applicationServerKey,
-    maxSizeAttachments: found.accounts[accountId]?.accountCapabilities[MAIL].maxSizeAttachmentsPerEmail ?? 0,
+    maxSizeAttachments: found.accounts[ownId]?.accountCapabilities[MAIL].maxSizeAttachmentsPerEmail ?? 0,
   };
+  knownState = found.state;
+  adoptAccounts(found.accounts, ownId);
+  openShared.value = sharedAccounts.value.find(({ id }) => id === sharedId);
+  if (isRevoked.value) return;
   prefetched = exchanges;
   try {
     await load();
@@ -76,9 +97,40 @@ export async function connect(load: () => Promise<void>): Promise<void> {
   }
 }
 
+/** Adds the capabilities of the sharing dialog to all later requests. */
+export function enableSharing(): void {
+  session().using = [...new Set([...session().using, ...SHARING])];
+}
+
 export function session(): Session {
   if (!current) throw new Error("JMAP is not connected");
   return current;
+}
+
+/** Mail is that of the open account. Identities, submissions and settings are always the user's own. */
+export function accountOf(typeOrMethod: string): string {
+  return /^(?:Mailbox|Thread|Email|SearchSnippet)\b/.test(typeOrMethod) ? session().accountId : session().ownId;
+}
+
+/** The session's state changes when a share begins or ends (RFC 8620 section 3.4). */
+function followSession(state: string | undefined): void {
+  if (!state || state === knownState) return;
+  knownState = state;
+  void refreshAccounts();
+}
+
+export async function refreshAccounts(): Promise<void> {
+  const own = ++refreshes;
+  const found = await request<SessionObject>("GET", "/jmap/session").catch(() => undefined);
+  if (own !== refreshes) return;
+  if (found?.primaryAccounts[MAIL] === session().ownId) adoptAccounts(found.accounts, session().ownId);
+  else knownState = undefined;
+}
+
+function onMissing(accountId: string | undefined): void {
+  // Another tab has logged in to another account.
+  if (accountId === session().ownId) isExpired.value = true;
+  else if (accountId === sharedId) openShared.value = undefined;
 }
 
 export class JmapError extends Error {
@@ -93,6 +145,9 @@ export function isTemporary(error: unknown): boolean {
   return error instanceof JmapError && error.failure.type.startsWith("server");
 }
 
+/** Directs a call about mail to the user's own account, which has the drafts. */
+export const inOwn = (given: object): object => ({ ...given, accountId: session().ownId });
+
 export type Call = [method: string, arguments: object];
 
 /** A result reference to the call at this index of the batch. */
@@ -102,14 +157,17 @@ export function ref(index: number, name: string, path: string): object {
 
 /** Throws the first error, also that of an implicit call. */
 async function responsesTo(calls: Call[]): Promise<Invocation[]> {
-  const { accountId, using } = session();
-  const methodCalls = calls.map(([method, given], index) => [method, { accountId, ...given }, String(index)]);
+  const { using } = session();
+  const methodCalls = calls.map(
+    ([method, given], index) => [method, { accountId: accountOf(method), ...given }, String(index)] as const,
+  );
   const known = prefetched.find((exchange) => canonical(exchange.methodCalls) === canonical(methodCalls));
-  const { methodResponses } =
-    known ?? (await request<Pick<Exchange, "methodResponses">>("POST", "/jmap/api", { using, methodCalls }));
-  const failure = methodResponses.find(([name]) => name === "error")?.[1] as Failure | undefined;
-  // Another tab has logged in to another account.
-  if (failure?.type === "accountNotFound") isExpired.value = true;
+  const { methodResponses, sessionState } =
+    known ?? (await request<Omit<Exchange, "methodCalls">>("POST", "/jmap/api", { using, methodCalls }));
+  if (!known) followSession(sessionState);
+  const [, error, index] = methodResponses.find(([name]) => name === "error") ?? [];
+  const failure = error as Failure | undefined;
+  if (failure?.type === "accountNotFound") onMissing(methodCalls[Number(index)]?.[1].accountId);
   if (failure) throw new JmapError(failure);
   return methodResponses;
 }

@@ -1,4 +1,6 @@
 import { refreshMe } from "../shared/session";
+import { sharedAccounts } from "./accounts";
+import { accountOf, refreshAccounts, session } from "./client";
 
 /** Gets the new state, or undefined after a connection has opened: changes may have been missed. */
 type Listener = (state: string | undefined) => void;
@@ -37,8 +39,12 @@ export function startPush(): void {
   opened.addEventListener("state", (event) => {
     alive();
     const { changed } = JSON.parse(event.data) as { changed: Record<string, Record<string, string>> };
-    const [states = {}] = Object.values(changed);
-    for (const { type, listener } of listeners) if (type in states) listener(states[type]);
+    const known = [session().ownId, ...sharedAccounts.value.map(({ id }) => id)];
+    if (Object.keys(changed).some((id) => !known.includes(id))) void refreshAccounts();
+    for (const { type, listener } of listeners) {
+      const state = changed[accountOf(type)]?.[type];
+      if (state !== undefined) listener(state);
+    }
   });
   opened.addEventListener("error", () => {
     opened.close();

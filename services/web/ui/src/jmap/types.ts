@@ -7,6 +7,20 @@ export interface Address {
   email: string;
 }
 
+/** RFC 8621 section 2, and `mayShare` of JMAP sharing. */
+export type Right =
+  | "mayReadItems"
+  | "mayAddItems"
+  | "mayRemoveItems"
+  | "maySetSeen"
+  | "maySetKeywords"
+  | "mayCreateChild"
+  | "mayRename"
+  | "mayDelete"
+  | "maySubmit"
+  | "mayShare";
+export type Rights = Partial<Record<Right, boolean>>;
+
 export interface Mailbox {
   id: string;
   name: string;
@@ -17,6 +31,7 @@ export interface Mailbox {
   unreadEmails: number;
   totalThreads: number;
   unreadThreads: number;
+  myRights: Rights;
 }
 
 export interface Thread {

@@ -1,5 +1,6 @@
 import { OctagonAlert } from "lucide-preact";
 import type { JSX } from "preact";
+import { sharedId } from "../jmap/accounts";
 import { call } from "../jmap/client";
 import type { GetResponse } from "../jmap/types";
 import { moveOne } from "../mail/actions";
@@ -54,12 +55,14 @@ export function JunkNotice({ email }: { email: Summary }): JSX.Element | null {
           {t.words} <bdi>{withoutOverrides(verdict.words.join(", "))}</bdi>
         </p>
       )}
-      <div class="row">
-        <Button onClick={() => moveOne(email, "inbox").catch(toastError)}>{mail.notJunk}</Button>
-        {author && <Button onClick={() => allow(author, email).catch(toastError)}>{t.allow}</Button>}
-        {verdict?.reasons.includes("blocked-sender") && <a href={href(["settings", "senders"])}>{t.lists.block}</a>}
-      </div>
-      {author && isUnverified && <small class="muted">{t.unverified}</small>}
+      {!sharedId && (
+        <div class="row">
+          <Button onClick={() => moveOne(email, "inbox").catch(toastError)}>{mail.notJunk}</Button>
+          {author && <Button onClick={() => allow(author, email).catch(toastError)}>{t.allow}</Button>}
+          {verdict?.reasons.includes("blocked-sender") && <a href={href(["settings", "senders"])}>{t.lists.block}</a>}
+        </div>
+      )}
+      {!sharedId && author && isUnverified && <small class="muted">{t.unverified}</small>}
     </div>
   );
 }

@@ -1,14 +1,19 @@
+import { effect } from "@preact/signals";
 import type { JSX } from "preact";
+import { Composers } from "../compose";
+import { isRevoked, sharedId } from "../jmap/accounts";
 import { connect } from "../jmap/client";
 import { resumeNotifications } from "../notifications/subscription";
 import { loadPreferences } from "../settings/preferences";
 import { useLoad } from "../shared/hooks";
 import { Await } from "../shared/Status";
+import { Revoked } from "../sharing/Accounts";
 import { followSnoozes } from "../snooze/state";
 import { loadMailboxes } from "./mailboxes";
 import { expectPaint, painted } from "./paint";
 import { Shell } from "./Shell";
 import { startFeeds, startSync } from "./sync";
+import { isRecovery, isSettings } from "./view";
 
 async function prepare(): Promise<true> {
   await connect(async () => {
@@ -20,9 +25,14 @@ async function prepare(): Promise<true> {
 
 void painted.then(() => {
   startSync();
-  followSnoozes();
+  if (!sharedId) followSnoozes();
   void resumeNotifications();
   loadPreferences().catch(() => undefined);
+});
+
+// These pages work on the folders of the user's own account.
+effect(() => {
+  if (sharedId && (isSettings.value || isRecovery.value)) location.replace(`/${location.hash}`);
 });
 
 // With a valid cookie, the list is requested while the login is checked.
@@ -36,5 +46,14 @@ async function boot(): Promise<true> {
 }
 
 export function App(): JSX.Element {
-  return <Await value={useLoad(boot)}>{() => <Shell />}</Await>;
+  return (
+    <Await value={useLoad(boot)}>
+      {() => (
+        <>
+          {isRevoked.value ? <Revoked /> : <Shell />}
+          <Composers />
+        </>
+      )}
+    </Await>
+  );
 }

@@ -17,6 +17,7 @@ import { Button, IconButton } from "../shared/Button";
 import { common } from "../shared/messages";
 import { toastError } from "../shared/overlays";
 import { Empty, Spinner } from "../shared/Status";
+import { mayChange } from "../sharing/rights";
 import { ActionButtons } from "./ActionButtons";
 import { openTarget } from "./actions";
 import { change } from "./changes";
@@ -37,7 +38,7 @@ export function Conversation({ thread }: { thread: OpenThread }): JSX.Element {
 
   useLayoutEffect(() => {
     // A tab in the background has not shown the message to the user.
-    const unread = isVisible.value ? thread.admit() : [];
+    const unread = isVisible.value ? thread.admit().filter((email) => mayChange(email, "maySetSeen")) : [];
     change(unread, () => ({ keywords: { $seen: true } })).catch(toastError);
   }, [emails, isVisible.value]);
   useLayoutEffect(() => {

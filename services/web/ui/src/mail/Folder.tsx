@@ -1,10 +1,13 @@
-import { ChevronDown, ChevronRight, FolderPlus, MailOpen, Pencil, Trash2 } from "lucide-preact";
+import { ChevronDown, ChevronRight, FolderPlus, MailOpen, Pencil, Share2, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { Mailbox } from "../jmap/types";
 import { IconButton } from "../shared/Button";
 import { count } from "../shared/format";
 import { Menu } from "../shared/Menu";
+import { share } from "../sharing";
+import { t as sharing } from "../sharing/messages";
+import { may, mayAddTo } from "../sharing/rights";
 import { mark, move } from "./actions";
 import { dragged, endDrag } from "./drag";
 import { createFolder, deleteFolder, emptyFolder, renameFolder } from "./folderDialogs";
@@ -28,9 +31,32 @@ export function Folder({ mailbox, depth, onLeave }: Props): JSX.Element {
   const isDrafts = mailbox.role === "drafts";
   const number = isDrafts ? mailbox.totalEmails : mailbox.unreadEmails;
   const unread = { threads: { all: { inMailbox: mailbox.id, notKeyword: "$seen" } }, source: mailbox, isOpen: false };
+  const actions = [
+    mailbox.unreadEmails > 0 &&
+      may(mailbox, "maySetSeen") && { label: t.markAllRead, icon: MailOpen, run: () => mark(unread, "read") },
+    may(mailbox, "mayCreateChild") && { label: t.newSubfolder, icon: FolderPlus, run: () => createFolder(mailbox) },
+    may(mailbox, "mayShare") && { label: sharing.share, icon: Share2, run: () => share(mailbox) },
+    !isRole(mailbox.role) &&
+      may(mailbox, "mayRename") && { label: t.renameFolder, icon: Pencil, run: () => renameFolder(mailbox) },
+    !isRole(mailbox.role) &&
+      may(mailbox, "mayDelete") && {
+        label: t.deleteFolder,
+        icon: Trash2,
+        isDestructive: true,
+        run: () => deleteFolder(mailbox),
+      },
+    isDiscarded(mailbox) &&
+      mailbox.totalEmails > 0 &&
+      may(mailbox, "mayRemoveItems") && {
+        label: t.emptyFolder(name),
+        icon: Trash2,
+        isDestructive: true,
+        run: () => emptyFolder(mailbox),
+      },
+  ];
 
   function onDragOver(event: DragEvent): void {
-    if (!dragged || isCurrent || isDrafts) return;
+    if (!dragged || isCurrent || isDrafts || !mayAddTo(mailbox)) return;
     event.preventDefault();
     setDropTarget(true);
   }
@@ -69,28 +95,7 @@ export function Folder({ mailbox, depth, onLeave }: Props): JSX.Element {
             </>
           )}
         </a>
-        <Menu
-          label={t.folderActions(name)}
-          class="folder-menu"
-          items={[
-            mailbox.unreadEmails > 0 && { label: t.markAllRead, icon: MailOpen, run: () => mark(unread, "read") },
-            { label: t.newSubfolder, icon: FolderPlus, run: () => createFolder(mailbox) },
-            !isRole(mailbox.role) && { label: t.renameFolder, icon: Pencil, run: () => renameFolder(mailbox) },
-            !isRole(mailbox.role) && {
-              label: t.deleteFolder,
-              icon: Trash2,
-              isDestructive: true,
-              run: () => deleteFolder(mailbox),
-            },
-            isDiscarded(mailbox) &&
-              mailbox.totalEmails > 0 && {
-                label: t.emptyFolder(name),
-                icon: Trash2,
-                isDestructive: true,
-                run: () => emptyFolder(mailbox),
-              },
-          ]}
-        />
+        {actions.some(Boolean) && <Menu label={t.folderActions(name)} class="folder-menu" items={actions} />}
         {children.length > 0 && (
           <IconButton
             icon={isCollapsed ? ChevronRight : ChevronDown}

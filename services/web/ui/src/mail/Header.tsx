@@ -1,4 +1,4 @@
-import { CircleUser, Keyboard, LogOut, Menu as MenuIcon, Settings, ShieldCheck } from "lucide-preact";
+import { CircleUser, Keyboard, LogOut, Menu as MenuIcon, Settings, Share2, ShieldCheck } from "lucide-preact";
 import type { JSX } from "preact";
 import { Button, IconButton } from "../shared/Button";
 import { Logo } from "../shared/Logo";
@@ -8,6 +8,8 @@ import { toastError } from "../shared/overlays";
 import { href, navigate } from "../shared/router";
 import { logOut, me } from "../shared/session";
 import { isPhone } from "../shared/theme";
+import { share } from "../sharing";
+import { t as sharing } from "../sharing/messages";
 import { t } from "./messages";
 import { SearchBox } from "./SearchBox";
 import { isHelpOpen } from "./shortcuts";
@@ -40,6 +42,7 @@ export function Header({ onFolders }: { onFolders: () => void }): JSX.Element {
               isHelpOpen.value = true;
             },
           },
+          { label: sharing.shareAccount, icon: Share2, run: () => share() },
           user?.admin && user.console && { label: t.console, icon: ShieldCheck, run: () => open("/admin") },
           { label: common.logOut, icon: LogOut, run: () => logOut().catch(toastError) },
         ]}

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { sharedId } from "../jmap/accounts";
 import { isDark } from "../shared/theme";
 import { darken } from "./dark";
 import { fit, onAnchorClick } from "./frame";
@@ -12,7 +13,12 @@ import { onShortcut } from "./shortcuts";
 import type { Purpose } from "./subject";
 
 /** The address of the sanitised document for an email's id, or an attached message's blob id. */
-export const viewUrl = (id: string): string => `/jmap/view/${encodeURIComponent(id)}`;
+export function viewUrl(id: string, { loadsImages = false } = {}): string {
+  const query = String(
+    new URLSearchParams({ ...(sharedId && { account: sharedId }), ...(loadsImages && { images: "1" }) }),
+  );
+  return `/jmap/view/${encodeURIComponent(id)}${query && `?${query}`}`;
+}
 
 /** Shows the server's sanitised document. The sandbox must never get allow-scripts: it has our origin. */
 export function HtmlBody({ src, purpose }: { src: string; purpose: Purpose }): JSX.Element {

@@ -1,5 +1,6 @@
 import { FolderX, Inbox, SearchX } from "lucide-preact";
 import type { JSX } from "preact";
+import { sharedId } from "../jmap/accounts";
 import { Button } from "../shared/Button";
 import { common } from "../shared/messages";
 import { Empty, Spinner } from "../shared/Status";
@@ -47,7 +48,7 @@ export function ListPane(): JSX.Element {
   return (
     <section class="list-pane" aria-labelledby="list-title">
       <ListToolbar />
-      {currentMailbox.value?.role === "trash" && (
+      {currentMailbox.value?.role === "trash" && !sharedId && (
         <a class="recover-link" href={RECOVERY_HREF}>
           {t.recover}
         </a>

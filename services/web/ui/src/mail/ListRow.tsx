@@ -1,6 +1,7 @@
 import { Paperclip, Star } from "lucide-preact";
 import type { JSX } from "preact";
 import { compose } from "../compose";
+import { sharedId } from "../jmap/accounts";
 import { IconButton } from "../shared/Button";
 import { dateTime, shortTime } from "../shared/format";
 import { SnoozeMark } from "../snooze/SnoozeMark";
@@ -59,7 +60,7 @@ export function ListRow({ list, row, index, size, isCursor, isTabStop }: Props):
   function onOpen(event: MouseEvent): void {
     list.moveCursor(index);
     const isEdited = currentMailbox.value?.role === "drafts" ? isDraft(email) : emails.every(isDraft);
-    if (!isEdited || event.ctrlKey || event.metaKey) return;
+    if (!isEdited || sharedId || event.ctrlKey || event.metaKey) return;
     event.preventDefault();
     compose({ kind: "draft", emailId: email.id });
   }

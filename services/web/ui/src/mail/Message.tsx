@@ -1,8 +1,9 @@
-import { Ban, Code, Download, Forward, Mails, Paperclip, Pencil, Reply, ReplyAll, Trash2 } from "lucide-preact";
+import { Ban, Code, Copy, Download, Forward, Mails, Paperclip, Pencil, Reply, ReplyAll, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { compose } from "../compose";
 import { listAddress } from "../compose/list";
+import { sharedId } from "../jmap/accounts";
 import { downloadUrl } from "../jmap/blobs";
 import { JunkNotice } from "../junk/JunkNotice";
 import { t as junk } from "../junk/messages";
@@ -16,6 +17,9 @@ import { toastError } from "../shared/overlays";
 import { Await } from "../shared/Status";
 import { me } from "../shared/session";
 import { isPhone } from "../shared/theme";
+import { copyToInbox } from "../sharing";
+import { t as sharing } from "../sharing/messages";
+import { mayAddTo, mayChange } from "../sharing/rights";
 import { Avatar } from "./Avatar";
 import { moveOne } from "./actions";
 import { type Content, loadContent } from "./content";
@@ -55,7 +59,7 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
   const folders = mailboxesOf(email);
   const [elsewhere] = folders.some(({ id }) => id === currentMailbox.value?.id) ? [] : folders;
   const isOwn = folders.some(({ role }) => role === "sent") || sender?.email === me.value?.address;
-  const author = isOwn || isDraft(email) ? undefined : authorOf(email);
+  const author = sharedId || isOwn || isDraft(email) ? undefined : authorOf(email);
   const answer = (kind: "reply" | "replyAll" | "replyList" | "forward" | "forwardAttached" | "draft") => () =>
     compose({ kind, emailId: email.id });
 
@@ -102,13 +106,20 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
                     ]),
                 content && { label: t.viewSource, icon: Code, run: () => setSourceOpen(true) },
                 content && { label: t.download, icon: Download, run: () => download(content) },
-                author !== undefined && { label: junk.block, icon: Ban, run: () => askBlock(author, email) },
-                !folders.some(({ role }) => role === "trash") && {
-                  label: t.deleteMessage,
-                  icon: Trash2,
-                  isDestructive: true,
-                  run: () => moveOne(email, "trash").catch(toastError),
+                sharedId !== undefined && {
+                  label: sharing.copy,
+                  icon: Copy,
+                  run: () => copyToInbox(email.id).catch(toastError),
                 },
+                author !== undefined && { label: junk.block, icon: Ban, run: () => askBlock(author, email) },
+                !folders.some(({ role }) => role === "trash") &&
+                  mayChange(email, "mayRemoveItems") &&
+                  mayAddTo("trash") && {
+                    label: t.deleteMessage,
+                    icon: Trash2,
+                    isDestructive: true,
+                    run: () => moveOne(email, "trash").catch(toastError),
+                  },
               ]}
             />
           </div>
@@ -118,10 +129,10 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
         <div class="message-content stack">
           <Recipients email={email} content={content} />
           {folders.some(({ role }) => role === "junk") && <JunkNotice email={email} />}
-          {content?.senderCheck?.dkim === "pass" && <Unsubscribe email={email} />}
-          {isOwn && !isDraft(email) && <Delivery emailId={email.id} />}
+          {!sharedId && content?.senderCheck?.dkim === "pass" && <Unsubscribe email={email} />}
+          {!sharedId && isOwn && !isDraft(email) && <Delivery emailId={email.id} />}
           <Await value={loaded}>{(found) => found && <MessageBody email={email} content={found} />}</Await>
-          {isDraft(email) && (
+          {isDraft(email) && !sharedId && (
             <div>
               <Button variant="primary" icon={Pencil} onClick={answer("draft")}>
                 {t.editDraft}

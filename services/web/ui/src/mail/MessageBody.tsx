@@ -56,11 +56,7 @@ export function MessageBody({ email, content }: Props): JSX.Element {
         </div>
       )}
       {text === undefined ? (
-        <HtmlBody
-          key={loadsImages}
-          purpose={purposeOf(email.subject)}
-          src={`${viewUrl(email.id)}${loadsImages ? "?images=1" : ""}`}
-        />
+        <HtmlBody key={loadsImages} purpose={purposeOf(email.subject)} src={viewUrl(email.id, { loadsImages })} />
       ) : (
         <div class="text-body">
           <TextBody text={text} depth={0} purpose={purposeOf(email.subject)} />

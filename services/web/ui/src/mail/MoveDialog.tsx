@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { Mailbox } from "../jmap/types";
 import { Dialog } from "../shared/Dialog";
+import { mayAddTo } from "../sharing/rights";
 import { move, type Target } from "./actions";
 import { folderIcon } from "./folderIcon";
 import { labelOf, mailboxes } from "./mailboxes";
@@ -16,6 +17,7 @@ export function MoveDialog(): JSX.Element | null {
   const target = moveTarget.value;
   if (!target) return null;
   const choices = mailboxes.value
+    .filter(mayAddTo)
     .filter(({ id, role }) => id !== target.source?.id && role !== "drafts")
     .filter((mailbox) => labelOf(mailbox).toLowerCase().includes(text.trim().toLowerCase()));
 

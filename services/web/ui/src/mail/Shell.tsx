@@ -2,7 +2,8 @@ import { useSignalEffect } from "@preact/signals";
 import { Mail, Pencil } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
-import { Composers, compose } from "../compose";
+import { compose } from "../compose";
+import { openShared, sharedId } from "../jmap/accounts";
 import { Button } from "../shared/Button";
 import { Dialog } from "../shared/Dialog";
 import { count } from "../shared/format";
@@ -10,6 +11,7 @@ import { isOffline } from "../shared/http";
 import { route } from "../shared/router";
 import { Empty } from "../shared/Status";
 import { isPhone } from "../shared/theme";
+import { SharedBanner } from "../sharing/Accounts";
 import { Conversation } from "./Conversation";
 import { Header } from "./Header";
 import { HelpDialog } from "./HelpDialog";
@@ -28,7 +30,7 @@ function title(): string {
   const unread = findRole("inbox")?.unreadEmails;
   const other = isSettings.value ? t.settings : isRecovery.value ? t.recover : t.results;
   const page = currentMailbox.value ? nameOf(currentMailbox.value) : other;
-  return `${unread ? `(${count(unread)}) ` : ""}${page} – Postino`;
+  return `${unread ? `(${count(unread)}) ` : ""}${page} – ${openShared.value?.address ?? "Postino"}`;
 }
 
 export function Shell(): JSX.Element {
@@ -51,7 +53,7 @@ export function Shell(): JSX.Element {
         {!isPhone.value && <Sidebar />}
         {isSettings.value || isRecovery.value ? (
           <main class="panes settings-pane" tabIndex={-1}>
-            <LazyPage name={isSettings.value ? "settings" : "recover"} />
+            {!sharedId && <LazyPage name={isSettings.value ? "settings" : "recover"} />}
           </main>
         ) : (
           <main class="panes" tabIndex={-1}>
@@ -70,7 +72,7 @@ export function Shell(): JSX.Element {
           </main>
         )}
         <div class="connection" role="status">
-          <VacationBanner />
+          {sharedId ? <SharedBanner /> : <VacationBanner />}
           {isOffline.value && <div class="notice tone-warning">{t.offline}</div>}
         </div>
       </div>
@@ -81,7 +83,6 @@ export function Shell(): JSX.Element {
       )}
       <MoveDialog />
       <HelpDialog />
-      <Composers />
     </>
   );
 }

@@ -1,7 +1,10 @@
 import { ArchiveRestore, FolderPlus, Pencil, Star } from "lucide-preact";
 import type { JSX } from "preact";
 import { compose } from "../compose";
+import { sharedId } from "../jmap/accounts";
+import { session } from "../jmap/client";
 import { Button } from "../shared/Button";
+import { AccountList } from "../sharing/Accounts";
 import { Folder } from "./Folder";
 import { createFolder } from "./folderDialogs";
 import { mailboxes } from "./mailboxes";
@@ -21,6 +24,7 @@ export function Sidebar({ onLeave }: { onLeave?: () => void }): JSX.Element {
         </Button>
       )}
       <div class="folders">
+        <AccountList />
         <ul>
           {top.map((mailbox) => (
             <Folder key={mailbox.id} mailbox={mailbox} depth={0} onLeave={onLeave} />
@@ -31,18 +35,27 @@ export function Sidebar({ onLeave }: { onLeave?: () => void }): JSX.Element {
               {t.starredMail}
             </a>
           </li>
-          <li class={isRecovery.value ? "folder is-current" : "folder"}>
-            <a class="row" href={RECOVERY_HREF} aria-current={isRecovery.value ? "page" : undefined} onClick={onLeave}>
-              <ArchiveRestore size={16} aria-hidden />
-              {t.recoverShort}
-            </a>
-          </li>
+          {!sharedId && (
+            <li class={isRecovery.value ? "folder is-current" : "folder"}>
+              <a
+                class="row"
+                href={RECOVERY_HREF}
+                aria-current={isRecovery.value ? "page" : undefined}
+                onClick={onLeave}
+              >
+                <ArchiveRestore size={16} aria-hidden />
+                {t.recoverShort}
+              </a>
+            </li>
+          )}
         </ul>
-        <Button class="new-folder" variant="quiet" icon={FolderPlus} onClick={() => createFolder()}>
-          {t.newFolder}
-        </Button>
+        {session().mayCreateTopLevel && (
+          <Button class="new-folder" variant="quiet" icon={FolderPlus} onClick={() => createFolder()}>
+            {t.newFolder}
+          </Button>
+        )}
       </div>
-      <Quota />
+      {!sharedId && <Quota />}
     </nav>
   );
 }

@@ -1,8 +1,11 @@
 // What the user can do with conversations.
-import type { Mailbox } from "../jmap/types";
+
+import type { Mailbox, Right } from "../jmap/types";
 import { DeleteWarning } from "../recovery/DeleteWarning";
-import { ask, toastError } from "../shared/overlays";
+import { ask, toast, toastError } from "../shared/overlays";
 import { navigate } from "../shared/router";
+import { t as sharing } from "../sharing/messages";
+import { may, mayAddTo, mayChange } from "../sharing/rights";
 import { change, destroy, findAgain, findAll, working } from "./changes";
 import { type Filed, isStarred, mailboxesOf, withPending } from "./emails";
 import { type Listing, listing, type Row } from "./listing";
@@ -48,6 +51,20 @@ export function openTarget(): Target | undefined {
 /** The emails that are known without a request. */
 export const loadedEmails = ({ threads }: Target): Filed[] => (Array.isArray(threads) ? threads.flat() : []);
 
+/** Whether the user has this right where the conversations were chosen. */
+export function allows(target: Target, right: Right): boolean {
+  return target.source ? may(target.source, right) : loadedEmails(target).every((email) => mayChange(email, right));
+}
+
+export const canMove = (target: Target, to: Mailbox | Role): boolean =>
+  allows(target, "mayRemoveItems") && mayAddTo(to);
+
+/** A shortcut also reaches the actions whose buttons are hidden. */
+function permit(isAllowed: boolean): boolean {
+  if (!isAllowed) toast({ text: sharing.refused });
+  return isAllowed;
+}
+
 async function resolve({ threads, selectedIn }: Target): Promise<Filed[][]> {
   selectedIn?.clearSelection();
   if (Array.isArray(threads)) return threads.map((emails) => emails.map(withPending));
@@ -79,6 +96,7 @@ export function leave({ selectedIn }: Target): void {
 }
 
 export function move(target: Target, destination: Mailbox | Role): void {
+  if (!permit(canMove(target, destination))) return;
   const { source } = target;
   const run = async (): Promise<void> => {
     const to = typeof destination === "string" ? (findRole(destination) ?? (await withRole(destination))) : destination;
@@ -95,15 +113,16 @@ export function move(target: Target, destination: Mailbox | Role): void {
   run().catch(toastError);
 }
 
-/** Moves to Trash. In Trash, it asks and then deletes. */
+/** Moves to Trash. In Trash, or without access to it, it asks and then deletes. */
 export function remove(target: Target): void {
   const { source, threads } = target;
-  if (source?.role !== "trash") {
+  if (!permit(allows(target, "mayRemoveItems"))) return;
+  if (!source || (source.role !== "trash" && mayAddTo("trash"))) {
     move(target, "trash");
     return;
   }
   ask({
-    title: t.deleteFromTrash,
+    title: source.role === "trash" ? t.deleteFromTrash : t.delete,
     submit: t.delete,
     isDestructive: true,
     body: <DeleteWarning messages={Array.isArray(threads) ? threads.flat().length : source.totalEmails} />,
@@ -125,6 +144,7 @@ export function toggleJunk(target: Target): void {
 }
 
 export function mark(target: Target, state: "read" | "unread"): void {
+  if (!permit(allows(target, "maySetSeen"))) return;
   if (state === "unread" && target.isOpen) closeConversation();
   const done = state === "read" ? t.markedRead : t.markedUnread;
   resolve(target)
@@ -141,6 +161,7 @@ export function hasStars({ threads }: Target): boolean {
 
 /** Stars the newest email of each conversation, or removes all stars if each has one. */
 export function toggleStar(target: Target): void {
+  if (!permit(allows(target, "maySetKeywords"))) return;
   const $flagged = !hasStars(target);
   const run = async (): Promise<void> => {
     const found = await resolve(target);

@@ -1,4 +1,5 @@
 import type { JSX } from "preact";
+import { sharedId } from "../jmap/accounts";
 import { JmapError, set } from "../jmap/client";
 import type { Mailbox } from "../jmap/types";
 import { DeleteWarning } from "../recovery/DeleteWarning";
@@ -56,7 +57,7 @@ async function save(value: (name: string) => string, own?: Mailbox): Promise<voi
   } catch (error) {
     throw error instanceof JmapError && error.failure.type === "alreadyExists" ? new Error(t.folderExists) : error;
   }
-  if (from && from !== to) await updateFilters(from, to);
+  if (from && from !== to && !sharedId) await updateFilters(from, to);
   await loadMailboxes();
 }
 
@@ -81,10 +82,14 @@ export function deleteFolder(mailbox: Mailbox): void {
     isDestructive: true,
     body: <p>{t.deleteFolderWarning(labelOf(mailbox))}</p>,
     onSubmit: async () => {
-      const [trash, emails] = [await withRole("trash"), await findAll({ inMailbox: mailbox.id })];
-      await change(emails, ({ mailboxIds }) => ({
-        mailboxIds: { [mailbox.id]: false, ...(Object.keys(mailboxIds).length === 1 && { [trash.id]: true }) },
-      }));
+      const emails = await findAll({ inMailbox: mailbox.id });
+      // A delegate may have no access to Trash, and can still delete an empty folder.
+      if (emails.length > 0) {
+        const trash = await withRole("trash");
+        await change(emails, ({ mailboxIds }) => ({
+          mailboxIds: { [mailbox.id]: false, ...(Object.keys(mailboxIds).length === 1 && { [trash.id]: true }) },
+        }));
+      }
       const wasOpen = currentMailbox.value?.id === mailbox.id;
       await set("Mailbox", { destroy: [mailbox.id] });
       if (wasOpen) navigate("#/", { replace: true });

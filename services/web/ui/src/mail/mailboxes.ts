@@ -1,7 +1,9 @@
 import { computed, signal } from "@preact/signals";
-import { call, JmapError, set } from "../jmap/client";
+import { sharedId } from "../jmap/accounts";
+import { call, inOwn, JmapError, set } from "../jmap/client";
 import type { GetResponse, Mailbox } from "../jmap/types";
 import { messages } from "../shared/i18n";
+import { t as sharing } from "../sharing/messages";
 
 /** In the order of the folder list. The values are the names that a missing mailbox gets. */
 const ROLES = { inbox: "INBOX", drafts: "Drafts", sent: "Sent", archive: "Archive", junk: "Junk", trash: "Trash" };
@@ -54,12 +56,21 @@ export function pathOf(mailbox: Mailbox): string {
 /** The path that the user sees. */
 export const labelOf = (mailbox: Mailbox): string => lineOf(mailbox).map(nameOf).join("/");
 
+/** Only the owner can assign a role, and a shared mailbox has none who logs in. So its archive is found by name. */
+function withArchive(list: Mailbox[]): Mailbox[] {
+  if (!sharedId || list.some(({ role }) => role === "archive")) return list;
+  const isArchive = ({ name, parentId, role }: Mailbox): boolean => name === ROLES.archive && !parentId && !role;
+  return list.map((mailbox) => (isArchive(mailbox) ? { ...mailbox, role: "archive" } : mailbox));
+}
+
 export function adoptMailboxes(list: Mailbox[]): void {
   const order = Object.keys(ROLES);
   const rank = (mailbox: Mailbox): number =>
     isRole(mailbox.role) ? order.indexOf(mailbox.role) : isSnoozed(mailbox) ? 0.5 : order.length;
   const { compare } = new Intl.Collator(undefined, { numeric: true });
-  const sorted = list.toSorted((a, b) => rank(a) - rank(b) || a.sortOrder - b.sortOrder || compare(a.name, b.name));
+  const sorted = withArchive(list).toSorted(
+    (a, b) => rank(a) - rank(b) || a.sortOrder - b.sortOrder || compare(a.name, b.name),
+  );
   const under = (parentId: string | null): Mailbox[] =>
     sorted.filter((mailbox) => mailbox.parentId === parentId).flatMap((mailbox) => [mailbox, ...under(mailbox.id)]);
   mailboxes.value = under(null);
@@ -69,21 +80,40 @@ export async function loadMailboxes(): Promise<void> {
   adoptMailboxes((await call<GetResponse<Mailbox>>("Mailbox/get")).list);
 }
 
+/** The arguments of the Mailbox/set that assigns a missing role. */
+function assignment(role: Role, list: Mailbox[]): object {
+  const name = ROLES[role];
+  const named = list.find((mailbox) => !mailbox.parentId && !mailbox.role && mailbox.name === name);
+  return named ? { update: { [named.id]: { role } } } : { create: { m: { name, role, isSubscribed: true } } };
+}
+
 /** The mailbox with this role. If there is none, the one with the usual name gets the role, or is created. */
 export async function withRole(role: Role): Promise<Mailbox> {
   if (!findRole(role)) await loadMailboxes();
+  if (sharedId && !findRole(role) && role !== "archive") throw new Error(sharing.refused);
   let refusal: unknown;
   if (!findRole(role)) {
-    const name = ROLES[role];
-    const named = mailboxes.value.find((mailbox) => !mailbox.parentId && !mailbox.role && mailbox.name === name);
-    const change = named ? { update: { [named.id]: { role } } } : { create: { m: { name, role, isSubscribed: true } } };
     // Another tab may have been faster.
-    await set("Mailbox", change).catch((error) => {
-      refusal = error;
-    });
+    await set("Mailbox", sharedId ? { create: { m: { name: ROLES[role] } } } : assignment(role, mailboxes.value)).catch(
+      (error) => {
+        refusal = error;
+      },
+    );
     await loadMailboxes();
   }
   const found = findRole(role);
   if (!found) throw refusal ?? new JmapError({ type: "serverUnavailable" });
   return found;
+}
+
+/** The id of the mailbox with this role in the user's own account, whichever account the page shows. */
+export async function ownMailboxId(role: Role): Promise<string> {
+  if (!sharedId) return (await withRole(role)).id;
+  const { list } = await call<GetResponse<Mailbox>>("Mailbox/get", inOwn({ properties: ["role", "name", "parentId"] }));
+  const found = list.find((mailbox) => mailbox.role === role);
+  if (found) return found.id;
+  const { created, updated } = await set("Mailbox", inOwn(assignment(role, list)));
+  const id = created?.m?.id ?? Object.keys(updated ?? {})[0];
+  if (!id) throw new JmapError({ type: "serverUnavailable" });
+  return id;
 }

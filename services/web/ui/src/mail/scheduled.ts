@@ -1,5 +1,7 @@
 // Messages whose submission is pending (RFC 8621 section 7).
+
 import { signal } from "@preact/signals";
+import { sharedId } from "../jmap/accounts";
 import { batch, call, JmapError, ref } from "../jmap/client";
 import type { GetResponse, SetResponse } from "../jmap/types";
 import { toast } from "../shared/overlays";
@@ -17,6 +19,8 @@ const RETRY_MS = 30_000;
 export const scheduled = signal<ReadonlySet<string>>(new Set());
 
 async function findPending(): Promise<Pending[]> {
+  // Submissions name emails of the user's own account.
+  if (sharedId) return [];
   const [, { list }] = await batch<[unknown, GetResponse<Pending>]>(
     ["EmailSubmission/query", { filter: { undoStatus: "pending" } }],
     ["EmailSubmission/get", { "#ids": ref(0, "EmailSubmission/query", "/ids"), properties: ["emailId", "sendAt"] }],

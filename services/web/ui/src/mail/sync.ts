@@ -1,5 +1,7 @@
 // Keeps the folders, the list and the open conversation up to date.
+
 import { effect, untracked } from "@preact/signals";
+import { isRevoked } from "../jmap/accounts";
 import { call } from "../jmap/client";
 import { onChange, startPush } from "../jmap/push";
 import type { GetResponse, Mailbox } from "../jmap/types";
@@ -53,6 +55,6 @@ export function startSync(): void {
   });
   setInterval(() => {
     const hasFailed = isOffline.value || feeds().some((feed) => feed.error.value);
-    if (hasFailed && !isExpired.value && !document.hidden) void syncTo(undefined);
+    if (hasFailed && !isExpired.value && !isRevoked.value && !document.hidden) void syncTo(undefined);
   }, RETRY_MS);
 }

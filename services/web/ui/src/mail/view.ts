@@ -1,6 +1,8 @@
 // The routes: #/mailbox/ROLE_OR_ID[/THREAD], #/search[/THREAD]?q=TEXT, #/settings/PAGE and #/recover.
+
 import { computed, signal } from "@preact/signals";
 import { identities } from "../compose/identities";
+import { sharedId } from "../jmap/accounts";
 import type { Mailbox } from "../jmap/types";
 import { href, navigate, route } from "../shared/router";
 import { me } from "../shared/session";
@@ -26,8 +28,11 @@ export const searchText = computed(() => {
   return path[0] === "search" ? (query.get("q") ?? "") : undefined;
 });
 
+/** The mailbox of the route `#/`. A delegate may have no access to the inbox. */
+const home = computed(() => (sharedId && mailboxes.value.find(({ myRights }) => myRights.mayReadItems)?.id) ?? "inbox");
+
 export const currentMailbox = computed(() => {
-  const [page = "mailbox", name = "inbox"] = route.value.path;
+  const [page = "mailbox", name = home.value] = route.value.path;
   if (page !== "mailbox") return undefined;
   return isRole(name) ? findRole(name) : mailboxOf(name);
 });
@@ -64,7 +69,7 @@ export const searchHref = (text: string): string => href(["search"], { q: text }
 
 /** The present list, with this conversation open or with none. */
 export function listHref(threadId?: string): string {
-  const list = searchText.value === undefined ? ["mailbox", route.value.path[1] ?? "inbox"] : ["search"];
+  const list = searchText.value === undefined ? ["mailbox", route.value.path[1] ?? home.value] : ["search"];
   return href(threadId ? [...list, threadId] : list, { q: searchText.value });
 }
 

@@ -1,5 +1,7 @@
 // This browser's Web Push subscription, and its PushSubscription on the server (RFC 8620 section 7.2).
+
 import { signal } from "@preact/signals";
+import { sharedId } from "../jmap/accounts";
 import { call, session, set } from "../jmap/client";
 import type { GetResponse } from "../jmap/types";
 import { beforeLogout, me } from "../shared/session";
@@ -77,7 +79,8 @@ export async function resumeNotifications(): Promise<void> {
   beforeLogout.add(() => (isOn.value ? unsubscribe().catch(() => undefined) : undefined));
   // The worker cannot navigate a page that it does not control.
   navigator.serviceWorker.addEventListener("message", ({ data }) => {
-    location.hash = data;
+    if (sharedId) location.assign(`/${data}`);
+    else location.hash = data;
   });
   navigator.serviceWorker.startMessages();
   try {

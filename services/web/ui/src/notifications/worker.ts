@@ -63,7 +63,8 @@ async function api<T>(...calls: Call[]): Promise<T> {
 
 /** The newest unread emails of the inbox, and those that have woken from snooze. */
 async function unread(): Promise<Unread[]> {
-  const [accountId] = Object.keys((await request<{ accounts: object }>("/jmap/session")).accounts);
+  const { primaryAccounts } = await request<{ primaryAccounts: Record<string, string> }>("/jmap/session");
+  const accountId = primaryAccounts["urn:ietf:params:jmap:mail"];
   const { ids } = await api<{ ids: string[] }>(["Mailbox/query", { accountId, filter: { role: "inbox" } }]);
   const find = async (more: object): Promise<Unread[]> => {
     const filter = { inMailbox: ids[0], notKeyword: "$seen", ...more };

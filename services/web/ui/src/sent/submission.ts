@@ -1,6 +1,6 @@
 import { batch, JmapError, ref, set } from "../jmap/client";
 import type { GetResponse } from "../jmap/types";
-import { withRole } from "../mail/mailboxes";
+import { ownMailboxId } from "../mail/mailboxes";
 import { t } from "./messages";
 
 export type State = keyof typeof t.states;
@@ -28,7 +28,7 @@ export async function findSubmission(emailId: string): Promise<Submission | unde
 
 /** Cancels a delayed message and moves it back to Drafts. */
 export async function unsend(id: string): Promise<void> {
-  const draft = { mailboxIds: { [(await withRole("drafts")).id]: true }, "keywords/$draft": true };
+  const draft = { mailboxIds: { [await ownMailboxId("drafts")]: true }, "keywords/$draft": true };
   try {
     await set("EmailSubmission", {
       update: { [id]: { undoStatus: "canceled" } },

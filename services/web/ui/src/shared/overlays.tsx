@@ -60,6 +60,18 @@ export function ask({ body, onSubmit, title, ...form }: Question): void {
   dialog.value = own;
 }
 
+/** Opens a dialog whose content has its own buttons. */
+export function show(title: string, content: ComponentChildren): void {
+  const close = (): void => {
+    dialog.value = null;
+  };
+  dialog.value = (
+    <Dialog key={++lastId} title={title} onClose={close}>
+      {content}
+    </Dialog>
+  );
+}
+
 /** Renders the toasts and the dialog of `ask`. */
 export function Overlays(): JSX.Element {
   return (

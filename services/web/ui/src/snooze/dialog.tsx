@@ -1,3 +1,4 @@
+import { sharedId } from "../jmap/accounts";
 import "./snooze.css";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -16,7 +17,7 @@ import { t } from "./messages";
 import { presets } from "./times";
 
 export const canSnooze = ({ source, threads }: Target): boolean =>
-  Array.isArray(threads) && (source?.role === "inbox" || isSnoozed(source));
+  !sharedId && Array.isArray(threads) && (source?.role === "inbox" || isSnoozed(source));
 
 async function snoozedMailbox(): Promise<Mailbox> {
   let refusal: unknown;

@@ -1,0 +1,243 @@
+import { X } from "lucide-preact";
+import type { JSX } from "preact";
+import { useId, useRef, useState } from "preact/hooks";
+import { sharedId } from "../jmap/accounts";
+import { enableSharing } from "../jmap/client";
+import type { Mailbox } from "../jmap/types";
+import { labelOf } from "../mail/mailboxes";
+import { IconButton } from "../shared/Button";
+import { Field } from "../shared/Field";
+import { Form } from "../shared/Form";
+import { useLoad } from "../shared/hooks";
+import { errorText } from "../shared/http";
+import { messages } from "../shared/i18n";
+import { show } from "../shared/overlays";
+import { Await, Notice } from "../shared/Status";
+import {
+  ANYONE,
+  findPrincipals,
+  type Grant,
+  type Grantee,
+  loadGrantees,
+  type Preset,
+  presetOf,
+  principalOf,
+  rightsOf,
+  saveGrant,
+} from "./grants";
+
+const t = messages(
+  {
+    folderTitle: (name: string) => `Share ${name}`,
+    accountTitle: "Share my mailbox",
+    aboutFolder: "Read marks and stars are the same for everyone. Existing subfolders are shared separately.",
+    aboutAccount: "This applies to all your folders, including future ones.",
+    who: "Person or group",
+    whoHint: "An address in your domain, or “anyone” for the whole domain.",
+    unknown: (address: string) => `Your domain has no person or group ${address}.`,
+    empty: "Choose an access level or a way to send.",
+    anyone: "Everyone in the domain",
+    unnamed: "Unknown account",
+    access: "Access",
+    none: "No access",
+    read: "Read",
+    write: "Read and change",
+    full: "Manage and share",
+    custom: "Custom",
+    sending: "Sending",
+    never: "Cannot send",
+    onBehalf: "Send on my behalf",
+    as: "Send as me",
+    share: "Share",
+    grantees: "Shared with",
+    nobody: "Nobody yet.",
+    inherited: (names: string) => `Also, through the whole mailbox: ${names}`,
+    remove: (name: string) => `Stop sharing with ${name}`,
+  },
+  {
+    folderTitle: (name) => `Condividi ${name}`,
+    accountTitle: "Condividi la mia casella",
+    aboutFolder:
+      "Lo stato di lettura e le stelle sono uguali per tutti. Le sottocartelle esistenti si condividono a parte.",
+    aboutAccount: "Vale per tutte le tue cartelle, comprese quelle future.",
+    who: "Persona o gruppo",
+    whoHint: "Un indirizzo del tuo dominio, oppure “anyone” per tutto il dominio.",
+    unknown: (address) => `Nel tuo dominio non c’è una persona o un gruppo ${address}.`,
+    empty: "Scegli un livello di accesso o un modo di invio.",
+    anyone: "Tutto il dominio",
+    unnamed: "Account sconosciuto",
+    access: "Accesso",
+    none: "Nessun accesso",
+    read: "Lettura",
+    write: "Lettura e modifica",
+    full: "Gestione e condivisione",
+    custom: "Personalizzato",
+    sending: "Invio",
+    never: "Non può inviare",
+    onBehalf: "Invia per mio conto",
+    as: "Invia a mio nome",
+    share: "Condividi",
+    grantees: "Condivisa con",
+    nobody: "Ancora nessuno.",
+    inherited: (names) => `Inoltre, tramite l’intera casella: ${names}`,
+    remove: (name) => `Non condividere più con ${name}`,
+  },
+);
+
+interface Props {
+  /** Undefined: the user's whole account. */
+  mailbox: Mailbox | undefined;
+}
+
+const SENDING = ["never", "onBehalf", "as"] as const;
+const sendGrant = (mode: string) => ({ maySendAs: mode === "as", maySendOnBehalf: mode === "onBehalf" });
+const nameOf = ({ id, email }: Grantee): string => (id === ANYONE ? t.anyone : (email ?? t.unnamed));
+const presets = (mailbox: Mailbox | undefined): Preset[] =>
+  mailbox ? ["read", "write", "full"] : ["read", "write", "full", "none"];
+
+function options(values: readonly (Preset | "custom" | (typeof SENDING)[number])[]): JSX.Element[] {
+  return values.map((value) => (
+    <option key={value} value={value} disabled={value === "custom"}>
+      {t[value]}
+    </option>
+  ));
+}
+
+function AddForm({ mailbox, onDone }: Props & { onDone: () => void }): JSX.Element {
+  const [text, setText] = useState("");
+  const list = useId();
+  const suggested = useLoad(async () => (text.length > 1 ? findPrincipals({ text }) : []), text).data ?? [];
+  async function add(value: (name: string) => string, form: HTMLFormElement): Promise<void> {
+    const [email, rights, sending] = [value("who").trim(), rightsOf(value("access") as Preset), value("sending")];
+    if (!rights && sending === "never") throw new Error(t.empty);
+    const id = await principalOf(email);
+    if (!id) throw new Error(t.unknown(email));
+    await saveGrant(mailbox, id, { rights, ...sendGrant(sending) });
+    form.reset();
+    onDone();
+  }
+  return (
+    <Form submit={t.share} onSubmit={add}>
+      <Field label={t.who} hint={t.whoHint}>
+        {(field) => (
+          <input
+            {...field}
+            name="who"
+            list={list}
+            inputMode="email"
+            autocomplete="off"
+            autocapitalize="none"
+            required
+            onInput={(event) => setText(event.currentTarget.value.trim())}
+          />
+        )}
+      </Field>
+      <datalist id={list}>
+        {suggested.map(({ id, email, name }) => (
+          <option key={id} value={email ?? id}>
+            {name}
+          </option>
+        ))}
+      </datalist>
+      <Field label={t.access}>
+        {(field) => (
+          <select {...field} name="access">
+            {options(presets(mailbox))}
+          </select>
+        )}
+      </Field>
+      {!mailbox && (
+        <Field label={t.sending}>
+          {(field) => (
+            <select {...field} name="sending">
+              {options(SENDING)}
+            </select>
+          )}
+        </Field>
+      )}
+    </Form>
+  );
+}
+
+interface RowProps extends Props {
+  grantee: Grantee;
+  onChange: (change: Partial<Grant> | null) => void;
+}
+
+function Row({ mailbox, grantee, onChange }: RowProps): JSX.Element {
+  const [name, preset] = [nameOf(grantee), presetOf(grantee.rights)];
+  return (
+    <li class="row">
+      <bdi>{name}</bdi>
+      <select
+        aria-label={`${t.access}: ${name}`}
+        value={preset}
+        onChange={(event) => onChange({ rights: rightsOf(event.currentTarget.value as Preset) })}
+      >
+        {options([...new Set([...presets(mailbox), preset])])}
+      </select>
+      {!mailbox && (
+        <select
+          aria-label={`${t.sending}: ${name}`}
+          value={grantee.maySendAs ? "as" : grantee.maySendOnBehalf ? "onBehalf" : "never"}
+          onChange={(event) => onChange(sendGrant(event.currentTarget.value))}
+        >
+          {options(SENDING)}
+        </select>
+      )}
+      <IconButton icon={X} label={t.remove(name)} onClick={() => onChange(null)} />
+    </li>
+  );
+}
+
+function Sharing({ mailbox }: Props): JSX.Element {
+  const grantees = useLoad(() => loadGrantees(mailbox));
+  const delegates = useLoad(async () => (mailbox && !sharedId ? loadGrantees(undefined) : [])).data ?? [];
+  const inherited = delegates.filter(({ rights }) => rights).map(nameOf);
+  const [error, setError] = useState<string>();
+  const heading = useRef<HTMLHeadingElement>(null);
+  // Arrow keys change a select several times, and the last choice must win.
+  const queue = useRef(Promise.resolve());
+  function save(id: string, change: Partial<Grant> | null): void {
+    if (!change) heading.current?.focus();
+    setError(undefined);
+    queue.current = queue.current
+      .then(() => saveGrant(mailbox, id, change))
+      .catch((cause) => setError(errorText(cause)))
+      .then(grantees.reload);
+  }
+  return (
+    <div class="stack">
+      <p class="muted">{mailbox ? t.aboutFolder : t.aboutAccount}</p>
+      <AddForm mailbox={mailbox} onDone={grantees.reload} />
+      <h3 ref={heading} tabIndex={-1}>
+        {t.grantees}
+      </h3>
+      {error && <Notice tone="danger">{error}</Notice>}
+      <Await value={grantees}>
+        {(list) =>
+          list.length + inherited.length === 0 ? (
+            <p class="muted">{t.nobody}</p>
+          ) : (
+            <ul class="grantees" aria-label={t.grantees}>
+              {list.map((grantee) => (
+                <Row
+                  key={grantee.id}
+                  mailbox={mailbox}
+                  grantee={grantee}
+                  onChange={(change) => save(grantee.id, change)}
+                />
+              ))}
+            </ul>
+          )
+        }
+      </Await>
+      {inherited.length > 0 && <p class="muted">{t.inherited(inherited.join(", "))}</p>}
+    </div>
+  );
+}
+
+export function openSharing(mailbox: Mailbox | undefined): void {
+  enableSharing();
+  show(mailbox ? t.folderTitle(labelOf(mailbox)) : t.accountTitle, <Sharing mailbox={mailbox} />);
+}

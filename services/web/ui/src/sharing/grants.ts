@@ -1,0 +1,88 @@
+// Reads and writes the grants on a folder, or on the user's whole account.
+import { batch, call, ref, set } from "../jmap/client";
+import type { GetResponse, Mailbox, Right, Rights } from "../jmap/types";
+
+/** Every account of the owner's domain. */
+export const ANYONE = "anyone";
+
+export interface Principal {
+  id: string;
+  name: string;
+  email: string | null;
+}
+
+export interface Grant {
+  rights: Rights | null;
+  maySendAs?: boolean;
+  maySendOnBehalf?: boolean;
+}
+
+export interface Grantee extends Grant {
+  id: string;
+  /** Undefined if the server does not name the principal. */
+  email?: string | null;
+}
+
+const WRITE: Right[] = [
+  "mayReadItems",
+  "mayAddItems",
+  "mayRemoveItems",
+  "maySetSeen",
+  "maySetKeywords",
+  "mayCreateChild",
+  "maySubmit",
+];
+/** Those of `postino share add --rights`. */
+const PRESETS = {
+  none: [],
+  read: ["mayReadItems"],
+  write: WRITE,
+  full: [...WRITE, "mayRename", "mayDelete", "mayShare"],
+} satisfies Record<string, Right[]>;
+export type Preset = keyof typeof PRESETS;
+
+export const rightsOf = (preset: Preset): Rights | null =>
+  preset === "none" ? null : Object.fromEntries(PRESETS[preset].map((right) => [right, true]));
+
+/** An IMAP client can set any combination of rights. */
+export function presetOf(rights: Rights | null): Preset | "custom" {
+  const held = String(PRESETS.full.filter((right) => rights?.[right]));
+  if (rights && !held) return "custom";
+  return (Object.keys(PRESETS) as Preset[]).find((preset) => String(PRESETS[preset]) === held) ?? "custom";
+}
+
+async function grantsOn(mailbox: Mailbox | undefined): Promise<Grantee[]> {
+  if (!mailbox) return (await call<GetResponse<Grantee>>("Delegation/get")).list;
+  const given = { ids: [mailbox.id], properties: ["shareWith"] };
+  const { list } = await call<GetResponse<{ shareWith: Record<string, Rights> | null }>>("Mailbox/get", given);
+  return Object.entries(list[0]?.shareWith ?? {}).map(([id, rights]) => ({ id, rights }));
+}
+
+export async function loadGrantees(mailbox: Mailbox | undefined): Promise<Grantee[]> {
+  const grants = await grantsOn(mailbox);
+  if (grants.length === 0) return [];
+  const { list } = await call<GetResponse<Principal>>("Principal/get", { ids: grants.map(({ id }) => id) });
+  const emails = new Map(list.map(({ id, email }) => [id, email]));
+  return grants.map((grant) => ({ ...grant, email: emails.get(grant.id) }));
+}
+
+/** Null removes the grant. */
+export function saveGrant(mailbox: Mailbox | undefined, id: string, change: Partial<Grant> | null): Promise<unknown> {
+  if (mailbox) return set("Mailbox", { update: { [mailbox.id]: { [`shareWith/${id}`]: change?.rights ?? null } } });
+  return set("Delegation", change ? { update: { [id]: change } } : { destroy: [id] });
+}
+
+export async function findPrincipals(filter: { text: string } | { email: string }): Promise<Principal[]> {
+  const [, { list }] = await batch<[unknown, GetResponse<Principal>]>(
+    ["Principal/query", { filter, limit: 8 }],
+    ["Principal/get", { "#ids": ref(0, "Principal/query", "/ids") }],
+  );
+  return list;
+}
+
+/** The id for an address or "anyone". The query also matches longer addresses, which must not get the grant. */
+export async function principalOf(text: string): Promise<string | undefined> {
+  const email = text.toLowerCase();
+  if (email === ANYONE) return ANYONE;
+  return (await findPrincipals({ email })).find((found) => found.email?.toLowerCase() === email)?.id;
+}
