@@ -9,7 +9,7 @@ use crate::store::v1::directory_question::About;
 pub const SLOTS: usize = 1 << 14;
 /// The slot of the oldest account.
 pub const OLDEST: u32 = 0;
-/// The slot of all lists of senders.
+/// The slot of all lists of senders, and of all group memberships.
 pub const SENDERS: u32 = 1;
 /// The most questions in one `Read`.
 pub const MAX_QUESTIONS: usize = 1000;
@@ -31,8 +31,8 @@ pub fn slot_of(question: &About) -> u32 {
             slot(local_part.as_bytes())
         }
         About::Record(record) => slot(record.key.as_bytes()),
-        About::SendersOf(_) => SENDERS,
-        About::LoginAccount(account) => slot(&account.to_be_bytes()),
+        About::SendersOf(_) | About::GroupsOf(_) | About::SharedWith(_) => SENDERS,
+        About::LoginAccount(account) | About::Principal(account) => slot(&account.to_be_bytes()),
     }
 }
 

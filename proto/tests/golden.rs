@@ -42,6 +42,7 @@ fn envelopes_are_golden() {
         authenticated_address: "g@h".into(),
         ingress: "n".into(),
         relay_listener: false,
+        grant: None,
     };
     let envelope = Envelope {
         reverse_path: "a@b".into(),
@@ -62,6 +63,8 @@ fn envelopes_are_golden() {
         screening: None,
         script: None,
         assessment: None,
+        expanded_from: String::new(),
+        local_members_only: false,
     };
     check(
         envelope,

@@ -112,7 +112,11 @@ async fn add(admin: &AdminClient, alias: Row, json: bool) -> Result<(), AdminErr
         targets: targets.clone(),
     };
     let dropped = match admin.add_alias(request).await.map_err(AdminError::from) {
-        Err(error) if error.code() == Some(Code::AlreadyExists) => {
+        // The advice about forwarding does not apply to a group.
+        Err(error)
+            if error.code() == Some(Code::AlreadyExists)
+                && !error.to_string().contains("is a group") =>
+        {
             return Err(is_an_account(&alias));
         }
         added => added?.dropped,

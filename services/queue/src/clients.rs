@@ -10,8 +10,9 @@ use postino_clock::now_ms;
 use postino_proto::FaultKind;
 use postino_proto::mail::v1::{Recipient, TlsOption};
 use postino_proto::routing::v1::{
-    CheckSenderRequest, FindRouteRequest, Hosts, PlanRequest, ResolveRequest, RewriteRequest,
-    Route, find_route_response, plan_response, resolve_response,
+    CheckSenderRequest, ExpandGroupRequest, ExpandGroupResponse, FindRouteRequest, Hosts,
+    PlanRequest, ResolveRequest, RewriteRequest, Route, find_route_response, plan_response,
+    resolve_response,
 };
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBegin,
@@ -148,6 +149,13 @@ impl Routing for RoutingClient {
         let address = from.to_string();
         let request = CheckSenderRequest { account, address };
         Ok(self.check_sender(request).await?.allowed)
+    }
+
+    async fn expand_group(
+        &self,
+        request: ExpandGroupRequest,
+    ) -> Result<ExpandGroupResponse, CallError> {
+        Ok(RoutingClient::expand_group(self, request).await?)
     }
 
     async fn rewrite(&self, sender: &str, recipient: &str) -> Result<String, CallError> {

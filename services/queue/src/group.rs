@@ -14,7 +14,7 @@ use crate::work::Next;
 /// Recipients of one letter that are tried together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Group {
-    /// Mailboxes on one shard.
+    /// Mailboxes on one shard. On shard 0 they are groups: see `fan_out`.
     Local { shard: u32, recipients: Vec<u32> },
     /// Addresses of one domain, as many as go into one transaction.
     Remote {
@@ -49,6 +49,7 @@ impl Group {
     /// What its attempt is counted as; `None` if it makes none.
     pub(crate) fn to(&self) -> Option<To> {
         match self {
+            Self::Local { shard: 0, .. } => None,
             Self::Local { .. } => Some(To::Local),
             Self::Remote { .. } | Self::Broken { .. } => Some(To::Remote),
             Self::Cancelled { .. } => None,

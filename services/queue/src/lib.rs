@@ -21,6 +21,7 @@ mod backlog;
 mod clients;
 mod config;
 mod dkim;
+mod fan_out;
 pub mod feedback;
 mod group;
 pub mod lease;

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use postino_proto::mail::v1::{Recipient, TlsOption};
-use postino_proto::routing::v1::{Hosts, Route};
+use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse, Hosts, Route};
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
     DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, Peer,
@@ -81,6 +81,15 @@ pub trait Routing: Send + Sync + 'static {
     /// By default there is none.
     async fn refusal(&self, _address: &str, _size: u64) -> Result<Option<Reply>, CallError> {
         Ok(None)
+    }
+    /// The targets of a page of a group's members. By default the message waits.
+    async fn expand_group(
+        &self,
+        _request: ExpandGroupRequest,
+    ) -> Result<ExpandGroupResponse, CallError> {
+        Err(CallError::Unavailable(
+            "routing cannot expand groups".to_owned(),
+        ))
     }
     /// Whether an account may send from an address. By default none may.
     async fn may_send(&self, _account: u64, _from: &EmailAddress) -> Result<bool, CallError> {

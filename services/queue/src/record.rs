@@ -67,6 +67,7 @@ pub(crate) fn outcome_of(
             reply,
             remote,
             delay_notified: *notice == Notice::Due,
+            ..Deferred::default()
         }),
         Decision::Bounced(_) => Outcome::Bounced(Bounced { reply, remote }),
     };

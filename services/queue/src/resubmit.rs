@@ -82,7 +82,7 @@ pub(crate) async fn resubmit(
         ));
         for mut target in resolved.unwrap_or_default() {
             target.notify = bare.notify;
-            if is_redirect && target.local.is_none() {
+            if is_redirect && (target.local.is_none() || target.group().is_some()) {
                 target.original.clone_from(&bare.original);
             }
             match recipients
@@ -112,7 +112,9 @@ pub(crate) async fn resubmit(
     if is_redirect {
         new.shared_octets = letter.size;
         new.email.clone_from(&letter.email);
-        let is_remote = recipients.iter().any(|target| target.local.is_none());
+        let is_remote = recipients
+            .iter()
+            .any(|target| target.local.is_none() || target.group().is_some());
         if is_remote && !script.keep_sender && !envelope.reverse_path.is_empty() {
             envelope.forward_path = routing
                 .rewrite(&envelope.reverse_path, &script.address)
@@ -193,7 +195,8 @@ async fn keep(
     Ok(Some(own))
 }
 
-fn resolved(mut envelope: Envelope, recipients: Vec<Recipient>) -> Envelope {
+/// The envelope with other recipients, and their header fields.
+pub(crate) fn resolved(mut envelope: Envelope, recipients: Vec<Recipient>) -> Envelope {
     let earlier = envelope.redirect_fields();
     let added = |to: &Recipient| match to.local {
         Some(_) => [&to.delivery_fields(&[])[..], earlier.as_bytes()]
@@ -203,7 +206,11 @@ fn resolved(mut envelope: Envelope, recipients: Vec<Recipient>) -> Envelope {
     };
     envelope.delivery_fields = recipients.iter().map(added).collect();
     envelope.recipients = recipients;
-    envelope.script.get_or_insert_default().unresolved = false;
+    if let Some(script) = &mut envelope.script {
+        script.unresolved = false;
+    }
+    // A group member's redirect is no page of the group.
+    envelope.expanded_from.clear();
     envelope
 }
 

@@ -182,6 +182,7 @@ impl DeliveryQueue {
             ),
             remote: Arc::clone(&remote),
             backlog: Backlog::default(),
+            expansions: tokio::sync::Semaphore::new(crate::fan_out::AT_ONCE),
             notifier: Notifier {
                 keyring,
                 store: Arc::clone(&store),

@@ -57,7 +57,7 @@ pub(crate) fn attempted(
         match decision {
             Decision::Delivered => {
                 event.set_kind(TrackingKind::Delivered);
-                if recipient.local.is_some() {
+                if recipient.local.is_some() && recipient.group().is_none() {
                     mailbox(envelope).clone_into(&mut event.mailbox);
                 }
             }
@@ -107,6 +107,7 @@ impl Notice {
         let envelope = notification.envelope.as_ref()?;
         let trace = notification.trace.as_ref();
         let trace_id = trace.and_then(|trace| trace.traceparent.split('-').nth(1));
+        let is_page = !envelope.expanded_from.is_empty();
         let addresses = envelope.recipients.iter().map(|to| to.address.clone());
         Some(Self {
             id: notification.queue_id.parse().ok()?,
@@ -115,6 +116,7 @@ impl Notice {
                 recipients: addresses.collect(),
                 size: notification.message.len() as u64 + notification.shared_octets,
                 reason: match &envelope.script {
+                    _ if is_page => format!("for the group members of {about_id}"),
                     Some(script) => {
                         format!("sent by a script of {}, from {about_id}", script.address)
                     }
@@ -122,10 +124,10 @@ impl Notice {
                 },
                 ..about(&notification.queue_id, envelope)
             },
-            // What a script sent is not delivered in the commit that spools it.
-            targets: match envelope.script {
-                Some(_) => Vec::new(),
-                None => envelope.recipients.clone(),
+            // Only a DSN is delivered in the commit that spools it.
+            targets: match is_page || envelope.script.is_some() {
+                true => Vec::new(),
+                false => envelope.recipients.clone(),
             },
         })
     }

@@ -54,6 +54,8 @@ pub(crate) struct Desk {
     pub(crate) remote: Arc<Remote>,
     /// How many messages wait for dead sites.
     pub(crate) backlog: Backlog,
+    /// Limits the lists of group members in memory.
+    pub(crate) expansions: tokio::sync::Semaphore,
     /// Telling senders.
     pub(crate) notifier: Notifier,
     /// The value of `store.recipients_limit`.
@@ -134,6 +136,10 @@ impl Desk {
                 Group::Remote { recipients, .. } if is_unresolved => {
                     Box::pin(self.resolve(job, recipients)).await
                 }
+                Group::Local {
+                    shard: 0,
+                    recipients,
+                } => Box::pin(self.fan_out(job.id, job.letter, recipients, job.settler)).await,
                 group => (self.attempt(job, group).await, None),
             };
             let now = now_ms();

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use postino_client::{CallError, DirectoryCache};
 use postino_proto::mail::v1::LocalTarget;
-use postino_proto::store::v1::{Account, CheckRoomRequest, LookupResponse};
+use postino_proto::store::v1::{
+    Account, CheckRoomRequest, LookupResponse, ReadMembersRequest, ReadMembersResponse,
+};
 use tokio::time::timeout;
 
 /// How long a client waits at most for what its recipient's shard says of a quota.
@@ -38,6 +40,22 @@ pub trait Directory: Send + Sync + 'static {
         }
     }
 
+    /// The groups that contain an account, directly or by nesting. By default there are none.
+    fn groups_of(
+        &self,
+        _account: u64,
+    ) -> impl Future<Output = Result<Vec<u64>, DirectoryUnavailable>> + Send {
+        std::future::ready(Ok(Vec::new()))
+    }
+
+    /// A page of a group's direct members. By default there are none.
+    fn members(
+        &self,
+        _request: ReadMembersRequest,
+    ) -> impl Future<Output = Result<ReadMembersResponse, DirectoryUnavailable>> + Send {
+        std::future::ready(Ok(ReadMembersResponse::default()))
+    }
+
     /// Whether a mailbox's own shard confirms that it exists. Asked after a stale answer.
     fn confirms(&self, _mailbox: LocalTarget) -> impl Future<Output = bool> + Send {
         std::future::ready(false)
@@ -65,6 +83,19 @@ impl Directory for DirectoryCache {
             Ok(found) => Ok(found.into_iter().map(Arc::unwrap_or_clone).collect()),
             Err(error) => Err(DirectoryUnavailable(error.to_string())),
         }
+    }
+
+    async fn groups_of(&self, account: u64) -> Result<Vec<u64>, DirectoryUnavailable> {
+        let found = self.store().cached_groups_of(account).await;
+        found.map_err(|error| DirectoryUnavailable(error.to_string()))
+    }
+
+    async fn members(
+        &self,
+        request: ReadMembersRequest,
+    ) -> Result<ReadMembersResponse, DirectoryUnavailable> {
+        let found = self.store().read_members(request).await;
+        found.map_err(|error| DirectoryUnavailable(error.to_string()))
     }
 
     async fn confirms(&self, LocalTarget { account, shard }: LocalTarget) -> bool {

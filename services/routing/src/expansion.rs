@@ -5,6 +5,7 @@
 //! `+tag`, then the domain's catch-all, then, for a postmaster, the configured postmaster. If all that
 //! reaches nobody, a postmaster's letter goes to the oldest account.
 
+mod group;
 mod reach;
 
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -85,7 +86,7 @@ pub struct Expansion<'a> {
     seen: HashSet<String>,
     lookups: usize,
     targets: Vec<Target>,
-    /// Accounts met so far, each with the folded address that first led to it.
+    /// Accounts and groups met so far, each with the folded address that first led to it.
     accounts: HashMap<u64, String>,
     /// Whether a target has a quota.
     limited: bool,
@@ -99,6 +100,10 @@ pub struct Expansion<'a> {
     held: Vec<LocalTarget>,
     reach: Reach,
     dead_targets: Vec<String>,
+    /// The ids of the authenticated sender and of its groups.
+    sender: Vec<u64>,
+    /// Why a group takes no copy. It is the reply if there is no other target.
+    group_refusal: Option<Reply>,
 }
 
 impl<'a> Expansion<'a> {
@@ -121,6 +126,8 @@ impl<'a> Expansion<'a> {
             held: Vec::new(),
             reach: Reach::default(),
             dead_targets: Vec::new(),
+            sender: Vec::new(),
+            group_refusal: None,
         };
         match rules.starting_point(recipient) {
             Some(address) => expansion.push(address, 0),
@@ -146,7 +153,7 @@ impl<'a> Expansion<'a> {
             None if self.targets.is_empty() => Step::Refused(match self.postmaster {
                 // Neither refused for good nor lost: the letter stays with its sender.
                 Some(_) => no_postmaster(),
-                None => unknown_user(),
+                None => self.group_refusal.clone().unwrap_or_else(unknown_user),
             }),
             None => {
                 let mut targets = self.targets.clone();
@@ -178,7 +185,9 @@ impl<'a> Expansion<'a> {
     /// is kept from the letter because another one is full; a postmaster's is taken in any case.
     pub fn limited(&self) -> Option<LocalTarget> {
         match self.targets.as_slice() {
-            [only] if self.limited && !self.is_for_postmaster() => only.local,
+            [only] if self.limited && only.group().is_none() && !self.is_for_postmaster() => {
+                only.local
+            }
             _ => None,
         }
     }
@@ -204,6 +213,7 @@ impl<'a> Expansion<'a> {
             _ if !found.domain_is_local => self.remote(&open, is_ours),
             Some(Entry::Account(account)) => self.account(open, &account),
             Some(Entry::Alias(alias)) => self.alias(&open, &alias.targets),
+            Some(Entry::Group(group)) => self.group(&open, &group),
             None => self.next_stage(open),
         }
         if self.lookups > self.rules.targets.saturating_mul(3) && !self.open.is_empty() {

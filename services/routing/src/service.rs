@@ -1,5 +1,6 @@
 //! The `Routing` gRPC service.
 
+mod groups;
 mod lookups;
 mod outbound;
 mod relay;
@@ -88,17 +89,18 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         relay: Relay,
         announced: Option<u64>,
     ) -> Step {
-        self.resolve_fully(recipient, relay, announced).await.0
+        self.resolve_fully(recipient, relay, 0, announced).await.0
     }
 
-    /// The same, with the dead targets.
+    /// The same for the authenticated account `sender`, with the dead targets.
     async fn resolve_fully(
         &self,
         recipient: &Recipient,
         relay: Relay,
+        sender: u64,
         announced: Option<u64>,
     ) -> (Step, Vec<String>) {
-        let (step, found) = match self.expand_or_reverse(recipient, relay).await {
+        let (step, found) = match self.expand_or_reverse(recipient, relay, sender).await {
             Ok(expanded) => expanded,
             Err(error) => {
                 tracing::warn!(%error, "a recipient cannot be resolved");
@@ -122,7 +124,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
     ) -> Result<bool, DirectoryUnavailable> {
         let recipient = Recipient::Address(address.clone());
         let expansion = Expansion::new(&self.rules, &recipient, Relay::Denied);
-        let (step, found) = self.finish(expansion.without_forwarding()).await?;
+        let (step, found) = self.finish(expansion.without_forwarding(), 0).await?;
         let leads_there = match step {
             Step::Targets(targets) => targets
                 .iter()
@@ -141,17 +143,18 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         &self,
         recipient: &Recipient,
         relay: Relay,
+        sender: u64,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
         let reversed = match (&self.forwarding, recipient) {
             (Some(forwarding), Recipient::Address(address)) => forwarding.reverse(address).await,
             _ => Ok(None),
         };
         match reversed.map_err(|error| DirectoryUnavailable(error.to_string()))? {
-            None => self.expand_or_relay(recipient, relay).await,
+            None => self.expand_or_relay(recipient, relay, sender).await,
             Some(Err(refusal)) => Ok((Step::Refused(refusal), Findings::default())),
-            Some(Ok(sender)) => {
+            Some(Ok(origin)) => {
                 let (mut step, found) = self
-                    .expand(&Recipient::Address(sender), Relay::Allowed)
+                    .expand(&Recipient::Address(origin), Relay::Allowed, sender)
                     .await?;
                 if let Step::Targets(targets) = &mut step {
                     for target in targets {
@@ -168,8 +171,9 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         &self,
         recipient: &Recipient,
         relay: Relay,
+        sender: u64,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
-        self.finish(Expansion::new(&self.rules, recipient, relay))
+        self.finish(Expansion::new(&self.rules, recipient, relay), sender)
             .await
     }
 }
@@ -196,7 +200,8 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
                 if let Recipient::Address(address) = &recipient {
                     span.record("mail.recipient_domain", address.domain().as_str());
                 }
-                self.resolve_fully(&recipient, relay, announced).await
+                self.resolve_fully(&recipient, relay, authenticated_account, announced)
+                    .await
             }
             Err(error) => (Step::Refused(bad_address(&error.to_string())), Vec::new()),
         };

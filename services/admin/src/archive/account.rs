@@ -84,6 +84,7 @@ impl MailAccount {
             Some(Entry::Account(_)) => Err(wrong(
                 "the account is being made or removed; try again soon",
             )),
+            Some(Entry::Group(_)) => Err(wrong("a group; name one of its accounts")),
             Some(Entry::Alias(_)) => Err(wrong("an alias; name the account that it leads to")),
             None => Err(wrong(
                 "there is no such account; postino account list shows them",

@@ -80,9 +80,14 @@ pub(super) fn accepted(envelope: &Envelope) -> Event {
         helo,
         protocol,
         ingress,
+        grant,
+        authenticated_address,
         ..
     } = envelope.origin.clone().unwrap_or_default();
     let by = match ingress.as_str() {
+        _ if !envelope.expanded_from.is_empty() && !envelope.is_unresolved() => {
+            format!("queued for the group members of {}", envelope.expanded_from)
+        }
         _ if envelope.script.is_some() => {
             let owner = envelope
                 .script
@@ -91,6 +96,9 @@ pub(super) fn accepted(envelope: &Envelope) -> Event {
             format!("sent by a script of {owner}")
         }
         "" => "made by the system".to_owned(),
+        host if grant.is_some() => {
+            format!("accepted by {host}, {protocol}, from the delegate {authenticated_address}")
+        }
         host => format!("accepted by {host}, {protocol}"),
     };
     Event {
@@ -137,6 +145,7 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
                 RecipientStatus::Removed if end.reply == postino_proto::CANCELED_BY_SENDER => {
                     "removed".to_owned()
                 }
+                _ if is_page(end, envelope) => "members queued".to_owned(),
                 status => ended(end.attempt, status),
             };
             events.extend(end.recipients.iter().map(|recipient| Event {
@@ -146,13 +155,27 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
                 ..Event::new(entry.at_ms, what.clone())
             }));
         }
-        let notifications = entry.notifications.iter();
+        // A page of group members is no DSN, and its reply names it.
+        let is_named = |id: &String| {
+            let mut ends = entry.ends.iter();
+            ends.any(|end| is_page(end, envelope) && end.reply.ends_with(id))
+        };
+        let notifications = entry.notifications.iter().filter(|id| !is_named(id));
         events.extend(
             notifications
                 .map(|id| Event::new(entry.at_ms, format!("the sender is told by letter {id}"))),
         );
     }
     events
+}
+
+/// Whether an attempt has queued a page of a group's members.
+fn is_page(end: &postino_proto::store::v1::AttemptEnd, envelope: &Envelope) -> bool {
+    let first = end
+        .recipients
+        .first()
+        .and_then(|it| envelope.recipient(*it));
+    first.is_some_and(|it| it.group().is_some()) && end.reply.contains("queued as ")
 }
 
 /// A recipient's address, or its place if the envelope was not kept.

@@ -16,6 +16,8 @@ pub(super) struct Options {
     pub(super) smtputf8: bool,
     /// Some `RCPT` had the parameter NOTIFY.
     has_notify: bool,
+    /// Groups must not pass the message to remote addresses.
+    pub(super) local_members_only: bool,
 }
 
 impl Options {
@@ -24,6 +26,7 @@ impl Options {
             mail: mail.clone(),
             smtputf8,
             has_notify: false,
+            local_members_only: false,
         })
     }
 
@@ -72,6 +75,7 @@ impl Options {
     pub(super) fn record(&self, mut envelope: Envelope, structure: &Structure) -> Envelope {
         envelope.envelope_id = self.mail.envelope_id.clone().unwrap_or_default();
         envelope.smtputf8 = self.smtputf8;
+        envelope.local_members_only = self.local_members_only;
         envelope.utf8_header =
             self.smtputf8 && structure.fields().any(|field| !field.unfolded().is_ascii());
         envelope.set_tls(self.tls(structure));

@@ -27,7 +27,11 @@ impl Session {
         self.check_relayed(transaction, outcome).await?;
         // Mail for a relay domain keeps its sender, and that domain's server decides about spam.
         let mut remote = transaction.targets.iter().filter(|target| {
-            target.local.is_none() && (self.user.is_some() || !target.is_relayed())
+            match target.group() {
+                // It may have outside members.
+                Some(_) => self.user.is_none(),
+                None => target.local.is_none() && (self.user.is_some() || !target.is_relayed()),
+            }
         });
         let Some(first) = remote.next() else {
             return Ok(String::new());
@@ -152,6 +156,7 @@ impl Transaction {
             let text = format!("This message {reason}, and is not forwarded");
             return Err(Reply::new(550, EnhancedStatus::permanent(7, 1), text));
         }
+        self.options.local_members_only = true;
         let before = self.targets.len();
         self.targets
             .retain(|target| target.local.is_some() || target.is_relayed());

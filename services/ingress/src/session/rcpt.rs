@@ -205,6 +205,7 @@ mod tests {
             targets: Vec::new(),
             has_remote_only: false,
             held: Default::default(),
+            is_sender_granted: false,
             places: HashSet::new(),
             originals: Default::default(),
             accepted: Vec::new(),

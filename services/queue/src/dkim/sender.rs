@@ -9,7 +9,7 @@ use postino_types::{Domain, EmailAddress};
 pub(crate) enum Sender {
     /// A client that did not log in. Its mail is never signed.
     Unauthenticated,
-    /// A user, and the domain of the address that they logged in with.
+    /// A user, and the domain of the address that they logged in with, or send from by a grant.
     Account { id: u64, domain: Option<Domain> },
     /// A client of the relay listener. Ingress has checked the domain of its From field.
     Application,
@@ -24,9 +24,10 @@ impl Sender {
         };
         if origin.authenticated_account != 0 {
             let address = origin.authenticated_address.parse::<EmailAddress>();
+            let granted = origin.grant.as_ref().and_then(|it| it.domain.parse().ok());
             return Self::Account {
                 id: origin.authenticated_account,
-                domain: address.ok().map(|address| address.domain().clone()),
+                domain: granted.or(address.ok().map(|address| address.domain().clone())),
             };
         }
         if origin.relay_listener {

@@ -22,19 +22,21 @@ pub(super) fn no_quorum() -> DirectoryUnavailable {
     DirectoryUnavailable("shard 0 has no quorum, and the address is not a known one".to_owned())
 }
 
-/// Whether an address of a hosted domain has no account or alias.
+/// Whether an address of a hosted domain has no account or alias. No shard can confirm a group.
 fn is_unknown(found: &LookupResponse) -> bool {
     match &found.entry {
         Some(Entry::Account(account)) => account.state() != AccountState::Active,
         Some(Entry::Alias(_)) => false,
-        None => found.domain_is_local,
+        Some(Entry::Group(_)) | None => found.domain_is_local,
     }
 }
 
 impl<R: Directory, D: Dns> RoutingService<R, D> {
+    /// `sender` is the authenticated account, for the policies of groups.
     pub(super) async fn finish(
         &self,
         mut expansion: Expansion<'_>,
+        sender: u64,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
         let mut answers: HashMap<String, LookupResponse> = HashMap::new();
         let mut is_stale = false;
@@ -51,8 +53,12 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             }
             let missing = || DirectoryUnavailable("a lookup has no answer".to_owned());
             let found = answers.get(&address).cloned().ok_or_else(missing)?;
-            if found.stale && is_unknown(&found) && !expansion.is_at_tag() {
+            let is_group = matches!(found.entry, Some(Entry::Group(_)));
+            if found.stale && is_unknown(&found) && (is_group || !expansion.is_at_tag()) {
                 return Err(no_quorum());
+            }
+            if is_group {
+                expansion.set_sender(self.principals(sender).await?);
             }
             is_stale |= found.stale;
             expansion.answer(found);

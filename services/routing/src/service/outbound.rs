@@ -5,6 +5,7 @@ use std::sync::Arc;
 use postino_client::StoreClient;
 use postino_config::outbound::{OutboundConfig, SmartHost};
 use postino_proto::mail::v1::TlsOption;
+use postino_proto::routing::v1::group_expansion_server::GroupExpansionServer;
 use postino_proto::routing::v1::outbound_server::{Outbound, OutboundServer};
 use postino_proto::routing::v1::routing_server::RoutingServer;
 use postino_proto::routing::v1::{
@@ -38,14 +39,28 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
 
     /// The `Routing` and `Outbound` servers to mount.
     pub fn servers(self, max_message: usize) -> (RoutingServer<Self>, OutboundServer<Self>) {
+        let (routing, outbound, _) = self.all_servers(max_message);
+        (routing, outbound)
+    }
+
+    /// The same with `GroupExpansion`.
+    pub fn all_servers(
+        self,
+        max_message: usize,
+    ) -> (
+        RoutingServer<Self>,
+        OutboundServer<Self>,
+        GroupExpansionServer<Self>,
+    ) {
         let service = Arc::new(self);
+        let groups = GroupExpansionServer::from_arc(Arc::clone(&service));
         let routing = RoutingServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(max_message)
             .max_encoding_message_size(max_message);
         let outbound = OutboundServer::from_arc(service)
             .max_decoding_message_size(max_message)
             .max_encoding_message_size(max_message);
-        (routing, outbound)
+        (routing, outbound, groups)
     }
 
     pub(super) async fn route(

@@ -30,6 +30,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         &self,
         recipient: &Recipient,
         relay: Relay,
+        sender: u64,
     ) -> Result<(Step, Findings), DirectoryUnavailable> {
         let (domains, address) = match (&self.relay_domains, recipient, relay) {
             (Some(domains), Recipient::Address(address), Relay::Denied)
@@ -37,9 +38,9 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             {
                 (domains, address)
             }
-            _ => return self.expand(recipient, relay).await,
+            _ => return self.expand(recipient, relay, sender).await,
         };
-        let (step, found) = self.expand(recipient, Relay::Allowed).await?;
+        let (step, found) = self.expand(recipient, Relay::Allowed, sender).await?;
         if matches!(&step, Step::Targets(targets) if targets.iter().any(|t| t.is_relayed())) {
             let route = self.route(address.domain(), None, TlsOption::Unspecified);
             if let Some(reply) = Box::pin(domains.refusal(address, route)).await {

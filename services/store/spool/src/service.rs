@@ -398,7 +398,11 @@ impl SpoolService {
                 source.spooled_queue_id.clone_from(&letter.queue_id);
             }
             let mut envelope = required(notification.envelope, "the envelope")?;
-            let submission = alone(self.filter.submission(shard, &envelope)).await?;
+            // A page of group members is no new submission.
+            let submission = match envelope.expanded_from.is_empty() {
+                true => alone(self.filter.submission(shard, &envelope)).await?,
+                false => None,
+            };
             let held = HeldCopies::take(&mut envelope, submission.as_ref());
             let command = letter_command(
                 self,
@@ -511,6 +515,7 @@ fn letter_command(
             && !wants_success
             && envelope.release_ms == 0
             && envelope.script.is_none()
+            && envelope.expanded_from.is_empty()
         {
             local.push(DeliverTarget {
                 recipient,

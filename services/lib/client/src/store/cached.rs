@@ -6,7 +6,9 @@
 
 mod known;
 mod outage;
+mod principals;
 mod settings;
+mod shares;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -258,6 +260,8 @@ impl StoreClient {
                 let request = GetLoginAccountRequest { account };
                 answer.login_account = Some(self.get_login_account(request).await?);
             }
+            // There are no groups or shares yet.
+            About::GroupsOf(_) | About::Principal(_) | About::SharedWith(_) => {}
             About::SendersOf(account) => {
                 answer.senders = self
                     .list_senders(ListSendersRequest { account })

@@ -31,11 +31,16 @@ pub(super) fn settle(commit: &mut Commit<'_>, command: SettleCommand) -> Outcome
 }
 
 /// Whether a recipient is settled because another shard may hold the letter by now. A local delivery
-/// names no remote host.
+/// names no remote host. A page of group members counts too: a restored cluster would repeat it.
 fn files_locally(letter: &SettledLetter) -> bool {
-    letter.recipients.iter().any(|recipient| {
-        matches!(&recipient.outcome, Some(Attempt::Delivered(done)) if done.remote.is_empty())
-    })
+    letter
+        .recipients
+        .iter()
+        .any(|recipient| match &recipient.outcome {
+            Some(Attempt::Delivered(done)) => done.remote.is_empty(),
+            Some(Attempt::Deferred(later)) => !later.expanded_to.is_empty(),
+            _ => false,
+        })
 }
 
 fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> Outcome<()> {
@@ -87,6 +92,9 @@ fn settle_recipient(
                 state.next_attempt_ms = later.next_attempt_ms;
             }
             state.delay_notified |= later.delay_notified;
+            if !later.expanded_to.is_empty() {
+                state.expanded_to.clone_from(&later.expanded_to);
+            }
             (RecipientStatus::Pending, &later.reply, &later.remote)
         }
         None => return Ok(None),

@@ -9,8 +9,8 @@ use postino_proto::directory::slot_of;
 use postino_proto::store::v1::directory_question::About;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
-    AccountState, DirectoryAnswer, GetLoginAccountResponse, LookupResponse, ReadDirectoryResponse,
-    Record,
+    AccountState, DirectoryAnswer, GetLoginAccountResponse, LookupResponse, PrincipalEntry,
+    ReadDirectoryResponse, Record, SharedWith,
 };
 use tokio::time::Instant;
 
@@ -27,6 +27,9 @@ pub(super) struct Answer {
     pub(super) record: Option<Arc<Record>>,
     pub(super) senders: Vec<String>,
     pub(super) login_account: Option<Arc<GetLoginAccountResponse>>,
+    pub(super) groups: Vec<u64>,
+    pub(super) shared_with: Option<Arc<SharedWith>>,
+    pub(super) principal: Option<Arc<PrincipalEntry>>,
 }
 
 impl From<DirectoryAnswer> for Answer {
@@ -40,7 +43,10 @@ impl From<DirectoryAnswer> for Answer {
             address: answer.address.map(Arc::new),
             record: answer.record.map(detached).map(Arc::new),
             senders: answer.senders,
+            shared_with: answer.shared_with.map(Arc::new),
             login_account: answer.login_account.map(Arc::new),
+            groups: answer.groups,
+            principal: answer.principal.map(Arc::new),
         }
     }
 }
@@ -58,26 +64,35 @@ impl Answer {
     pub(super) fn is_absent(&self) -> bool {
         match self.entry() {
             Some(Entry::Account(account)) => account.state() != AccountState::Active,
-            Some(Entry::Alias(_)) => false,
+            Some(Entry::Alias(_) | Entry::Group(_)) => false,
             None => self.address.is_some(),
         }
     }
 
-    /// Whether an addition, or a change of a grant, can change it.
+    /// Whether an addition, or a change of a grant or a group, can change it.
     fn is_open(&self) -> bool {
-        self.is_absent() || (self.address.is_none() && self.record.is_none())
+        // A cluster's first share waits for the whole lease.
+        if self.shared_with.iter().any(|it| it.in_use == Some(false)) {
+            return false;
+        }
+        self.is_absent()
+            || matches!(self.entry(), Some(Entry::Group(_)))
+            || (self.address.is_none() && self.record.is_none())
     }
 
     fn weight(&self) -> u32 {
         let targets = match self.entry() {
             Some(Entry::Account(account)) => account.forward.as_ref().map(|it| &it.targets),
             Some(Entry::Alias(alias)) => Some(&alias.targets),
+            Some(Entry::Group(_)) => None,
             None => Some(&self.senders),
         };
         let texts = targets.into_iter().flatten();
         let bytes = texts
             .map(|text| size_of::<String>() + text.len())
             .sum::<usize>()
+            + self.shared_with.as_ref().map_or(0, |it| it.owners.len()) * ENTRY_BYTES / 2
+            + size_of_val(&self.groups[..])
             + self.record.as_ref().map_or(0, |record| record.value.len());
         u32::try_from(1 + bytes / ENTRY_BYTES).unwrap_or(u32::MAX)
     }

@@ -1,0 +1,85 @@
+//! `postino group list` and `postino group show`.
+
+use postino_proto::admin::v1::{GetGroupRequest, GroupSummary, ListGroupsRequest, ListedMember};
+use serde_json::{Value, json};
+
+use crate::target::Target;
+use crate::{AdminError, output};
+
+pub(super) fn row(group: &GroupSummary) -> Value {
+    json!({
+        "address": group.address,
+        "name": group.name,
+        "senders": group.senders,
+        "size": group.members,
+    })
+}
+
+/// The group in one line.
+pub(super) fn describe(group: &GroupSummary) -> String {
+    let name = match group.name.as_str() {
+        "" => group.address.clone(),
+        name => format!("{name} <{}>", group.address),
+    };
+    let senders = match group.senders.as_slice() {
+        [] => "nobody".to_owned(),
+        senders => senders.join(", "),
+    };
+    let members = output::counted(group.members, "member", "members");
+    output::harmless(&format!("{name} ({members}; senders: {senders})"))
+}
+
+pub(super) async fn list(
+    target: &Target,
+    domain: Option<String>,
+    member: Option<String>,
+) -> Result<(), AdminError> {
+    let (admin, mut groups) = (target.admin()?, Vec::<GroupSummary>::new());
+    let mut request = ListGroupsRequest {
+        domain: domain.unwrap_or_default(),
+        member: member.unwrap_or_default(),
+        after: 0,
+    };
+    loop {
+        let page = admin.list_groups(request.clone()).await?;
+        groups.extend(page.groups);
+        if page.next == 0 {
+            break;
+        }
+        request.after = page.next;
+    }
+    groups.sort_by(|a, b| a.address.cmp(&b.address));
+    let rows = Vec::from_iter(groups.iter().map(row));
+    output::rows(target.json, &["address", "name", "size", "senders"], &rows);
+    Ok(())
+}
+
+pub(super) async fn show(target: &Target, address: String) -> Result<(), AdminError> {
+    let (admin, mut members) = (target.admin()?, Vec::<ListedMember>::new());
+    let mut request = GetGroupRequest {
+        address,
+        ..GetGroupRequest::default()
+    };
+    let mut group = loop {
+        let page = admin.get_group(request.clone()).await?;
+        members.extend(page.members);
+        if page.next.is_empty() {
+            break page.group.unwrap_or_default();
+        }
+        request.after = page.next;
+    };
+    group.members = members.len() as u64;
+    members.sort_by(|a, b| a.address.cmp(&b.address));
+    let member =
+        |it: ListedMember| json!({ "address": it.address, "kind": it.kind, "name": it.name });
+    let members = Vec::from_iter(members.into_iter().map(member));
+    if target.json {
+        let mut result = row(&group);
+        result["members"] = members.into();
+        output::done(true, "", &result);
+    } else {
+        output::line(&describe(&group));
+        output::rows(false, &["address", "kind", "name"], &members);
+    }
+    Ok(())
+}

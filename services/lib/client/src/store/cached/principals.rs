@@ -1,0 +1,53 @@
+//! Questions about accounts and groups as principals. A cached answer is at most
+//! [`ABSENCE_MEMORY`](crate::ABSENCE_MEMORY) old, or from before an outage of shard 0.
+
+use std::sync::Arc;
+
+use postino_proto::store::v1::directory_question::About;
+use postino_proto::store::v1::group_reads_client::GroupReadsClient;
+use postino_proto::store::v1::{
+    PrincipalEntry, ReadMembersRequest, ReadMembersResponse, SearchPrincipalsRequest,
+    SearchPrincipalsResponse,
+};
+use postino_types::ShardId;
+
+use crate::CallError;
+use crate::retry::Repeat;
+use crate::store::{Place, StoreClient, timed, unary};
+
+impl StoreClient {
+    /// The ids of the groups that contain an account, directly or by nesting, in ascending order.
+    /// Call it only once a group is known to exist.
+    pub async fn cached_groups_of(&self, account: u64) -> Result<Vec<u64>, CallError> {
+        // A group proves that the upgrade has ended.
+        *super::lock(&self.0.directory.old_stores_until) = None;
+        Ok(self.ask(About::GroupsOf(account)).await?.groups)
+    }
+
+    /// The active account or the group with this id. Always `None` below feature level 9.
+    pub async fn cached_principal(&self, id: u64) -> Result<Option<PrincipalEntry>, CallError> {
+        let answer = self.ask(About::Principal(id)).await?;
+        Ok(answer.principal.map(Arc::unwrap_or_clone))
+    }
+
+    /// The same for many ids, in one call for each 1,000 that are not cached.
+    pub async fn cached_principals(
+        &self,
+        ids: &[u64],
+    ) -> Result<Vec<Option<PrincipalEntry>>, CallError> {
+        let questions: Vec<About> = ids.iter().copied().map(About::Principal).collect();
+        let answers = self.ask_all(&questions).await?.into_iter();
+        Ok(answers
+            .map(|it| it.principal.map(Arc::unwrap_or_clone))
+            .collect())
+    }
+}
+
+unary! { GroupReadsClient, quick:
+    /// A page of a group's direct members. Not cached.
+    read_members(ReadMembersRequest) -> ReadMembersResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+    /// The accounts and groups of a domain whose local part has a prefix. Not cached.
+    search_principals(SearchPrincipalsRequest) -> SearchPrincipalsResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+}

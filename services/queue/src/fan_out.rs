@@ -1,0 +1,174 @@
+//! Delivery to groups. The queue submits the message again for each page of members, with the same body.
+//!
+//! Members are taken in the order of a key that never changes. The `Settle` that spools a page also
+//! records its last key in the groups' states. After a crash, the next attempt reads the members again
+//! and continues behind that key, so no member gets two copies even if the groups have changed.
+
+mod members;
+
+use bytes::Bytes;
+use postino_clock::now_ms;
+use postino_proto::mail::v1::{Envelope, Recipient};
+use postino_proto::store::v1::recipient_outcome::Outcome;
+use postino_proto::store::v1::{
+    Deferred, Letter, LetterOutcome, NewLetter, RecipientOutcome, RecipientState, RecipientStatus,
+};
+use postino_types::{EnhancedStatus, QueueId, Reply};
+
+use self::members::{Members, Tally};
+use crate::group::GroupEnd;
+use crate::outcome::Attempted;
+use crate::ports::CallError;
+use crate::record::state_of;
+use crate::resubmit::{QUEUED_AS, resolved};
+use crate::settle::Settler;
+use crate::sites::Postponed;
+use crate::tracking::Notice;
+use crate::work::Desk;
+
+/// The messages that one process expands at once.
+pub(crate) const AT_ONCE: usize = 16;
+/// The members of one page. Its envelope should fit into the delivery history.
+const PAGE: usize = 500;
+
+impl Desk {
+    /// Spools all pages of these group recipients but the last, which is settled with their results.
+    pub(crate) async fn fan_out(
+        &self,
+        id: QueueId,
+        letter: &Letter,
+        groups: &[u32],
+        settler: &Settler,
+    ) -> (GroupEnd, Option<NewLetter>) {
+        let _permit = self.expansions.acquire().await;
+        let paged = self.spool_pages(id, letter, groups, settler).await;
+        paged.unwrap_or_else(|error| {
+            tracing::debug!(queue_id = %id, %error, "a group cannot be expanded yet");
+            let later = Postponed::briefly(self.internal_retry);
+            (GroupEnd::postponed(later), None)
+        })
+    }
+
+    async fn spool_pages(
+        &self,
+        id: QueueId,
+        letter: &Letter,
+        groups: &[u32],
+        settler: &Settler,
+    ) -> Result<(GroupEnd, Option<NewLetter>), CallError> {
+        let mut members = Members::read(&*self.notifier.routing, letter).await?;
+        let mut states = states_of(letter, groups);
+        members.keep_remaining(&states);
+        loop {
+            let (recipients, last_key) = members.take(PAGE.min(self.recipients_limit));
+            let page = (!recipients.is_empty()).then(|| page(id, letter, recipients));
+            match page.transpose()? {
+                Some(page) if !members.is_empty() => {
+                    self.spool_page(id, page, &states, &last_key, settler)
+                        .await?;
+                    states = self.unchanged_states(id, groups, &last_key).await?;
+                }
+                last => {
+                    let result = |state: &RecipientState| {
+                        let tally = members.tally(state.recipient);
+                        Attempted::ours(state.recipient, &reply(tally, last.as_ref()))
+                    };
+                    return Ok((GroupEnd::results(states.iter().map(result).collect()), last));
+                }
+            }
+        }
+    }
+
+    async fn spool_page(
+        &self,
+        id: QueueId,
+        page: NewLetter,
+        states: &[RecipientState],
+        last_key: &Bytes,
+        settler: &Settler,
+    ) -> Result<(), CallError> {
+        // The attempt's number makes a repeated `Settle` harmless.
+        let progress = |state: &RecipientState| RecipientOutcome {
+            recipient: state.recipient,
+            attempt: state.attempts.saturating_add(1),
+            outcome: Some(Outcome::Deferred(Deferred {
+                next_attempt_ms: state.next_attempt_ms,
+                reply: format!("more members follow; {QUEUED_AS}{}", page.queue_id),
+                expanded_to: last_key.max(&state.expanded_to).clone(),
+                ..Deferred::default()
+            })),
+        };
+        let notice = Notice::new(id, &page);
+        let outcome = LetterOutcome {
+            queue_id: id.to_string(),
+            recipients: states.iter().map(progress).collect(),
+            notifications: vec![page],
+        };
+        let settled = settler.settle(outcome).await;
+        settled.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        if let Some(notice) = notice {
+            notice.record(&self.remote.tracker);
+        }
+        Ok(())
+    }
+
+    /// The groups' states after a page. Fails if an operator has held, cancelled or removed the message.
+    async fn unchanged_states(
+        &self,
+        id: QueueId,
+        groups: &[u32],
+        last_key: &Bytes,
+    ) -> Result<Vec<RecipientState>, CallError> {
+        let states = states_of(&self.store.letter(id).await?.unwrap_or_default(), groups);
+        let continues = |it: &RecipientState| {
+            it.status() == RecipientStatus::Pending
+                && !it.cancelled
+                && !it.held
+                && it.expanded_to == *last_key
+        };
+        match !states.is_empty() && states.iter().all(continues) {
+            true => Ok(states),
+            false => Err(CallError::Unavailable("the message has changed".into())),
+        }
+    }
+}
+
+fn states_of(letter: &Letter, groups: &[u32]) -> Vec<RecipientState> {
+    let states = groups.iter().filter_map(|index| state_of(letter, *index));
+    states.cloned().collect()
+}
+
+/// The message for one page of members.
+fn page(id: QueueId, letter: &Letter, recipients: Vec<Recipient>) -> Result<NewLetter, CallError> {
+    let new_id = QueueId::mint(id.shard(), now_ms(), fastrand::u64(..));
+    let new_id = new_id.ok_or_else(|| CallError::Refused("no queue id can be made".into()))?;
+    Ok(NewLetter {
+        queue_id: new_id.to_string(),
+        envelope: Some(Envelope {
+            expanded_from: id.to_string(),
+            // Time that the message was scheduled or held must not shorten the page's lifetime.
+            accepted_ms: now_ms(),
+            release_ms: 0,
+            ..resolved(letter.envelope.clone().unwrap_or_default(), recipients)
+        }),
+        email: letter.email.clone(),
+        trace: letter.trace.clone(),
+        shared_octets: letter.size,
+        ..NewLetter::default()
+    })
+}
+
+fn reply(tally: Tally, last: Option<&NewLetter>) -> Reply {
+    if !tally.is_reached {
+        let text = "no member of the group accepts this message";
+        return Reply::new(550, EnhancedStatus::permanent(2, 4), text);
+    }
+    let mut text = "group expanded".to_owned();
+    if tally.skipped > 0 {
+        text += &format!("; members skipped: {}", tally.skipped);
+    }
+    if let Some(page) = last {
+        text += &format!("; {QUEUED_AS}{}", page.queue_id);
+    }
+    Reply::new(250, EnhancedStatus::success(0, 0), text)
+}

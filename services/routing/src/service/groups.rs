@@ -1,0 +1,82 @@
+//! The `GroupExpansion` gRPC service.
+
+use postino_proto::routing::v1::group_expansion_server::GroupExpansion;
+use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse};
+use postino_proto::store::v1::ReadMembersRequest;
+use postino_types::Recipient;
+use tonic::{Request, Response, Status};
+
+use super::RoutingService;
+use crate::directory::{Directory, DirectoryUnavailable};
+use crate::dns::Dns;
+use crate::expansion::{Expansion, Relay, Step};
+
+/// A page ends once forwarding has raised its targets above this number.
+const PAGE_TARGETS: usize = 2_000;
+
+impl<R: Directory, D: Dns> RoutingService<R, D> {
+    /// The ids of an authenticated account and of its groups.
+    pub(super) async fn principals(&self, account: u64) -> Result<Vec<u64>, DirectoryUnavailable> {
+        // The highest id stands for the relay listener and the queue, which may relay without a login.
+        if account == 0 || account == u64::MAX {
+            return Ok(Vec::new());
+        }
+        let mut principals = Box::pin(self.directory.groups_of(account)).await?;
+        principals.push(account);
+        Ok(principals)
+    }
+
+    async fn expand_page(
+        &self,
+        request: ExpandGroupRequest,
+    ) -> Result<ExpandGroupResponse, DirectoryUnavailable> {
+        let ExpandGroupRequest {
+            group,
+            sender,
+            after,
+        } = request;
+        let principals = self.principals(sender).await?;
+        let read = self
+            .directory
+            .members(ReadMembersRequest { group, after })
+            .await?;
+        let mut page = ExpandGroupResponse {
+            next: read.next,
+            ..ExpandGroupResponse::default()
+        };
+        for member in read.members {
+            let (Ok(address), Some(found)) = (member.address.parse(), member.found) else {
+                page.refused += 1;
+                continue;
+            };
+            let mut expansion =
+                Expansion::new(&self.rules, &Recipient::Address(address), Relay::Allowed);
+            expansion.set_sender(principals.clone());
+            expansion.answer(found);
+            match self.finish(expansion, sender).await?.0 {
+                Step::Targets(targets) => page.targets.extend(targets),
+                Step::Refused(reply) if reply.code() < 500 => {
+                    return Err(DirectoryUnavailable(reply.to_string()));
+                }
+                Step::Refused(_) | Step::Lookup(_) => page.refused += 1,
+            }
+            if page.targets.len() > PAGE_TARGETS {
+                page.next = member.cursor;
+                break;
+            }
+        }
+        Ok(page)
+    }
+}
+
+#[tonic::async_trait]
+impl<R: Directory, D: Dns> GroupExpansion for RoutingService<R, D> {
+    async fn expand_group(
+        &self,
+        request: Request<ExpandGroupRequest>,
+    ) -> Result<Response<ExpandGroupResponse>, Status> {
+        let page = self.expand_page(request.into_inner()).await;
+        page.map(Response::new)
+            .map_err(|error| Status::unavailable(error.to_string()))
+    }
+}

@@ -1,0 +1,119 @@
+//! `GroupReads`: the members of a group, and principals by the start of their address.
+
+use postino_proto::store::v1::group_reads_server::GroupReads;
+use postino_proto::store::v1::{
+    AccountState, FoundMember, GroupMember, ReadMembersRequest, ReadMembersResponse,
+    SearchPrincipalsRequest, SearchPrincipalsResponse,
+};
+use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Family, Space};
+use postino_store_request::{names, principals};
+use postino_store_state::model::directory::{self, AddressRow};
+use postino_store_state::model::{Range, Rows, decode, groups};
+use postino_types::ShardId;
+use prost::Message;
+use tonic::{Request, Response, Status};
+
+use super::reads::DirectoryReader;
+use super::service::find;
+
+/// A page of members ends at this many rows, or bytes.
+const PAGE: usize = 1_000;
+const PAGE_BYTES: usize = 512 << 10;
+/// The most results of a search, and the most addresses that it reads.
+const RESULTS: u32 = 100;
+const SEARCHED: usize = 2_000;
+
+#[tonic::async_trait]
+impl GroupReads for DirectoryReader {
+    async fn read_members(
+        &self,
+        request: Request<ReadMembersRequest>,
+    ) -> Result<Response<ReadMembersResponse>, Status> {
+        let (request, control) = (request.into_inner(), self.shards.replica(ShardId::CONTROL)?);
+        let page = self
+            .shards
+            .read(&control, move |rows, space| page(rows, space, &request));
+        page.await.map(Response::new)
+    }
+
+    async fn search_principals(
+        &self,
+        request: Request<SearchPrincipalsRequest>,
+    ) -> Result<Response<SearchPrincipalsResponse>, Status> {
+        let (mut request, control) = (request.into_inner(), self.shards.replica(ShardId::CONTROL)?);
+        request.domain = names::domain(&request.domain)?;
+        let found = self.shards.read(&control, move |rows, space| {
+            search(rows, space, &request).map_err(broken)
+        });
+        found.await.map(Response::new)
+    }
+}
+
+fn page(
+    rows: &impl Rows,
+    space: Space,
+    request: &ReadMembersRequest,
+) -> Result<ReadMembersResponse, Status> {
+    let members = groups::members(rows, space, request.group, &request.after, PAGE);
+    let (mut page, mut bytes) = (ReadMembersResponse::default(), 0);
+    for (count, (cursor, member)) in (1..).zip(members.map_err(broken)?) {
+        if let Some(address) = address_of(rows, space, member).map_err(broken)? {
+            let name = names::address(&address)?;
+            let folded = format!("{}@{}", name.local_part, name.domain);
+            let found = FoundMember {
+                address,
+                found: Some(find(rows, space, &folded)?),
+                cursor: cursor.clone().into(),
+            };
+            bytes += found.encoded_len();
+            page.members.push(found);
+        }
+        if count == PAGE || bytes >= PAGE_BYTES {
+            page.next = cursor.into();
+            break;
+        }
+    }
+    Ok(page)
+}
+
+/// `None` for a removed account: its mail must not go to a catch-all.
+fn address_of(
+    rows: &impl Rows,
+    space: Space,
+    member: GroupMember,
+) -> Result<Option<String>, DbError> {
+    if member.principal == 0 {
+        return Ok(Some(member.address));
+    }
+    Ok(
+        match directory::find_account(rows, space, member.principal)? {
+            Some(row) if row.state == i32::from(AccountState::Removing) => None,
+            Some(row) => Some(row.address),
+            None => groups::find(rows, space, member.principal)?.map(|group| group.address),
+        },
+    )
+}
+
+fn search(
+    rows: &impl Rows,
+    space: Space,
+    request: &SearchPrincipalsRequest,
+) -> Result<SearchPrincipalsResponse, DbError> {
+    let limit = match request.limit {
+        0 => RESULTS,
+        limit => limit.min(RESULTS),
+    };
+    let domain = directory::addresses_of(space, &request.domain).start;
+    let domain = space.key().bytes(&domain[space.key().as_slice().len()..]);
+    let range = Range::prefix(domain.bytes(request.prefix.to_lowercase().as_bytes()));
+    let mut found = SearchPrincipalsResponse::default();
+    for (_, row) in rows.page(Family::Directory, &range, SEARCHED)? {
+        let id = decode::<AddressRow>(row)?.account;
+        found.principals.extend(principals::find(rows, space, id)?);
+        if found.principals.len() >= limit as usize {
+            break;
+        }
+    }
+    Ok(found)
+}

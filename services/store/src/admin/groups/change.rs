@@ -1,0 +1,133 @@
+//! Checks a change of a group, and resolves its addresses to principals.
+
+use postino_proto::admin::v1::ChangeGroupRequest;
+use postino_proto::groups::MAX_CHANGES;
+use postino_proto::store::v1::{GroupMember, GroupSenders, PutGroupCommand};
+use postino_store_cluster::shards::broken;
+use postino_store_db::{Family, Space};
+use postino_store_request::names::{self, Folded};
+use postino_store_request::principals;
+use postino_store_state::model::{Rows, directory};
+use tonic::Status;
+
+/// The most named senders of a group.
+const MAX_NAMED: usize = 100;
+
+/// The command that creates a group.
+pub(super) fn creation(
+    rows: &impl Rows,
+    space: Space,
+    request: &ChangeGroupRequest,
+) -> Result<PutGroupCommand, Status> {
+    let name = parse(&request.address)?;
+    Ok(PutGroupCommand {
+        address: name.address,
+        domain: name.domain,
+        local_part: name.local_part,
+        ..command(rows, space, 0, request)?
+    })
+}
+
+/// The command that changes a group.
+pub(super) fn command(
+    rows: &impl Rows,
+    space: Space,
+    group: u64,
+    request: &ChangeGroupRequest,
+) -> Result<PutGroupCommand, Status> {
+    if request.add.len() + request.remove.len() > MAX_CHANGES {
+        let why = format!("one call changes at most {MAX_CHANGES} members");
+        return Err(Status::invalid_argument(why));
+    }
+    let (senders, named) = policy(&request.senders)?;
+    let mut command = PutGroupCommand {
+        group,
+        name: request
+            .name
+            .as_deref()
+            .map(names::display_name)
+            .transpose()?,
+        senders: senders.map(i32::from),
+        named_senders: ids(rows, space, &named)?,
+        ..PutGroupCommand::default()
+    };
+    for text in &request.add {
+        command.add.push(member(rows, space, text)?);
+    }
+    if group != 0 && command.add.contains(&inside(group)) {
+        return Err(Status::invalid_argument("a group cannot be its own member"));
+    }
+    for text in &request.remove {
+        // The address may have become a member before its domain was hosted here.
+        command.remove.push(outside(parse(text)?));
+        let found = principals::at(rows, space, text)?;
+        command.remove.extend(found.map(|it| inside(it.id)));
+    }
+    Ok(command)
+}
+
+/// The policy, and the addresses of the named senders.
+fn policy(senders: &[String]) -> Result<(Option<GroupSenders>, Vec<String>), Status> {
+    let (named, words): (Vec<_>, Vec<_>) = senders.iter().cloned().partition(|it| it.contains('@'));
+    let policy = match (words.join(",").as_str(), named.is_empty()) {
+        _ if senders.is_empty() => None,
+        ("anyone", true) => Some(GroupSenders::Anyone),
+        ("internal", true) => Some(GroupSenders::Internal),
+        ("members", _) => Some(GroupSenders::Members),
+        ("", false) => Some(GroupSenders::Named),
+        _ => {
+            let why = "senders are anyone, internal, members, or addresses of accounts and groups; \
+                only members can be combined with addresses";
+            return Err(Status::invalid_argument(why));
+        }
+    };
+    Ok((policy, named))
+}
+
+fn ids(rows: &impl Rows, space: Space, addresses: &[String]) -> Result<Vec<u64>, Status> {
+    if addresses.len() > MAX_NAMED {
+        let why = format!("at most {MAX_NAMED} senders can be named; name a group of them");
+        return Err(Status::invalid_argument(why));
+    }
+    let found = addresses.iter().map(|text| id(rows, space, text));
+    let mut ids = found.collect::<Result<Vec<_>, _>>()?;
+    ids.sort_unstable();
+    ids.dedup();
+    Ok(ids)
+}
+
+/// The id of the account or group at an address.
+pub(super) fn id(rows: &impl Rows, space: Space, text: &str) -> Result<u64, Status> {
+    let address = parse(text)?.address;
+    let found = principals::at(rows, space, text)?.map(|it| it.id);
+    found.ok_or_else(|| Status::not_found(format!("there is no account or group {address}")))
+}
+
+fn member(rows: &impl Rows, space: Space, text: &str) -> Result<GroupMember, Status> {
+    let name = parse(text)?;
+    let domain = rows.get(Family::Directory, directory::domain(space, &name.domain));
+    match domain.map_err(broken)? {
+        Some(_) => id(rows, space, text).map(inside),
+        None => Ok(outside(name)),
+    }
+}
+
+/// The error quotes the address, which may be one of thousands.
+fn parse(text: &str) -> Result<Folded, Status> {
+    names::address(text).map_err(|error| {
+        let shown: String = text.chars().take(100).collect();
+        Status::invalid_argument(format!("{shown:?}: {}", error.message()))
+    })
+}
+
+fn inside(principal: u64) -> GroupMember {
+    let address = String::new();
+    GroupMember { principal, address }
+}
+
+fn outside(name: Folded) -> GroupMember {
+    GroupMember {
+        principal: 0,
+        address: name.address,
+    }
+}

@@ -1,0 +1,179 @@
+//! Groups and their members. Groups may form cycles, as they do in Active Directory.
+
+use postino_proto::groups::MAX_MEMBERS;
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{
+    DeleteGroupCommand, Done, GroupChanged, GroupEntry, GroupMember, PutGroupCommand, RefusalKind,
+};
+use postino_store_db::Family;
+
+use super::commit::{Commit, Outcome, refuse};
+use crate::model::directory::{self, AddressRow};
+use crate::model::{Rows, fixed, groups};
+
+/// Creates or changes a group.
+pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome<GroupChanged> {
+    let space = commit.space();
+    let missing = || refuse(RefusalKind::NotFound, "there is no such group");
+    let mut group = match command.group {
+        0 => create(commit)?,
+        id => groups::find(&commit.rows, space, id)?.ok_or_else(missing)?,
+    };
+    if command.group == 0 || !command.address.is_empty() {
+        set_address(commit, &mut group, command)?;
+    }
+    if let Some(name) = &command.name {
+        group.name.clone_from(name);
+    }
+    if let Some(senders) = command.senders {
+        group.senders = senders;
+        group.named_senders.clone_from(&command.named_senders);
+    }
+    let (mut added, mut removed) = (0, 0);
+    for member in &command.remove {
+        if has(commit, group.id, member)? {
+            unlink(commit, group.id, member);
+            removed += 1;
+        }
+    }
+    for member in &command.add {
+        if !has(commit, group.id, member)? && exists(commit, member)? {
+            link(commit, group.id, member);
+            added += 1;
+        }
+    }
+    group.members = (group.members + added).saturating_sub(removed);
+    if group.members > MAX_MEMBERS {
+        let why = format!("a group has at most {MAX_MEMBERS} direct members; use nested groups");
+        return Err(refuse(RefusalKind::FailedPrecondition, why));
+    }
+    commit.put(Family::Directory, groups::key(space, group.id), &group);
+    Ok(GroupChanged {
+        group: group.id,
+        added,
+        removed,
+    })
+}
+
+fn create(commit: &mut Commit<'_>) -> Outcome<GroupEntry> {
+    let mut control = commit.control()?;
+    control.last_account += 1;
+    let key = directory::control(commit.space());
+    commit.put(Family::Directory, key, &control);
+    Ok(GroupEntry {
+        id: control.last_account,
+        ..GroupEntry::default()
+    })
+}
+
+fn set_address(
+    commit: &mut Commit<'_>,
+    group: &mut GroupEntry,
+    to: &PutGroupCommand,
+) -> Outcome<()> {
+    let space = commit.space();
+    match commit.address(&to.domain, &to.local_part)? {
+        Some(taken) if taken.account == group.id => {}
+        Some(taken) => {
+            let why = match groups::find(&commit.rows, space, taken.account)? {
+                Some(_) => "the group exists",
+                None if taken.account == 0 => "the address is an alias; remove that first",
+                None => "the address is an account",
+            };
+            return Err(refuse(RefusalKind::AlreadyExists, why));
+        }
+        None => {
+            commit.count_address(&to.domain, |count| count + 1)?;
+            if !group.address.is_empty() {
+                release_address(commit, group)?;
+            }
+        }
+    }
+    group.address.clone_from(&to.address);
+    group.domain.clone_from(&to.domain);
+    group.local_part.clone_from(&to.local_part);
+    let row = AddressRow {
+        account: group.id,
+        address: to.address.clone(),
+        ..AddressRow::default()
+    };
+    let key = directory::address(space, &to.domain, &to.local_part);
+    commit.put(Family::Directory, key, &row);
+    Ok(())
+}
+
+fn release_address(commit: &mut Commit<'_>, group: &GroupEntry) -> Outcome<()> {
+    let key = directory::address(commit.space(), &group.domain, &group.local_part);
+    commit.rows.delete(Family::Directory, key);
+    commit.count_address(&group.domain, |count| count.saturating_sub(1))
+}
+
+fn exists(commit: &Commit<'_>, member: &GroupMember) -> Outcome<bool> {
+    Ok(match member.principal {
+        0 => !member.address.is_empty(),
+        id => {
+            commit.directory_account(id)?.is_some()
+                || groups::find(&commit.rows, commit.space(), id)?.is_some()
+        }
+    })
+}
+
+fn has(commit: &Commit<'_>, group: u64, member: &GroupMember) -> Outcome<bool> {
+    let key = groups::member(commit.space(), group, member);
+    Ok(commit.rows.get(Family::Directory, key)?.is_some())
+}
+
+fn link(commit: &mut Commit<'_>, group: u64, member: &GroupMember) {
+    let key = groups::member(commit.space(), group, member);
+    commit.put(Family::Directory, key, member);
+    if member.principal != 0 {
+        let key = groups::membership(commit.space(), member.principal, group);
+        commit.rows.put(Family::Directory, key, fixed(&[]));
+    }
+}
+
+fn unlink(commit: &mut Commit<'_>, group: u64, member: &GroupMember) {
+    let key = groups::member(commit.space(), group, member);
+    commit.rows.delete(Family::Directory, key);
+    if member.principal != 0 {
+        let key = groups::membership(commit.space(), member.principal, group);
+        commit.rows.delete(Family::Directory, key);
+    }
+}
+
+/// Takes an erased account or a deleted group out of all groups.
+pub(super) fn leave_all(commit: &mut Commit<'_>, principal: u64) -> Outcome<()> {
+    for group in groups::parents(&commit.rows, commit.space(), principal)? {
+        let address = String::new();
+        let leave = PutGroupCommand {
+            group,
+            remove: vec![GroupMember { principal, address }],
+            ..PutGroupCommand::default()
+        };
+        put(commit, &leave)?;
+    }
+    Ok(())
+}
+
+/// Deletes a group with its members and memberships, if it exists.
+pub(super) fn delete(commit: &mut Commit<'_>, id: u64) -> Outcome<()> {
+    let space = commit.space();
+    let Some(group) = groups::find(&commit.rows, space, id)? else {
+        return Ok(());
+    };
+    leave_all(commit, id)?;
+    for (_, member) in groups::members(&commit.rows, space, id, &[], usize::MAX)? {
+        unlink(commit, id, &member);
+    }
+    commit
+        .rows
+        .delete(Family::Directory, groups::key(space, id));
+    super::external::forget(commit, id)?;
+    super::share_links::forget(commit, id)?;
+    release_address(commit, &group)
+}
+
+pub(super) fn remove(commit: &mut Commit<'_>, command: &DeleteGroupCommand) -> Outcome {
+    delete(commit, command.group)?;
+    Ok(Answer::Done(Done {}))
+}

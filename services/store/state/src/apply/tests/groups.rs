@@ -1,0 +1,105 @@
+//! The rows of groups.
+
+use super::*;
+use crate::model::{encode, groups};
+
+fn member(principal: u64, address: &str) -> GroupMember {
+    let address = address.into();
+    GroupMember { principal, address }
+}
+
+fn put(group: u64, local_part: &str, add: &[GroupMember]) -> Kind {
+    Kind::PutGroup(PutGroupCommand {
+        group,
+        address: format!("{local_part}@a"),
+        domain: "a".into(),
+        local_part: local_part.into(),
+        add: add.to_vec(),
+        ..PutGroupCommand::default()
+    })
+}
+
+#[test]
+fn groups_in_a_cycle_are_renamed_and_deleted_without_leftovers() {
+    let mut bench = Bench::empty(ShardId::CONTROL);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 9 }));
+    bench.done(Kind::AddDomain(AddDomainCommand { domain: "a".into() }));
+    let outside = [member(0, "x@b"), member(0, "X@b"), member(99, "")];
+    for (command, group, added) in [
+        (put(0, "one", &outside), 1, 1),
+        (put(0, "two", &[member(1, "")]), 2, 1),
+        (put(1, "new", &[member(1, ""), member(2, "")]), 1, 2),
+        (put(0, "one", &[]), 3, 0),
+    ] {
+        let changed = GroupChanged {
+            group,
+            added,
+            removed: 0,
+        };
+        assert_eq!(bench.apply(command), Answer::Group(changed));
+    }
+    for group in [0, 1] {
+        assert_eq!(
+            bench.refused(put(group, "two", &[])),
+            RefusalKind::AlreadyExists
+        );
+    }
+    let space = bench.space;
+    assert_eq!(groups::containing(&bench.db, space, 2).unwrap(), [1, 2]);
+    let remove = || Kind::RemoveDomain(RemoveDomainCommand { domain: "a".into() });
+    assert_eq!(bench.refused(remove()), RefusalKind::FailedPrecondition);
+    bench.done(Kind::DeleteGroup(DeleteGroupCommand { group: 1 }));
+    let outer = groups::find(&bench.db, space, 2).unwrap().unwrap();
+    assert_eq!(outer.members, 0);
+    for group in 1..=3 {
+        bench.done(Kind::DeleteGroup(DeleteGroupCommand { group }));
+    }
+    for tag in [2, 88, 89, 90] {
+        assert_eq!(bench.count(Family::Directory, space.key().u8(tag)), 0);
+    }
+    bench.done(remove());
+}
+
+#[test]
+fn group_rows_are_golden() {
+    let space = Space::new(ShardId::CONTROL, 1);
+    let hex = |bytes: &[u8]| String::from_iter(bytes.iter().map(|it| format!("{it:02x}")));
+    for (key, golden) in [
+        (groups::key(space, 1), "580000000000000001"),
+        (
+            groups::member(space, 1, &member(2, "")),
+            "590000000000000001000000000000000002",
+        ),
+        // The published BLAKE3 hash of "abc".
+        (
+            groups::member(space, 1, &member(0, "ABC")),
+            "590000000000000001016437b3ac38465133ffb63b75273a8db5",
+        ),
+        (
+            groups::membership(space, 2, 1),
+            "5a00000000000000020000000000000001",
+        ),
+    ] {
+        assert_eq!(hex(&key.as_slice()[8..]), golden);
+    }
+    let group = GroupEntry {
+        id: 1,
+        address: "a".into(),
+        domain: "d".into(),
+        local_part: "l".into(),
+        name: "n".into(),
+        senders: 3,
+        named_senders: vec![7],
+        members: 9,
+    };
+    assert_eq!(
+        hex(&encode(&group)),
+        "0108011201611a016422016c2a016e30033a01074809"
+    );
+    assert_eq!(hex(&encode(&member(2, "a"))), "010802120161");
+    let state = RecipientState {
+        expanded_to: Bytes::from_static(b"a"),
+        ..RecipientState::default()
+    };
+    assert_eq!(hex(&encode(&state)), "01b2130161");
+}
