@@ -18,5 +18,15 @@ pub const WEBMAIL: &str = "urn:postino:params:jmap:webmail";
 /// RFC 9749. It belongs to no account, so it is not in [`ALL`].
 pub const VAPID: &str = "urn:ietf:params:jmap:webpush-vapid";
 
+/// RFC 9670 section 1.5.1.
+pub const PRINCIPALS: &str = "urn:ietf:params:jmap:principals";
+/// RFC 9670 section 1.5.2. It appears only in `accountCapabilities`.
+pub const OWNER: &str = "urn:ietf:params:jmap:principals:owner";
+/// The `shareWith` property and the `mayShare` right of mailboxes.
+pub const MAIL_SHARE: &str = "urn:ietf:params:jmap:mail:share";
+
+/// Those of sharing, which a user's own account has beside [`ALL`].
+pub const SHARING: &[&str] = &[PRINCIPALS, MAIL_SHARE];
+
 /// Those that accounts have.
 pub const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, SIEVE, WEBMAIL];

@@ -6,7 +6,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use postino_jmap::{
     Arguments, CreatedIds, Invocation, MethodError, Object, References, Request, RequestError,
-    capability, id, limits,
+    capability, limits,
 };
 use postino_web_login::{Caller, Json, Problem, is_json, read_body};
 use serde::Serialize;
@@ -68,7 +68,6 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
     call.using = request.using;
     call.created = request.created_ids.unwrap_or_default();
     call.repeats = Repeats::of(&request.method_calls);
-    let account = id::ACCOUNT.format(call.account().account);
     let (mut responses, mut references) = (Vec::new(), References::default());
     let mut budget = Budget::new(&call);
     for Invocation(name, mut arguments, call_id) in request.method_calls {
@@ -76,7 +75,7 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
         let ready = budget.check();
         let ready = ready.and_then(|()| references.resolve(&mut arguments, &responses));
         let outcome = match ready {
-            Ok(()) => invoke(&mut call, &account, &name, Arguments(arguments)).await,
+            Ok(()) => invoke(&mut call, &name, Arguments(arguments)).await,
             Err(error) => Err(error),
         };
         if let Ok(Value::Object(result)) = &outcome {
@@ -84,18 +83,19 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
         }
         responses.push(response(name, outcome, &call_id));
         for (name, outcome) in call.implicit.drain(..) {
-            let outcome = outcome.map(|result| with_account(result, &account));
             responses.push(response(name.to_owned(), outcome, &call_id));
         }
     }
+    let owners = session::owners(&call.server, &call.caller).await;
     Responses {
         method_responses: responses,
-        session_state: session::state(&call.server, &call.caller),
+        session_state: session::state(&call.server, &call.caller, &owners),
         created_ids: wants_ids.then_some(call.created),
     }
 }
 
-async fn invoke(call: &mut Call, account: &str, name: &str, mut arguments: Arguments) -> Outcome {
+async fn invoke(call: &mut Call, name: &str, mut arguments: Arguments) -> Outcome {
+    call.shared = None;
     if name == "Core/echo" && call.uses(capability::CORE) {
         return Ok(Value::Object(arguments.0));
     }
@@ -109,15 +109,14 @@ async fn invoke(call: &mut Call, account: &str, name: &str, mut arguments: Argum
         arguments.optional::<String>("accountId")?;
         return method(call, arguments).await;
     }
-    if arguments.required::<String>("accountId")? != account {
-        return Err(MethodError::new("accountNotFound"));
+    call.enter(&arguments.required::<String>("accountId")?)
+        .await?;
+    if call.shared.is_some() && !methods::is_shared(name) {
+        call.grants().await?;
+        return Err(MethodError::new("accountNotSupportedByMethod"));
     }
-    Ok(with_account(method(call, arguments).await?, account))
-}
-
-fn with_account(mut result: Value, account: &str) -> Value {
-    result["accountId"] = account.into();
-    result
+    let result = method(call, arguments).await?;
+    Ok(call.with_account(result))
 }
 
 fn response(name: String, outcome: Outcome, call_id: &str) -> Invocation {

@@ -1,5 +1,6 @@
 //! Blobs (RFC 8620 section 6). The first letter of a blob id says where the content is.
 
+pub(crate) mod copy;
 pub(crate) mod download;
 pub(crate) mod message;
 pub(crate) mod upload;
@@ -8,9 +9,9 @@ use bytes::{Bytes, BytesMut};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
 use postino_client::CallError;
-use postino_jmap::{Arguments, MethodError, SetError, id};
+use postino_jmap::{MethodError, SetError, id};
 
-use crate::call::{Call, Outcome};
+use crate::call::Call;
 use crate::failure::{failed, of_object, refused};
 
 type Chunks = BoxStream<'static, Result<Bytes, CallError>>;
@@ -31,9 +32,10 @@ impl From<Bytes> for Content {
     }
 }
 
-/// A blob of the caller's account; `None` if there is none.
+/// A blob that the caller may read; `None` if there is none.
 pub(crate) async fn open(call: &Call, blob: &str) -> Result<Option<Content>, MethodError> {
-    if !blob.starts_with(id::SCRIPT.0) {
+    // Sieve scripts are never shared.
+    if call.shared.is_some() || !blob.starts_with(id::SCRIPT.0) {
         return message::open(call, blob).await;
     }
     let script = crate::sieve::content(call, blob).await.map_err(failed)?;
@@ -63,15 +65,4 @@ pub(crate) async fn read(call: &Call, blob: &str, limit: u64) -> Result<Bytes, S
         whole.extend_from_slice(&chunk);
     }
     Ok(whole.freeze())
-}
-
-/// Blob/copy and Email/copy (RFC 8620 sections 5.4 and 6.3). They need two accounts, and a user has one.
-pub(crate) async fn copy(call: &Call, mut arguments: Arguments) -> Outcome {
-    let from: String = arguments.required("fromAccountId")?;
-    Err(
-        match id::ACCOUNT.parse(&from) == Some(call.account().account) {
-            true => MethodError::invalid("fromAccountId must differ from accountId"),
-            false => MethodError::new("fromAccountNotFound"),
-        },
-    )
 }

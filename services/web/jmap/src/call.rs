@@ -1,13 +1,14 @@
 //! What the method calls of one request share.
 
 use postino_client::StoreClient;
-use postino_jmap::{CreatedIds, MethodError};
+use postino_jmap::{CreatedIds, MethodError, id};
 use postino_proto::store::v1::Account;
 use postino_web_login::Caller;
 use serde_json::Value;
 
 use crate::email::repeat::Repeats;
 use crate::server::Server;
+use crate::sharing::SharedAccount;
 
 /// The result of a method. The dispatcher has checked and removed the argument `accountId`, and adds
 /// it to the response.
@@ -16,6 +17,8 @@ pub(crate) type Outcome = Result<Value, MethodError>;
 pub(crate) struct Call {
     pub(crate) server: Server,
     pub(crate) caller: Caller,
+    /// Set while the present method works on another's account.
+    pub(crate) shared: Option<SharedAccount>,
     /// The capabilities that the request uses.
     pub(crate) using: Vec<String>,
     pub(crate) created: CreatedIds,
@@ -30,6 +33,7 @@ impl Call {
         Self {
             server,
             caller,
+            shared: None,
             using: Vec::new(),
             created: CreatedIds::default(),
             repeats: Repeats::default(),
@@ -38,12 +42,22 @@ impl Call {
     }
 
     pub(crate) fn store(&self) -> &StoreClient {
-        self.server.store()
+        self.shared
+            .as_ref()
+            .map_or(self.server.store(), |it| &it.store)
     }
 
-    /// The caller's account, the only one that a request can reach.
+    /// The account of the present method.
     pub(crate) fn account(&self) -> Account {
-        self.caller.account()
+        self.shared
+            .as_ref()
+            .map_or(self.caller.account(), |it| it.account)
+    }
+
+    /// Adds `accountId` to a method's result.
+    pub(crate) fn with_account(&self, mut result: Value) -> Value {
+        result["accountId"] = id::ACCOUNT.format(self.account().account).into();
+        result
     }
 
     pub(crate) fn uses(&self, capability: &str) -> bool {

@@ -14,6 +14,7 @@ pub(crate) fn failed(error: CallError) -> MethodError {
 /// The same for one object of a `/set`.
 pub(crate) fn refused(error: CallError) -> SetError {
     match (error.code(), error.fault()) {
+        _ if error.is_forbidden() => crate::sharing::no_right(),
         (Some(Code::NotFound), _) => SetError::not_found(),
         (Some(Code::InvalidArgument), _) => {
             SetError::described("invalidProperties", error.to_string())
@@ -50,6 +51,7 @@ fn describe(error: &CallError) -> (&'static str, String) {
     const LATER: &str = "The server is temporarily unavailable. Try again later.";
     let (kind, text) = match error.code() {
         _ if error.is_unknown_method() => ("serverUnavailable", UPGRADE),
+        _ if error.is_forbidden() => return ("forbidden", error.to_string()),
         Some(Code::InvalidArgument) => return ("invalidArguments", error.to_string()),
         Some(Code::FailedPrecondition) => return ("serverUnavailable", error.to_string()),
         _ if error.is_unknown() => ("serverPartialFail", UNKNOWN),

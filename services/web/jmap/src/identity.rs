@@ -1,8 +1,11 @@
 //! Identity (RFC 8621 section 6).
 //!
-//! Each address that leads to the account has a default identity, which cannot be destroyed. Reading
-//! the identities creates and deletes these to match the directory. Users may add others.
+//! Each address that leads to the account, or that the user may send from, has a default identity, which
+//! cannot be destroyed. Reading the identities updates these to match the directory. Users may add others.
 
+mod defaults;
+
+use postino_jmap::capability::WEBMAIL;
 use postino_jmap::changes::Changes;
 use postino_jmap::get::Get;
 use postino_jmap::set::{Checks, Set, SetResponse, check_properties, property};
@@ -14,7 +17,8 @@ use serde_json::{Value, json};
 
 use crate::call::{Call, Outcome};
 use crate::documents::{self, ATTEMPTS, Documents};
-use crate::failure::{failed, refused};
+use crate::failure::refused;
+use defaults::Origin;
 
 const KIND: DocumentKind = DocumentKind::Identity;
 /// Bytes of one identity's JSON.
@@ -41,6 +45,8 @@ pub(crate) struct Identity {
     text_signature: String,
     html_signature: String,
     may_delete: bool,
+    /// Not in the JMAP object.
+    origin: Origin,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,6 +84,7 @@ impl Identity {
             text_signature: checks.take(text("textSignature")).unwrap_or_default(),
             html_signature: checks.take(text("htmlSignature")).unwrap_or_default(),
             may_delete: checks.property(object, "mayDelete").unwrap_or(true),
+            origin: Origin::default(),
         };
         if !is_line(&identity.name) {
             checks.refuse("name", "The name must be one line.");
@@ -91,6 +98,9 @@ impl Identity {
     fn object(&self, id: &str) -> Value {
         let mut object = json!(self);
         object["id"] = id.into();
+        if let Some(members) = object.as_object_mut() {
+            members.remove("origin");
+        }
         object
     }
 
@@ -112,24 +122,9 @@ fn hashed_id(letter: char, text: &str) -> String {
 
 /// The stored identities, after the default ones are brought up to date.
 async fn read(call: &Call) -> Result<Documents, MethodError> {
-    let account = call.account().account;
-    let senders = call.store().cached_senders(account);
-    let senders = senders.await.map_err(failed)?;
-    let ids: Vec<_> = senders.iter().map(|it| hashed_id('I', it)).collect();
+    let (login, senders) = defaults::senders(call).await?;
     let mut stored = Documents::read(call, KIND).await?;
-    let is_stale = |it: &&Document| it.id.starts_with('I') && !ids.contains(&it.id);
-    let stale = stored.live().filter(is_stale);
-    let delete = |it: &Document| documents::delete(KIND, &it.id, it.version);
-    let mut writes: Vec<_> = stale.map(delete).collect();
-    for (id, email) in ids.iter().zip(senders) {
-        if !stored.live().any(|it| it.id == *id) {
-            let identity = Identity {
-                email,
-                ..Identity::default()
-            };
-            writes.push(documents::put(KIND, id, 0, &identity));
-        }
-    }
+    let writes = defaults::writes(&stored, senders, &login);
     if !writes.is_empty() {
         match documents::write(call, writes).await {
             Ok(_) => stored = Documents::read(call, KIND).await?,
@@ -154,13 +149,20 @@ pub(crate) async fn addresses(call: &Call) -> Result<Vec<String>, MethodError> {
 pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     let get = Get::take(&mut arguments, &call.created)?;
     arguments.finish()?;
-    get.check_properties(&PROPERTIES)?;
+    let extension = call.uses(WEBMAIL).then_some("delegation");
+    get.check_properties(&[&PROPERTIES[..], extension.as_slice()].concat())?;
     let stored = read(call).await?;
     let own = call.caller.address().to_string();
     let decode = |it: &Document| Some((documents::value::<Identity>(it)?, it.id.clone()));
     let mut all: Vec<_> = stored.live().filter_map(decode).collect();
     all.sort_by_cached_key(|(it, _)| (it.email != own, it.may_delete, it.email.clone()));
-    let all = all.iter().map(|(identity, id)| identity.object(id));
+    let all = all.iter().map(|(identity, id)| {
+        let mut object = identity.object(id);
+        if let Some(name) = extension {
+            object[name] = identity.origin.delegation.clone();
+        }
+        object
+    });
     Ok(get.select(&stored.state(), all.collect()))
 }
 
@@ -256,5 +258,15 @@ fn patched(old: &Identity, id: &str, patch: &Object) -> Result<Identity, SetErro
             checks.refuse(name, "This property cannot change.");
         }
     }
-    checks.finish_with(Identity::parse(&after))
+    if after
+        .remove("delegation")
+        .is_some_and(|it| it != old.origin.delegation)
+    {
+        checks.refuse("delegation", "This property cannot change.");
+    }
+    let new = checks.finish_with(Identity::parse(&after))?;
+    Ok(Identity {
+        origin: old.origin.clone(),
+        ..new
+    })
 }

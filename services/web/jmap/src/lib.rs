@@ -1,4 +1,4 @@
-//! The JMAP server (RFC 8620, 8621, 9425 and 9661).
+//! The JMAP server (RFC 8620, 8621, 9425, 9661 and 9670).
 //!
 //! `api` runs a request's method calls in order, and `methods` is the table of methods. Each data type
 //! has a module. The server keeps only caches, so any process can answer any request.
@@ -27,6 +27,7 @@ mod senders;
 mod server;
 mod session;
 mod shared_addresses;
+mod sharing;
 mod sieve;
 mod start;
 mod submission;

@@ -2,7 +2,9 @@
 
 use futures::future::BoxFuture;
 use postino_jmap::Arguments;
-use postino_jmap::capability::{CORE, MAIL, QUOTA, SIEVE, SUBMISSION, VACATION, WEBMAIL};
+use postino_jmap::capability::{
+    CORE, MAIL, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION, WEBMAIL,
+};
 
 use crate::call::{Call, Outcome};
 
@@ -33,7 +35,7 @@ methods! {
     "Thread/get", MAIL, crate::thread::get;
     "Thread/changes", MAIL, crate::thread::changes;
 
-    "Blob/copy", CORE, crate::blob::copy;
+    "Blob/copy", CORE, crate::blob::copy::copy;
 
     "PushSubscription/get", CORE, crate::push::subscription::get;
     "PushSubscription/set", CORE, crate::push::subscription::set;
@@ -51,7 +53,7 @@ methods! {
     "Email/get", MAIL, crate::email::get::get;
     "Email/parse", MAIL, crate::email::get::parse;
     "Email/import", MAIL, crate::email::create::import;
-    "Email/copy", MAIL, crate::blob::copy;
+    "Email/copy", MAIL, crate::email::copy::copy;
     "Email/changes", MAIL, crate::email::changes::changes;
     "Email/query", MAIL, crate::email::query::query;
     "Email/queryChanges", MAIL, crate::email::query::changes;
@@ -77,6 +79,14 @@ methods! {
     "Preferences/get", WEBMAIL, crate::preferences::get;
     "Preferences/set", WEBMAIL, crate::preferences::set;
 
+    "Principal/get", PRINCIPALS, crate::sharing::principal::get;
+    "Principal/changes", PRINCIPALS, no_query_changes;
+    "Principal/query", PRINCIPALS, crate::sharing::principal::query;
+    "Principal/queryChanges", PRINCIPALS, no_query_changes;
+    "Principal/set", PRINCIPALS, crate::sharing::principal::set;
+    "Delegation/get", WEBMAIL, crate::sharing::delegation::get;
+    "Delegation/set", WEBMAIL, crate::sharing::delegation::set;
+
     "Quota/get", QUOTA, crate::quota::get;
     "Quota/changes", QUOTA, crate::quota::changes;
     "Quota/query", QUOTA, crate::quota::query;
@@ -88,7 +98,21 @@ methods! {
     "SieveScript/validate", SIEVE, crate::sieve::validate;
 }
 
-/// For queries whose `canCalculateChanges` is false.
+/// Whether a method honours a delegate's rights. All others refuse a shared account.
+pub(crate) fn is_shared(name: &str) -> bool {
+    matches!(
+        name.split_once('/').unwrap_or_default(),
+        (
+            "Mailbox" | "Email",
+            "get" | "changes" | "query" | "queryChanges" | "set"
+        ) | ("Email", "parse" | "import" | "copy")
+            | ("Thread", "get" | "changes")
+            | ("SearchSnippet", "get")
+            | ("Blob", "copy")
+    )
+}
+
+/// For types without a history, and queries whose `canCalculateChanges` is false.
 async fn no_query_changes(_: &Call, _: Arguments) -> Outcome {
     Err(postino_jmap::changes::cannot_calculate())
 }

@@ -26,11 +26,13 @@ use crate::server::Server;
 
 mod follow;
 mod pusher;
+mod shared;
 mod states;
 pub(crate) mod subscription;
 
 pub(crate) use follow::follow;
 pub(crate) use pusher::Pusher;
+use shared::SharedAccounts;
 
 /// Event streams per account and process.
 pub(crate) const STREAMS: usize = 32;
@@ -77,13 +79,14 @@ impl Options {
     }
 }
 
-/// State strings by type.
+/// State strings by type. The one state of a shared account is under its id.
 type States = BTreeMap<String, String>;
 
 struct Stream {
     call: Call,
     options: Options,
     watch: Option<Items<WatchEvent>>,
+    shared: SharedAccounts,
     /// The states that the client has.
     told: States,
     /// The account's mod-sequence at which they were read, and when.
@@ -113,6 +116,7 @@ pub(crate) async fn serve(
         call: Call::new(server, caller),
         options,
         watch: None,
+        shared: SharedAccounts::new(),
         told: States::new(),
         read: None,
         written: Instant::now(),
@@ -174,6 +178,15 @@ impl Stream {
     /// Waits for the store's next event, and returns the states that have changed.
     async fn look(&mut self) -> Result<States, MethodError> {
         let mod_seq = self.mod_seq().await?;
+        let mut changed = self.own_changes(mod_seq).await?;
+        if shared::TYPES.iter().any(|kind| self.options.wants(kind)) {
+            self.shared.follow(&self.call).await;
+            changed.extend(self.shared.take_changes(&mut self.told));
+        }
+        Ok(changed)
+    }
+
+    async fn own_changes(&mut self, mod_seq: u64) -> Result<States, MethodError> {
         let is_known =
             |(known, at): (u64, Instant)| known == mod_seq && at.elapsed() < states::POLL;
         if self.read.is_some_and(is_known) {
@@ -195,6 +208,7 @@ impl Stream {
         Ok(changed)
     }
 
+    /// The own account's mod-sequence, after its next event or a change in a shared account.
     async fn mod_seq(&mut self) -> Result<u64, MethodError> {
         let mut watch = match self.watch.take() {
             Some(watch) => watch,
@@ -206,20 +220,36 @@ impl Stream {
                 self.call.store().watch(request).await.map_err(failed)?
             }
         };
-        let Some(Ok(event)) = watch.next().await else {
+        let known = self.read.map(|(mod_seq, _)| mod_seq);
+        let next = tokio::select! {
+            event = watch.next() => event.and_then(Result::ok).map(|it| it.mod_seq),
+            () = self.shared.changed(), if known.is_some() => known,
+        };
+        let Some(mod_seq) = next else {
             return Err(MethodError::described(
                 "serverUnavailable",
                 "the change stream ended",
             ));
         };
         self.watch = Some(watch);
-        Ok(event.mod_seq)
+        Ok(mod_seq)
     }
 
     /// The event's id holds all states, so that any process can resume from it.
     fn state_event(&self, changed: &States) -> String {
         let account = id::ACCOUNT.format(self.call.account().account);
-        let data = json!({"@type": "StateChange", "changed": {account: changed}});
+        let mut accounts = json!({});
+        for (key, state) in changed {
+            if id::ACCOUNT.parse(key).is_some() {
+                let kinds = shared::TYPES
+                    .into_iter()
+                    .filter(|kind| self.options.wants(kind));
+                accounts[key] = kinds.map(|kind| (kind, state.as_str())).collect();
+            } else {
+                accounts[&account][key] = json!(state);
+            }
+        }
+        let data = json!({"@type": "StateChange", "changed": accounts});
         let mut id = form_urlencoded::Serializer::new(String::new());
         let id = id.extend_pairs(&self.told).finish();
         format!("event: state\nid: {id}\ndata: {data}\n\n")

@@ -1,13 +1,28 @@
 //! The Session object (RFC 8620 section 2).
 
-use axum::extract::State;
-use postino_jmap::capability::{self, CORE, MAIL, QUOTA, SIEVE, SUBMISSION, VACATION, WEBMAIL};
-use postino_jmap::{Object, id, limits, query};
-use postino_proto::sieve::{MAX_SCRIPT_BYTES, MAX_SCRIPT_NAME, MAX_SCRIPTS};
-use postino_web_login::{Caller, Json, Origin};
-use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
 
+use axum::extract::State;
+use futures::future::join_all;
+use postino_jmap::capability::{
+    self, CORE, MAIL, MAIL_SHARE, OWNER, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION, WEBMAIL,
+};
+use postino_jmap::{Object, id, limits, query};
+use postino_proto::sharing::Rights;
+use postino_proto::sieve::{MAX_SCRIPT_BYTES, MAX_SCRIPT_NAME, MAX_SCRIPTS};
+use postino_proto::store::v1::{ShareOwner, SharedWith};
+use postino_web_login::{Caller, Json, Origin};
+use prost::Message as _;
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use crate::call::Call;
 use crate::server::Server;
+use crate::sharing::{is_unreachable, principal};
+
+/// How long the session waits for the rights in shared accounts.
+const RIGHTS_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn serve(
     State(server): State<Server>,
@@ -20,8 +35,17 @@ pub(crate) async fn serve(
 pub(crate) async fn describe(server: &Server, origin: &Origin, caller: &Caller) -> Value {
     let account = id::ACCOUNT.format(caller.account().account);
     let address = caller.address().to_string();
-    let primary = capability::ALL.map(|name| (name.to_owned(), json!(account)));
-    let primary: Object = primary.into_iter().collect();
+    let primary = capability::ALL.iter().chain(capability::SHARING);
+    let primary: Object = primary
+        .map(|name| ((*name).to_owned(), json!(account)))
+        .collect();
+    let owners = owners(server, caller).await;
+    let shared = owners
+        .owners
+        .iter()
+        .map(|owner| shared_account(server, caller, owner));
+    let mut accounts: Object = join_all(shared).await.into_iter().flatten().collect();
+    accounts.insert(account, own_account(server, caller));
     let mut capabilities = capabilities(server);
     if let Some(outside) = &server.outside
         && let Some(vapid) = outside.pusher.vapid().await
@@ -30,30 +54,75 @@ pub(crate) async fn describe(server: &Server, origin: &Origin, caller: &Caller) 
     }
     json!({
         "capabilities": capabilities,
-        "accounts": {
-            account: {
-                "name": address,
-                "isPersonal": true,
-                "isReadOnly": false,
-                "accountCapabilities": account_capabilities(server),
-            },
-        },
+        "accounts": accounts,
         "primaryAccounts": primary,
         "username": address,
         "apiUrl": format!("{origin}/jmap/api"),
         "downloadUrl": format!("{origin}/jmap/download/{{accountId}}/{{blobId}}/{{name}}?type={{type}}"),
         "uploadUrl": format!("{origin}/jmap/upload/{{accountId}}"),
         "eventSourceUrl": format!("{origin}/jmap/events?types={{types}}&closeafter={{closeafter}}&ping={{ping}}"),
-        "state": state(server, caller),
+        "state": state(server, caller, &owners),
     })
+}
+
+/// Empty while the directory is unavailable, so that the user's own account stays usable.
+pub(crate) async fn owners(server: &Server, caller: &Caller) -> Arc<SharedWith> {
+    server
+        .store()
+        .shared_with(caller.account().account)
+        .await
+        .unwrap_or_default()
+}
+
+pub(crate) fn own_account(server: &Server, caller: &Caller) -> Value {
+    json!({
+        "name": caller.address().to_string(),
+        "isPersonal": true,
+        "isReadOnly": false,
+        "accountCapabilities": account_capabilities(server, caller),
+    })
+}
+
+/// An entry of `accounts`. While its shard is unavailable, an account is listed without its rights.
+pub(crate) async fn shared_account(
+    server: &Server,
+    caller: &Caller,
+    owner: &ShareOwner,
+) -> Option<(String, Value)> {
+    let call = Call::on(server, caller, owner.account?);
+    let grants = match timeout(RIGHTS_TIMEOUT, call.grants()).await {
+        Ok(Err(error)) if is_unreachable(&error) => return None,
+        outcome => outcome.ok().and_then(Result::ok),
+    };
+    let mut own = account_capabilities(server, caller);
+    let may_create = grants
+        .as_ref()
+        .is_some_and(|it| it.account.contains(Rights::CREATE));
+    own[MAIL]["mayCreateTopLevelMailbox"] = may_create.into();
+    own[OWNER]["principalId"] = principal::format(owner.id).into();
+    let account = json!({
+        "name": owner.address,
+        "isPersonal": false,
+        "isReadOnly": grants.is_some_and(|it| it.is_read_only()),
+        "accountCapabilities": {
+            CORE: {},
+            MAIL: own[MAIL],
+            MAIL_SHARE: {},
+            OWNER: own[OWNER],
+            WEBMAIL: {"displayName": owner.name, "isSharedMailbox": owner.shared},
+        },
+    });
+    Some((id::ACCOUNT.format(owner.id), account))
 }
 
 /// Changes with everything that the Session object depends on, except the origin and the VAPID key,
 /// which never changes.
-pub(crate) fn state(server: &Server, caller: &Caller) -> String {
+pub(crate) fn state(server: &Server, caller: &Caller, owners: &SharedWith) -> String {
     let version = env!("CARGO_PKG_VERSION");
     let inputs = format!("{version} {} {}", server.message_size, caller.address());
-    blake3::hash(inputs.as_bytes()).to_hex()[..16].to_owned()
+    let mut inputs = inputs.into_bytes();
+    inputs.extend(owners.owners.iter().flat_map(|it| it.encode_to_vec()));
+    blake3::hash(&inputs).to_hex()[..16].to_owned()
 }
 
 fn capabilities(server: &Server) -> Value {
@@ -69,6 +138,8 @@ fn capabilities(server: &Server) -> Value {
             "collationAlgorithms": query::COLLATIONS,
         },
         MAIL: {},
+        MAIL_SHARE: {},
+        PRINCIPALS: {},
         SUBMISSION: {},
         VACATION: {},
         QUOTA: {},
@@ -77,7 +148,8 @@ fn capabilities(server: &Server) -> Value {
     })
 }
 
-fn account_capabilities(server: &Server) -> Value {
+fn account_capabilities(server: &Server, caller: &Caller) -> Value {
+    let user = caller.account().account;
     json!({
         CORE: {},
         MAIL: {
@@ -88,6 +160,12 @@ fn account_capabilities(server: &Server) -> Value {
             "maxSizeAttachmentsPerEmail": server.message_size / 78 * 57,
             "emailQuerySortOptions": crate::email::query::SORTS,
             "mayCreateTopLevelMailbox": true,
+        },
+        MAIL_SHARE: {},
+        PRINCIPALS: {"currentUserPrincipalId": principal::format(user)},
+        OWNER: {
+            "accountIdForPrincipal": id::ACCOUNT.format(user),
+            "principalId": principal::format(user),
         },
         SUBMISSION: crate::submission::capability(),
         VACATION: {},

@@ -58,7 +58,7 @@ async fn reaches_others(call: &Call, address: &str) -> Result<bool, MethodError>
                 waiting.extend(targets.filter_map(|it| it.parse::<EmailAddress>().ok()));
             }
             None if *domain_is_local => waiting.extend(next.without_tag()),
-            Some(Entry::Account(_)) | None => return Ok(true),
+            Some(Entry::Account(_) | Entry::Group(_)) | None => return Ok(true),
         }
     }
     Ok(false)

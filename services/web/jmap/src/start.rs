@@ -56,7 +56,11 @@ async fn exchange(server: &Server, caller: &Caller, calls: Vec<(&str, Value)>) -
         method_calls.push(Invocation(name.to_owned(), arguments, position.to_string()));
     }
     let request = Request {
-        using: capability::ALL.map(String::from).into(),
+        using: capability::ALL
+            .iter()
+            .chain(capability::SHARING)
+            .map(|it| (*it).to_owned())
+            .collect(),
         method_calls: method_calls.clone(),
         created_ids: None,
     };

@@ -14,6 +14,7 @@ mod safe_inbox;
 mod search;
 mod sending;
 mod settings;
+mod sharing;
 mod survival;
 mod sync;
 mod training;

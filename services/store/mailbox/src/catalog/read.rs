@@ -1,15 +1,17 @@
 //! The pages of `ReadCatalog`, from one snapshot.
 //!
 //! A whole account takes one scan of its messages and one of its entries. Changes take point reads.
+//! With a scope, the emails are described as if the account had only the mailboxes of the scope.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use postino_proto::store::v1::{
-    CatalogEmail, CatalogEnd, CatalogLocation, CatalogMailbox, CatalogPage, DestroyedMailbox,
+    CatalogEmail, CatalogEnd, CatalogLocation, CatalogMailbox, CatalogPage, CatalogScope,
+    DestroyedMailbox,
 };
 use postino_store_db::{DbError, Family, Snapshot, Space};
 use postino_store_state::model::account::AccountRow;
-use postino_store_state::model::catalog::{self, EntryRow, Location, RemovalsRow};
+use postino_store_state::model::catalog::{self, EntryRow, Location, RemovalSources, RemovalsRow};
 use postino_store_state::model::keywords::KeywordSet;
 use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::message::{self, DELETED, MessageRow};
@@ -29,6 +31,7 @@ pub(super) fn pages(
     id: u64,
     account: &AccountRow,
     since: Option<u64>,
+    scope: Option<&CatalogScope>,
 ) -> Result<Vec<CatalogPage>, DbError> {
     let state = account.catalog.unwrap_or_default();
     let mut end = CatalogEnd {
@@ -38,18 +41,23 @@ pub(super) fn pages(
     };
     let mut book = Book::default();
     if since != Some(end.mod_seq) {
-        let reader = Reader {
+        let mut reader = Reader {
             rows: snapshot,
             space,
             account: id,
             mailboxes: mailbox::all(snapshot, space, id)?.into_iter().collect(),
+            is_scoped: scope.is_some(),
         };
         reader.mailboxes(&mut book)?;
+        if let Some(scope) = scope {
+            let scope = BTreeSet::from_iter(&scope.mailboxes);
+            reader.mailboxes.retain(|id, _| scope.contains(id));
+        }
         end.whole = match since.filter(|since| (end.floor..end.mod_seq).contains(since)) {
             Some(since) => !reader.changes(since, &mut book)?,
             None => true,
         };
-        if end.whole {
+        if end.whole && !reader.mailboxes.is_empty() {
             reader.whole(end.floor, &mut book)?;
         }
     }
@@ -130,6 +138,8 @@ struct Reader<'a, R> {
     space: Space,
     account: u64,
     mailboxes: BTreeMap<u64, MailboxRow>,
+    /// Whether `mailboxes` has only some of the account's.
+    is_scoped: bool,
 }
 
 impl<R: Rows> Reader<'_, R> {
@@ -183,7 +193,7 @@ impl<R: Rows> Reader<'_, R> {
                 let shown = messages.iter().map(|(at, row)| Shown::new(*at, row));
                 self.describe(&mut email, &entry, &shown.collect::<Vec<_>>());
             }
-            book.add(email);
+            self.add(book, email, since);
         }
         book.add_destroyed(destroyed);
         Ok(true)
@@ -207,11 +217,21 @@ impl<R: Rows> Reader<'_, R> {
             let mut email = touched.0.remove(&id).unwrap_or_default();
             email.email = id;
             self.describe(&mut email, &entry, own);
-            book.add(email);
+            self.add(book, email, 0);
         })?;
-        touched.0.into_values().for_each(|email| book.add(email));
+        touched
+            .0
+            .into_values()
+            .for_each(|email| self.add(book, email, 0));
         book.add_destroyed(destroyed);
         Ok(())
+    }
+
+    /// Leaves out an email that has not changed inside the scope after `since`.
+    fn add(&self, book: &mut Book, email: CatalogEmail, since: u64) {
+        if !self.is_scoped || email.mod_seq > since {
+            book.add(email);
+        }
     }
 
     /// The emails that lost a message after `since`, and the mailboxes that were deleted.
@@ -219,13 +239,25 @@ impl<R: Rows> Reader<'_, R> {
         let (mut touched, mut destroyed) = (Touched::default(), Vec::new());
         let log = catalog::removals_since(self.space, self.account, since);
         for (key, row) in self.rows.page(Family::Change, &log, usize::MAX)? {
+            let sources = match self.is_scoped {
+                true => decode::<RemovalSources>(row.clone())?.mailboxes,
+                false => Vec::new(),
+            };
             let (mod_seq, row): (u64, RemovalsRow) = (last_u64(&key)?, decode(row)?);
-            for removal in row.emails {
+            for (place, removal) in row.emails.into_iter().enumerate() {
+                let is_inside = sources
+                    .get(place)
+                    .is_some_and(|id| self.mailboxes.contains_key(id));
+                if self.is_scoped && !is_inside {
+                    // It may have moved into the scope.
+                    touched.touch(removal.email, 0).restored_mod_seq = mod_seq;
+                    continue;
+                }
                 let email = touched.touch(removal.email, mod_seq);
                 email.thread = removal.thread;
                 email.created_mod_seq = removal.created_mod_seq;
             }
-            if let Some(deleted) = row.mailbox {
+            if let Some(deleted) = row.mailbox.filter(|_| !self.is_scoped) {
                 // The reaper logs its messages when it removes them.
                 self.scan(deleted.mailbox, |_, row| {
                     touched.touch(row.email, mod_seq);
@@ -258,7 +290,7 @@ impl<R: Rows> Reader<'_, R> {
     fn describe(&self, email: &mut CatalogEmail, entry: &EntryRow, messages: &[Shown]) {
         email.thread = entry.thread;
         email.created_mod_seq = entry.created_mod_seq;
-        email.restored_mod_seq = entry.restored_mod_seq;
+        email.restored_mod_seq = email.restored_mod_seq.max(entry.restored_mod_seq);
         let mut last = None;
         for shown in messages {
             let Location { mailbox, uid } = shown.at;
@@ -285,6 +317,15 @@ impl<R: Rows> Reader<'_, R> {
                 Some(last) if last != mailbox => email.more_locations.push(location),
                 Some(_) => {}
             }
+        }
+        if self.is_scoped {
+            // No row records when a copy was made, so any change may be the email's arrival in the scope.
+            let is_outside = |at: &Location| !self.mailboxes.contains_key(&at.mailbox);
+            email.restored_mod_seq =
+                match entry.overflow > 0 || entry.locations.iter().any(is_outside) {
+                    true => email.mod_seq,
+                    false => email.restored_mod_seq.min(email.mod_seq),
+                };
         }
     }
 }

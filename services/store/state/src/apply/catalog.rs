@@ -16,7 +16,7 @@ use crate::levels;
 use crate::model::account::{self, AccountRow, Standing};
 use crate::model::catalog::{
     self, CatalogState, DeletedMailbox, EntryRow, LINK_SIZE, LinkRow, Links, Location, Removal,
-    RemovalsRow,
+    RemovalSources, RemovalsRow,
 };
 use crate::model::mailbox::MailboxRow;
 use crate::model::message::{self, MessageRow};
@@ -111,12 +111,15 @@ impl Commit<'_> {
                 .iter()
                 .map(|(_, email, _)| catalog::entry(space, id, *email));
             self.rows.read_ahead(Family::Mailbox, entries)?;
-            let mut links = Vec::new();
+            let (mut links, mut sources) = (Vec::new(), RemovalSources::default());
             for (_, email, location) in same {
                 let removal = self.remove_location(id, *email, *location, &mut links)?;
                 // During the backfill, any copy may be the last.
                 if removal.is_none_or(|removal| removal.destroyed) {
                     lost.insert(*email);
+                }
+                if removal.is_some() && self.shard.level() >= levels::ORGANISATIONS {
+                    sources.mailboxes.push(location.mailbox);
                 }
                 emails.extend(removal);
             }
@@ -133,7 +136,8 @@ impl Commit<'_> {
                     emails,
                     mailbox: None,
                 };
-                row.catalog = Some(self.log(id, row.highest_mod_seq, state, &removals)?);
+                row.catalog =
+                    Some(self.log(id, row.highest_mod_seq, state, &removals, &sources)?);
                 self.put_account(id, &row);
             }
         }
@@ -160,7 +164,9 @@ impl Commit<'_> {
                     created_mod_seq: row.created_mod_seq,
                 }),
             };
-            account.catalog = Some(self.log(id, account.highest_mod_seq, state, &removals)?);
+            let sources = RemovalSources::default();
+            account.catalog =
+                Some(self.log(id, account.highest_mod_seq, state, &removals, &sources)?);
         }
         Ok(())
     }
@@ -369,11 +375,13 @@ impl Commit<'_> {
         mod_seq: u64,
         mut state: CatalogState,
         removals: &RemovalsRow,
+        sources: &RemovalSources,
     ) -> Result<CatalogState, DbError> {
         let space = self.space();
         state.removals += removals.count();
         let key = catalog::removals(space, account, mod_seq);
-        self.put(Family::Change, key, removals);
+        self.rows
+            .put(Family::Change, key, sources.encode_after(removals));
         while state.removals > REMOVALS {
             let kept = catalog::removals_since(space, account, state.removals_floor);
             let Some((key, row)) = self.rows.head(Family::Change, &kept)? else {

@@ -5,7 +5,7 @@
 //! | Mailbox account, 9, email               | [`EntryRow`]                                       |
 //! | Mailbox account, 9, email, mailbox, UID | nothing: a location that does not fit in the entry |
 //! | Mailbox account, 10, link               | [`LinkRow`]                                        |
-//! | Change account, 3, modseq               | [`RemovalsRow`]                                    |
+//! | Change account, 3, modseq               | [`RemovalsRow`], then [`RemovalSources`]           |
 //!
 //! A link is a hash of a base subject and a message id. Emails that share a link share a thread
 //! (RFC 8621 section 3). A thread's id is that of its first email, and threads are never merged.
@@ -104,6 +104,24 @@ impl RemovalsRow {
     /// What it adds to [`CatalogState::removals`].
     pub(crate) fn count(&self) -> u64 {
         self.emails.len() as u64 + u64::from(self.mailbox.is_some())
+    }
+}
+
+/// A further field in the value of a [`RemovalsRow`]. Feature level 9.
+#[derive(Clone, PartialEq, prost::Message)]
+#[non_exhaustive]
+pub struct RemovalSources {
+    /// The mailbox that each email has left. A delegate is told only of removals from shared mailboxes.
+    #[prost(uint64, repeated, tag = "3")]
+    pub mailboxes: Vec<u64>,
+}
+
+impl RemovalSources {
+    /// The stored value of both. Without mailboxes, it is that of the row alone.
+    pub(crate) fn encode_after(&self, row: &RemovalsRow) -> Bytes {
+        [&super::encode(row)[..], &self.encode_to_vec()[..]]
+            .concat()
+            .into()
     }
 }
 
@@ -307,4 +325,27 @@ pub fn visit(
         }
         Ok(Flow::Continue(()))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn removal_sources_are_golden() {
+        let removal = Removal {
+            email: 1,
+            ..Removal::default()
+        };
+        let row = RemovalsRow {
+            emails: vec![removal],
+            mailbox: None,
+        };
+        let sources = RemovalSources { mailboxes: vec![7] };
+        let value = sources.encode_after(&row);
+        assert_eq!(&value[..], b"\x01\x0a\x02\x08\x01\x1a\x01\x07");
+        assert_eq!(RemovalSources::default().encode_after(&row), value[..5]);
+        assert_eq!(decode::<RemovalsRow>(value.clone()).unwrap(), row);
+        assert_eq!(decode::<RemovalSources>(value).unwrap(), sources);
+    }
 }

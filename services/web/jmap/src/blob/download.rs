@@ -5,11 +5,11 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::header;
 use axum::response::Response;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use postino_jmap::id;
 use postino_web_login::{Caller, Problem};
 
 use crate::call::Call;
 use crate::server::Server;
+use crate::sharing;
 
 /// The bytes to escape in an extended parameter (RFC 8187 section 3.2.1).
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
@@ -23,17 +23,14 @@ pub(crate) async fn serve(
     Path((account, blob, name)): Path<(String, String, String)>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    if id::ACCOUNT.parse(&account) != Some(caller.account().account) {
-        return Err(Problem::not_found("There is no such account."));
-    }
+    let call = Call::open(&server, &caller, &account)
+        .await
+        .map_err(sharing::problem)?;
     let query = query.unwrap_or_default();
     let media_type = media_type(&query);
     let media_type =
         media_type.ok_or_else(|| Problem::bad_request("The type is not a media type."))?;
-    let call = Call::new(server, caller);
-    let content = super::open(&call, &blob)
-        .await
-        .map_err(Problem::unavailable)?;
+    let content = super::open(&call, &blob).await.map_err(sharing::problem)?;
     let content = content.ok_or_else(|| Problem::not_found("There is no such blob."))?;
     let (disposition, policy) = match is_pdf_view(&media_type, &query) {
         true => (named("inline", &name), PDF_POLICY),

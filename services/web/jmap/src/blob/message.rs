@@ -65,7 +65,7 @@ async fn converted(content: Option<Content>) -> Result<Option<Source>, MethodErr
     Ok(message.map(|message| Source::Converted(message.into())))
 }
 
-/// An email of the caller's account.
+/// An email that the caller may read.
 pub(crate) async fn find(
     call: &Call,
     email: u64,

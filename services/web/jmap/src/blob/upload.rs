@@ -1,4 +1,6 @@
 //! Uploads (RFC 8620 section 6.1). They go to the store in chunks, as they arrive.
+//!
+//! Only the uploader may read one, so an upload to a shared account is kept in the user's own.
 
 use std::time::Duration;
 
@@ -18,6 +20,7 @@ use tokio::time::timeout;
 use crate::api::problem;
 use crate::call::Call;
 use crate::server::Server;
+use crate::sharing;
 
 /// Blob ids of uploads.
 pub(super) const ID: id::Kind = id::Kind('U');
@@ -33,9 +36,9 @@ pub(crate) async fn serve(
     headers: HeaderMap,
     body: Body,
 ) -> Result<(StatusCode, Json<Value>), Problem> {
-    if id::ACCOUNT.parse(&account) != Some(caller.account().account) {
-        return Err(Problem::not_found("There is no such account."));
-    }
+    Call::open(&server, &caller, &account)
+        .await
+        .map_err(sharing::problem)?;
     let too_large = || problem(&RequestError::Limit("maxSizeUpload"));
     if body.size_hint().lower() > server.message_size {
         return Err(too_large());
@@ -81,12 +84,28 @@ pub(crate) async fn serve(
     Ok((StatusCode::CREATED, Json(created)))
 }
 
+/// Stores an upload that is in memory.
+pub(super) async fn write(call: &Call, blob: u64, mut content: Bytes) -> Result<(), CallError> {
+    for number in 0.. {
+        let data = content.split_to(content.len().min(CHUNK));
+        let request = WriteBlobRequest {
+            account: Some(call.caller.account()),
+            chunk: Some(BlobChunk { blob, number, data }),
+        };
+        call.server.store().write_blob(request).await?;
+        if content.is_empty() {
+            break;
+        }
+    }
+    Ok(())
+}
+
 /// The size and the chunks of an upload. NOT_FOUND if there is none.
 pub(super) async fn open(
     call: &Call,
     blob: u64,
 ) -> Result<(u64, BoxStream<'static, Result<Bytes, CallError>>), CallError> {
-    let (store, account) = (call.store().clone(), Some(call.account()));
+    let (store, account) = (call.server.store().clone(), Some(call.caller.account()));
     let read = move |number| {
         let store = store.clone();
         async move {

@@ -1,27 +1,22 @@
 //! New emails: the creations of Email/set, and Email/import (RFC 8621 sections 4.6 and 4.8).
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use postino_client::CallError;
 use postino_jmap::id::{EMAIL, THREAD};
 use postino_jmap::set::{Checks, Set, SetResponse, check_properties};
-use postino_jmap::{Arguments, MethodError, Object, SetError, date, limits};
+use postino_jmap::{Arguments, MethodError, Object, SetError, limits};
 use postino_jmap_email::{Defaults, Draft, header, with_crlf};
-use postino_message::{Limits, Scanner, keep};
-use postino_proto::store::v1::{
-    AppendBegin, AppendFinish, AppendResponse, EmailFlags, EmailUpdate, UpdateEmailsRequest,
-};
+use postino_proto::store::v1::{EmailUpdate, UpdateEmailsRequest};
 use serde_json::{Value, json};
 
+use super::filing::Filing;
 use super::{repeat, update};
 use crate::blob;
 use crate::call::{Call, Outcome};
 use crate::failure::{of_object, refused};
-use crate::index::{Email, Index, Transition, compute, keywords};
-
-/// Bytes of one chunk for the store.
-const CHUNK: usize = 256 << 10;
+use crate::index::{Email, Index, Transition, compute};
 
 /// Creates the email of an Email object, and returns its entry in `created`.
 pub(super) async fn create(call: &Call, index: &Index, email: Object) -> Result<Value, SetError> {
@@ -90,19 +85,28 @@ pub(crate) async fn import(call: &mut Call, mut arguments: Arguments) -> Outcome
         return Err(MethodError::too_large("more emails than maxObjectsInSet"));
     }
     let index = call.index().await?;
-    let mut transition = Transition::begin(&index, &request)?;
-    let (mut response, mut ids) = (SetResponse::default(), Vec::new());
+    let transition = Transition::begin(&index, &request)?;
+    let mut response = SetResponse::default();
     for (creation_id, email) in request.create {
         let key = call.repeats.note(&creation_id, &email);
         let outcome = repeat::create_once(call, key, import_one(call, &index, &email)).await;
-        ids.extend(
-            outcome
-                .as_ref()
-                .ok()
-                .and_then(|created| EMAIL.parse(created["id"].as_str()?)),
-        );
         response.create(&mut call.created, creation_id, outcome);
     }
+    Ok(finish_creations(call, index, transition, response).await)
+}
+
+/// The response of a method that only creates emails.
+pub(super) async fn finish_creations(
+    call: &Call,
+    index: Arc<Index>,
+    mut transition: Transition,
+    response: SetResponse,
+) -> Value {
+    let ids: Vec<u64> = response
+        .created
+        .values()
+        .filter_map(|it| EMAIL.parse(it["id"].as_str()?))
+        .collect();
     if !ids.is_empty() {
         transition.record_created(&call.index().await.unwrap_or(index), &ids);
     }
@@ -115,7 +119,7 @@ pub(crate) async fn import(call: &mut Call, mut arguments: Arguments) -> Outcome
             )
         });
     }
-    Ok(response)
+    response
 }
 
 async fn import_one(call: &Call, index: &Index, email: &Object) -> Result<Value, SetError> {
@@ -145,85 +149,6 @@ async fn import_one(call: &Call, index: &Index, email: &Object) -> Result<Value,
     filing.file(call, message).await
 }
 
-/// Where and how a new email is stored.
-struct Filing {
-    /// The path of the first mailbox.
-    path: String,
-    other_mailboxes: Vec<u64>,
-    flags: EmailFlags,
-    received_ms: Option<i64>,
-}
-
-impl Filing {
-    /// The result is of no use if `checks` has errors afterwards.
-    fn parse(call: &Call, index: &Index, email: &Object, checks: &mut Checks) -> Self {
-        let get = |name: &str| email.get(name).cloned().unwrap_or_default();
-        let mailboxes = checks.take(update::mailboxes(call, index, &get("mailboxIds")));
-        let mut mailboxes = mailboxes.into_iter().flatten();
-        let first = mailboxes.next().and_then(|first| index.mailbox(first));
-        let received: Option<String> = checks.property(email, "receivedAt");
-        let invalid_date = || SetError::invalid("receivedAt", "The value is not a date.");
-        Self {
-            path: first.map(|it| it.path.clone()).unwrap_or_default(),
-            other_mailboxes: mailboxes.collect(),
-            flags: checks
-                .take(keywords::parse(&get("keywords")))
-                .unwrap_or_default(),
-            received_ms: received
-                .and_then(|text| checks.take(date::parse(&text).ok_or_else(invalid_date))),
-        }
-    }
-
-    async fn file(self, call: &Call, message: Bytes) -> Result<Value, SetError> {
-        if message.len() as u64 > call.server.message_size {
-            return Err(too_large(call.server.message_size));
-        }
-        let appended = match self.append(call, message, unique()?).await {
-            Err(error) if error.is_not_found() => return Err(no_mailbox()),
-            outcome => outcome.map_err(refused)?,
-        };
-        let unknown =
-            || SetError::described("serverPartialFail", "The email may have been created.");
-        let index = call.index().await.map_err(|_| unknown())?;
-        let is_new = |email: &&Email| {
-            let mut locations = email.locations().iter();
-            locations.any(|at| (at.mailbox, at.uid) == (appended.mailbox, appended.uid))
-        };
-        let email = index.emails().rfind(is_new).ok_or_else(unknown)?;
-        if !self.other_mailboxes.is_empty() {
-            add_to_mailboxes(call, email.id, self.other_mailboxes).await?;
-        }
-        Ok(created(email))
-    }
-
-    async fn append(
-        &self,
-        call: &Call,
-        message: Bytes,
-        upload_id: String,
-    ) -> Result<AppendResponse, CallError> {
-        let mut upload = call.store().append(AppendBegin {
-            account: Some(call.account()),
-            mailbox: self.path.clone(),
-            size: message.len() as u64,
-            upload_id,
-        })?;
-        let mut scanner = Scanner::new(Limits::default());
-        for chunk in message.chunks(CHUNK) {
-            scanner.feed(chunk);
-            upload.chunk(message.slice_ref(chunk)).await?;
-        }
-        let finish = AppendFinish {
-            system_flags: self.flags.system_flags,
-            keywords: self.flags.keywords.clone(),
-            internal_date_ms: self.received_ms.unwrap_or_else(now_ms),
-            email: Some(keep(scanner.finish()).into()),
-            ..AppendFinish::default()
-        };
-        Ok(upload.finish(finish).await?)
-    }
-}
-
 /// An email's entry in `created`.
 pub(super) fn created(email: &Email) -> Value {
     json!({
@@ -231,29 +156,6 @@ pub(super) fn created(email: &Email) -> Value {
         "blobId": blob::message::ID.format(email.id),
         "threadId": THREAD.format(email.thread),
         "size": email.size,
-    })
-}
-
-/// Destroys the new email if that fails, so that a refused creation leaves nothing.
-async fn add_to_mailboxes(
-    call: &Call,
-    email: u64,
-    add_mailboxes: Vec<u64>,
-) -> Result<(), SetError> {
-    let add = EmailUpdate {
-        email,
-        add_mailboxes,
-        ..EmailUpdate::default()
-    };
-    let Err(refusal) = apply(call, add).await else {
-        return Ok(());
-    };
-    Err(match destroy(call, email).await {
-        Ok(()) => refusal,
-        Err(_) => SetError::described(
-            "serverPartialFail",
-            "The email may be in only some of its mailboxes.",
-        ),
     })
 }
 
@@ -266,7 +168,7 @@ pub(super) async fn destroy(call: &Call, email: u64) -> Result<(), SetError> {
     apply(call, destroy).await
 }
 
-async fn apply(call: &Call, change: EmailUpdate) -> Result<(), SetError> {
+pub(super) async fn apply(call: &Call, change: EmailUpdate) -> Result<(), SetError> {
     let request = UpdateEmailsRequest {
         account: Some(call.account()),
         if_mod_seq: None,
@@ -276,19 +178,15 @@ async fn apply(call: &Call, change: EmailUpdate) -> Result<(), SetError> {
     answer.outcomes().try_for_each(update::result)
 }
 
-fn unique() -> Result<String, SetError> {
+pub(super) fn unique() -> Result<String, SetError> {
     let random = || getrandom::u64().map_err(|_| SetError::new("serverFail"));
     Ok(format!("{:016x}{:016x}", random()?, random()?))
 }
 
-fn now_ms() -> i64 {
+pub(super) fn now_ms() -> i64 {
     i64::try_from(postino_clock::now_ms()).unwrap_or(i64::MAX)
 }
 
-fn no_mailbox() -> SetError {
-    SetError::invalid("mailboxIds", "there is no such mailbox")
-}
-
-fn too_large(limit: u64) -> SetError {
+pub(super) fn too_large(limit: u64) -> SetError {
     SetError::described("tooLarge", format!("The email exceeds {limit} bytes."))
 }

@@ -1,7 +1,9 @@
 //! Email and SearchSnippet (RFC 8621 sections 4 and 5).
 
 pub(crate) mod changes;
+pub(crate) mod copy;
 pub(crate) mod create;
+mod filing;
 pub(crate) mod get;
 mod highlight;
 pub(crate) mod query;

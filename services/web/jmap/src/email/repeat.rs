@@ -74,7 +74,8 @@ pub(super) async fn create_once(
     key: Option<Key>,
     creation: impl Future<Output = Result<Value, SetError>>,
 ) -> Result<Value, SetError> {
-    let Some(key) = key else {
+    // Only emails of the user's own account can be submitted.
+    let Some(key) = key.filter(|_| call.shared.is_none()) else {
         return creation.await;
     };
     let (version, found) = earlier(call, &key).await?;

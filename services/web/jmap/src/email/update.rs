@@ -117,6 +117,7 @@ pub(super) fn result(outcome: EmailOutcome) -> Result<(), SetError> {
     Err(match outcome {
         EmailOutcome::Done => return Ok(()),
         EmailOutcome::NotFound => SetError::not_found(),
+        EmailOutcome::Forbidden => crate::sharing::no_right(),
         EmailOutcome::NoMailbox => no_mailbox(),
         EmailOutcome::UnknownMailbox => unknown_mailbox(),
         EmailOutcome::TooManyKeywords => {

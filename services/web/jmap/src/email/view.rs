@@ -1,5 +1,5 @@
 //! `/jmap/view/{emailId}`: an email's body as a sanitised document, for a sandboxed frame of web mail.
-//! The blob id of an attached message works too.
+//! The blob id of an attached message works too. `?account=` names a shared account.
 //!
 //! With `?images=1` it loads remote images. Its CSP forbids the same as the sanitiser, as a second barrier.
 
@@ -17,6 +17,7 @@ use crate::blob::{self, message::find};
 use crate::call::Call;
 use crate::index::compute;
 use crate::server::Server;
+use crate::sharing;
 
 /// The most documents that one account has in preparation, per process. A thread opens many at once.
 pub(crate) const CONCURRENT: usize = 64;
@@ -36,15 +37,21 @@ pub(crate) async fn serve(
         )
     };
     let permit = server.views.permit(account).ok_or_else(busy)?;
-    let (images, sources) = match query
-        .unwrap_or_default()
-        .split('&')
-        .any(|pair| pair == "images=1")
-    {
+    let query = query.unwrap_or_default();
+    let (images, sources) = match query.split('&').any(|pair| pair == "images=1") {
         true => (RemoteImages::Load, " https: http:"),
         false => (RemoteImages::Block, ""),
     };
-    let call = Call::new(server, caller);
+    let call = match query
+        .split('&')
+        .find_map(|pair| pair.strip_prefix("account="))
+    {
+        Some(id) => Call::open(&server, &caller, id)
+            .await
+            .map_err(sharing::problem)?,
+        None => Call::new(server, caller),
+    };
+    let account = call.account().account;
     let message = load(&call, id).await?.ok_or_else(missing)?;
     let document = tokio::task::spawn_blocking(move || {
         let _permit = permit;
@@ -73,7 +80,7 @@ async fn load(call: &Call, id: String) -> Result<Option<Message>, Problem> {
         return attached(call, id).await;
     };
     let stored = find(call, email, Depth::Body).await;
-    let Some(stored) = stored.map_err(Problem::unavailable)? else {
+    let Some(stored) = stored.map_err(sharing::problem)? else {
         return Ok(None);
     };
     let message = read(call, &stored, &Selection::for_display()).await;

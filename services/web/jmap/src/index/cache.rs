@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures::TryStreamExt;
 use postino_client::{CallError, StoreClient};
 use postino_jmap::MethodError;
-use postino_proto::store::v1::{Account, CatalogPage, ReadCatalogRequest};
+use postino_proto::store::v1::{Account, CatalogPage, CatalogScope, ReadCatalogRequest};
 use tokio::sync::Semaphore;
 
 use super::{Index, compute};
@@ -14,6 +14,10 @@ use crate::failure::failed;
 
 /// Accounts that are loaded at the same time.
 const LOADS: usize = 4;
+
+/// The mailboxes whose emails an index has; `None`: all.
+pub(super) type Scope = Option<Vec<u64>>;
+type Key = (u64, Scope);
 
 /// Holding the lock is the right to read the account, so that concurrent requests load it once.
 type Slot = Arc<tokio::sync::Mutex<Option<Arc<Index>>>>;
@@ -28,7 +32,7 @@ pub(crate) struct Indexes {
 
 #[derive(Default)]
 struct Accounts {
-    entries: HashMap<u64, Entry>,
+    entries: HashMap<Key, Entry>,
     octets: usize,
     clock: u64,
 }
@@ -54,8 +58,10 @@ impl Indexes {
         &self,
         store: &StoreClient,
         account: Account,
+        scope: Scope,
     ) -> Result<Arc<Index>, MethodError> {
-        let slot = self.accounts().slot(account.account);
+        let key = (account.account, scope.clone());
+        let slot = self.accounts().slot(&key);
         let mut cached = slot.lock().await;
         let old = cached.clone().filter(|index| !index.is_bloated());
         let _load = match old {
@@ -63,7 +69,7 @@ impl Indexes {
             None => self.loads.acquire().await.ok(),
         };
         let since = old.as_ref().map(|index| index.mod_seq);
-        let pages = read(store, account, since).await.map_err(failed)?;
+        let pages = read(store, account, since, scope).await.map_err(failed)?;
         let end = pages.last().and_then(|page| page.end);
         let end = end.ok_or_else(|| MethodError::new("serverUnavailable"))?;
         let mut index = old.unwrap_or_default();
@@ -71,13 +77,12 @@ impl Indexes {
             let emails = pages.iter().map(|page| page.emails.len()).sum();
             if end.whole {
                 let peak = index.octets() + Index::loading_octets(&pages);
-                self.accounts().weigh(account.account, peak, self.limit);
+                self.accounts().weigh(&key, peak, self.limit);
             }
             index = compute(emails, move || Arc::new(index.after(&pages, end))).await?;
         }
         *cached = Some(Arc::clone(&index));
-        self.accounts()
-            .weigh(account.account, index.octets(), self.limit);
+        self.accounts().weigh(&key, index.octets(), self.limit);
         Ok(index)
     }
 
@@ -90,31 +95,37 @@ async fn read(
     store: &StoreClient,
     account: Account,
     since: Option<u64>,
+    scope: Scope,
 ) -> Result<Vec<CatalogPage>, CallError> {
     let account = Some(account);
-    let pages = store.read_catalog(ReadCatalogRequest { account, since });
+    let scope = scope.map(|mailboxes| CatalogScope { mailboxes });
+    let pages = store.read_catalog(ReadCatalogRequest {
+        account,
+        since,
+        scope,
+    });
     pages.await?.try_collect().await
 }
 
 impl Accounts {
-    fn slot(&mut self, account: u64) -> Slot {
+    fn slot(&mut self, key: &Key) -> Slot {
         self.clock += 1;
-        let entry = self.entries.entry(account).or_default();
+        let entry = self.entries.entry(key.clone()).or_default();
         entry.used = self.clock;
         Arc::clone(&entry.slot)
     }
 
     /// Records the size of an index. Over the limit, it drops the least recently used others.
-    fn weigh(&mut self, account: u64, octets: usize, limit: usize) {
-        if let Some(entry) = self.entries.get_mut(&account) {
+    fn weigh(&mut self, key: &Key, octets: usize, limit: usize) {
+        if let Some(entry) = self.entries.get_mut(key) {
             self.octets = self.octets - entry.octets + octets;
             entry.octets = octets;
         }
         if self.octets <= limit {
             return;
         }
-        let others = self.entries.iter().filter(|(id, _)| **id != account);
-        let mut others: Vec<_> = others.map(|(id, entry)| (entry.used, *id)).collect();
+        let others = self.entries.iter().filter(|(id, _)| *id != key);
+        let mut others: Vec<_> = others.map(|(id, entry)| (entry.used, id.clone())).collect();
         others.sort_unstable();
         for (_, id) in others {
             // Some more than needed, so that the next account does not sort again.
@@ -140,9 +151,9 @@ mod tests {
             (3, 40, vec![1, 3]),
             (4, 500, vec![4]),
         ] {
-            accounts.slot(account);
-            accounts.weigh(account, octets, 100);
-            let mut left: Vec<u64> = accounts.entries.keys().copied().collect();
+            accounts.slot(&(account, None));
+            accounts.weigh(&(account, None), octets, 100);
+            let mut left: Vec<u64> = accounts.entries.keys().map(|key| key.0).collect();
             left.sort_unstable();
             assert_eq!(left, kept);
         }

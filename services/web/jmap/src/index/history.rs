@@ -58,6 +58,9 @@ impl Life {
 impl Index {
     /// The position of a state string; `cannotCalculateChanges` if the changes after it are not known.
     pub(crate) fn position(&self, state: &str) -> Result<Position, MethodError> {
+        let state = state
+            .strip_suffix(self.state_suffix())
+            .ok_or_else(cannot_calculate)?;
         let parsed = match state.split_once('-') {
             Some((mod_seq, number)) => mod_seq.parse().ok().zip(number.parse().ok()),
             None => state.parse().ok().zip(Some(u64::MAX)),
@@ -82,7 +85,9 @@ impl Index {
         let mut response = ChangesResponse {
             old_state: request.since_state,
             new_state: match changes.last().filter(|_| has_more_changes) {
-                Some((Position(mod_seq, number), _)) => format!("{mod_seq}-{number}"),
+                Some((Position(mod_seq, number), _)) => {
+                    format!("{mod_seq}-{number}{}", self.state_suffix())
+                }
                 None => self.state(),
             },
             has_more_changes,

@@ -6,6 +6,7 @@
 mod cache;
 mod counts;
 mod email;
+mod grants;
 mod history;
 pub(crate) mod keywords;
 mod mailbox;
@@ -21,6 +22,7 @@ use crate::call::Call;
 
 pub(crate) use cache::Indexes;
 pub(crate) use email::{Email, Location};
+pub(crate) use grants::Grants;
 pub(crate) use history::Life;
 pub(crate) use keywords::Keyword;
 pub(crate) use mailbox::{Mailbox, Role};
@@ -39,9 +41,20 @@ pub(crate) fn state(mod_seq: u64) -> String {
 }
 
 impl Call {
-    /// The caller's index, with every write so far. Takes one store call.
+    /// What the caller may see of the account, with every write so far. Takes one store call for the
+    /// caller's own account.
     pub(crate) async fn index(&self) -> Result<Arc<Index>, MethodError> {
-        self.server.indexes.get(self.store(), self.account()).await
+        match self.shared {
+            None => self.scoped_index(None).await,
+            Some(_) => Box::pin(self.shared_index()).await,
+        }
+    }
+
+    async fn scoped_index(&self, scope: cache::Scope) -> Result<Arc<Index>, MethodError> {
+        self.server
+            .indexes
+            .get(self.server.store(), self.account(), scope)
+            .await
     }
 }
 

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use postino_jmap::id;
+use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{CatalogEmail, CatalogEnd, CatalogPage, DestroyedMailbox};
 use serde_json::Value;
 
 use super::counts::{Counts, Tally};
 use super::email::{Email, Gone, Listed, Member};
+use super::grants::Grants;
 use super::keywords::Keywords;
 use super::mailbox::{self, Mailbox, Role};
 use super::sorted::{Keyed, Sorted};
@@ -35,12 +37,59 @@ pub(crate) struct Index {
     /// Destroyed objects at the time of loading.
     loaded_gone: usize,
     pub(crate) sort_keys: Arc<SortKeys>,
+    /// Set for a shared account.
+    view: Option<Arc<View>>,
+}
+
+struct View {
+    grants: Grants,
+    /// The last change that the user can see.
+    mod_seq: u64,
+    suffix: String,
 }
 
 impl Index {
     /// The state string of Email, Thread and Mailbox.
     pub(crate) fn state(&self) -> String {
-        super::state(self.mod_seq)
+        let mod_seq = self.view.as_ref().map_or(self.mod_seq, |it| it.mod_seq);
+        super::state(mod_seq) + self.state_suffix()
+    }
+
+    /// Empty for the user's own account.
+    pub(super) fn state_suffix(&self) -> &str {
+        self.view.as_ref().map_or("", |it| &it.suffix)
+    }
+
+    /// The user's rights on a mailbox; for 0, on the account.
+    pub(crate) fn rights(&self, mailbox: u64) -> Rights {
+        self.view
+            .as_ref()
+            .map_or(Rights::ALL, |it| it.grants.of(mailbox))
+    }
+
+    /// Hides the mailboxes that a delegate cannot see. The emails must be those of the grants' scope.
+    pub(super) fn seen_with(&self, grants: Grants) -> Self {
+        let mailboxes = grants.visible(self);
+        let changed = |it: &Mailbox| {
+            it.highest_mod_seq
+                .max(it.edited_mod_seq)
+                .max(it.created_mod_seq)
+        };
+        let mod_seq = match grants.is_whole() {
+            true => self.mod_seq,
+            false => mailboxes.iter().map(changed).max().unwrap_or(0),
+        };
+        let suffix = grants.suffix(&mailboxes);
+        Self {
+            mailboxes,
+            floor: self.floor.min(mod_seq),
+            view: Some(Arc::new(View {
+                grants,
+                mod_seq,
+                suffix,
+            })),
+            ..self.clone()
+        }
     }
 
     pub(crate) fn email(&self, id: u64) -> Option<&Email> {
@@ -203,7 +252,12 @@ impl Index {
             threads.extend(index.remove(row.email));
             threads.insert(row.thread);
             match Email::new(row, &Keywords::default()) {
-                Some(email) => index.insert(email),
+                Some(mut email) => {
+                    // The store reports a move into a scope only once.
+                    let appeared = self.email(email.id).map_or(0, |old| old.appeared_mod_seq);
+                    email.appeared_mod_seq = email.appeared_mod_seq.max(appeared);
+                    index.insert(email);
+                }
                 None => index.gone.insert(Gone::new(row)),
             }
         }

@@ -14,6 +14,9 @@ pub(crate) struct Transition {
     is_guarded: bool,
     /// Whether nothing else has changed from `old` to `new`.
     is_exact: bool,
+    /// The index's mod-sequence and state before the writes. A delegate's state may name an earlier one.
+    start: (u64, String),
+    suffix: String,
 }
 
 impl Transition {
@@ -25,6 +28,8 @@ impl Transition {
             new: index.mod_seq,
             is_guarded: set.if_in_state.is_some(),
             is_exact: true,
+            start: (index.mod_seq, index.state()),
+            suffix: index.state_suffix().to_owned(),
         })
     }
 
@@ -35,15 +40,21 @@ impl Transition {
 
     /// Records the answer to a write, which the store has not made if its condition failed.
     pub(crate) fn record(&mut self, previous: u64, mod_seq: u64) -> Result<(), MethodError> {
-        if std::mem::take(&mut self.is_guarded) && previous != self.old {
+        if self.is_guarded && previous != self.old {
             return Err(MethodError::new("stateMismatch"));
         }
+        self.record_done(previous, mod_seq);
+        Ok(())
+    }
+
+    /// Records a write that the store has made.
+    pub(crate) fn record_done(&mut self, previous: u64, mod_seq: u64) {
+        self.is_guarded = false;
         match self.old == self.new {
             true => self.old = previous,
             false => self.is_exact &= previous == self.new,
         }
         self.new = mod_seq;
-        Ok(())
     }
 
     /// Records writes that have created these emails, and are in `index`.
@@ -58,6 +69,10 @@ impl Transition {
     /// The response. A client that has `oldState` may skip to `newState`, so it is null if others wrote
     /// in between.
     pub(crate) fn finish(self, response: SetResponse) -> Value {
+        let state = |mod_seq| match mod_seq == self.start.0 {
+            true => self.start.1.clone(),
+            false => state(mod_seq) + &self.suffix,
+        };
         let mut response = response.finish(&state(self.old), &state(self.new));
         if !self.is_exact {
             response["oldState"] = Value::Null;

@@ -2,16 +2,20 @@
 
 pub(crate) mod query;
 pub(crate) mod set;
+mod share;
 
 use std::collections::BTreeMap;
 
+use postino_jmap::capability::MAIL_SHARE;
 use postino_jmap::changes::Changes;
 use postino_jmap::get::Get;
 use postino_jmap::{Arguments, id};
+use postino_proto::sharing::Rights;
 use serde_json::{Value, json};
 
 use crate::call::{Call, Outcome};
 use crate::index::{Index, Life, Mailbox, Role};
+use crate::sharing::{self, acl};
 
 const COUNTS: [&str; 4] = [
     "totalEmails",
@@ -22,7 +26,7 @@ const COUNTS: [&str; 4] = [
 /// The properties that a client can set.
 const SETTABLE: [&str; 5] = ["name", "parentId", "role", "sortOrder", "isSubscribed"];
 
-fn to_json(index: &Index, mailbox: &Mailbox) -> Value {
+fn to_json(call: &Call, index: &Index, mailbox: &Mailbox) -> Value {
     let counts = index.counts(mailbox.number);
     let parent = mailbox.parent.and_then(|parent| index.mailbox(parent));
     json!({
@@ -36,34 +40,47 @@ fn to_json(index: &Index, mailbox: &Mailbox) -> Value {
         "unreadEmails": counts.unread_emails,
         "totalThreads": counts.total_threads,
         "unreadThreads": counts.unread_threads,
-        "myRights": rights(mailbox.role),
+        "myRights": rights(call, index.rights(mailbox.number), mailbox.role),
     })
 }
 
-fn rights(role: Option<Role>) -> Value {
-    json!({
-        "mayReadItems": true,
-        "mayAddItems": true,
-        "mayRemoveItems": true,
-        "maySetSeen": true,
-        "maySetKeywords": true,
-        "mayCreateChild": true,
-        "mayRename": role != Some(Role::Inbox),
-        "mayDelete": role != Some(Role::Inbox),
-        "maySubmit": true,
-    })
+fn rights(call: &Call, granted: Rights, role: Option<Role>) -> Value {
+    let mut rights = sharing::rights::to_json(match role {
+        Some(Role::Inbox) => granted - Rights::DELETE_MAILBOX,
+        _ => granted,
+    });
+    if let Some(members) = rights.as_object_mut().filter(|_| !call.uses(MAIL_SHARE)) {
+        members.remove("mayShare");
+    }
+    rights
 }
 
 pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     let request = Get::take(&mut arguments, &call.created)?;
     arguments.finish()?;
-    request.check_properties(&[&["id", "myRights"][..], &SETTABLE, &COUNTS].concat())?;
+    request
+        .check_properties(&[&["id", "myRights", acl::PROPERTY][..], &SETTABLE, &COUNTS].concat())?;
     let index = call.index().await?;
     let wanted: Vec<&Mailbox> = match &request.ids {
         Some(ids) => ids.iter().filter_map(|id| index.find_mailbox(id)).collect(),
         None => index.mailboxes().iter().collect(),
     };
-    let list = wanted.into_iter().map(|mailbox| to_json(&index, mailbox));
+    // It costs a call, so it is not a default property.
+    let acls = match request.properties.is_some() && request.wants(acl::PROPERTY) {
+        true => Some(acl::read(call, acl::ACCOUNT).await?),
+        false => None,
+    };
+    let list = wanted.into_iter().map(|mailbox| {
+        let mut object = to_json(call, &index, mailbox);
+        if let Some(acls) = &acls {
+            let may_see = index.rights(mailbox.number).contains(Rights::ADMINISTER);
+            let entries = acls
+                .get(&mailbox.number)
+                .filter(|it| may_see && !it.is_empty());
+            object[acl::PROPERTY] = entries.map(acl::to_json).into();
+        }
+        object
+    });
     Ok(request.select(&index.state(), list.collect()))
 }
 

@@ -12,10 +12,12 @@ use postino_proto::store::v1::{
 use serde_json::{Value, json};
 use tonic::Code;
 
+use super::share::Share;
 use super::{COUNTS, SETTABLE, rights, to_json};
 use crate::call::{Call, Outcome};
 use crate::failure::refused;
 use crate::index::{Index, Role, Transition};
+use crate::sharing::{acl, no_right};
 
 /// `maxMailboxDepth`: that of a `MailboxName`.
 pub(crate) const MAX_DEPTH: usize = 32;
@@ -29,19 +31,24 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
     let mut index = call.index().await?;
     let mut transition = Transition::begin(&index, &request)?;
     let mut response = SetResponse::default();
-    while let Some((creation_id, object)) = next_creation(&mut request.create) {
+    while let Some((creation_id, mut object)) = next_creation(&mut request.create) {
+        let shares = acl::take(&mut object);
         let (edit, mut defaults) = creation(call, &index, object);
-        let outcome = submit(call, &mut transition, edit).await?.map(|id| {
-            defaults.insert("id".to_owned(), id.into());
-            Value::Object(defaults)
-        });
+        let outcome = put(call, &index, &mut transition, edit, &shares)
+            .await?
+            .map(|id| {
+                defaults.insert("id".to_owned(), id.into());
+                Value::Object(defaults)
+            });
         response.create(&mut call.created, creation_id, outcome);
         // Without the new mailbox, what refers to it is refused.
         index = call.index().await.unwrap_or(index);
     }
-    for (id, patch) in request.update {
+    for (id, mut patch) in request.update {
+        let shares = acl::take(&mut patch);
         let id = call.created.resolve(&id).to_owned();
-        let outcome = submit(call, &mut transition, update(call, &index, &id, &patch)).await?;
+        let edit = update(call, &index, &id, &patch);
+        let outcome = put(call, &index, &mut transition, edit, &shares).await?;
         response.update(id, outcome.map(|_| Value::Null));
     }
     let mut doomed = Vec::new();
@@ -94,13 +101,14 @@ fn creation(call: &Call, index: &Index, given: Object) -> (Result<MailboxEdit, S
     let mut whole = given;
     whole.extend(defaults.clone());
     defaults.extend(COUNTS.map(|name| (name.to_owned(), json!(0))));
-    defaults.insert("myRights".to_owned(), rights(None));
+    let inherited = index.rights(parent(call, index, &whole["parentId"]).unwrap_or_default());
+    defaults.insert("myRights".to_owned(), rights(call, inherited, None));
     (edit(call, index, 0, &Value::Null, &whole), defaults)
 }
 
 fn update(call: &Call, index: &Index, id: &str, changes: &Object) -> Result<MailboxEdit, SetError> {
     let mailbox = index.find_mailbox(id).ok_or_else(SetError::not_found)?;
-    let old = to_json(index, mailbox);
+    let old = to_json(call, index, mailbox);
     let mut new = old.as_object().cloned().unwrap_or_default();
     patch::apply(&mut new, changes)?;
     edit(call, index, mailbox.number, &old, &new)
@@ -197,6 +205,41 @@ fn special_use(role: &Value) -> Result<SpecialUse, SetError> {
     }
 }
 
+/// As [`submit`], and then changes the ACL.
+async fn put(
+    call: &Call,
+    index: &Index,
+    transition: &mut Transition,
+    edit: Result<MailboxEdit, SetError>,
+    shares: &Object,
+) -> Result<Result<String, SetError>, MethodError> {
+    let share = match &edit {
+        Ok(edit) => Share::parse(call, index, edit, shares).await,
+        Err(error) => Err(error.clone()),
+    };
+    let share = match share {
+        Ok(share) => share,
+        Err(error) => return Ok(Err(error)),
+    };
+    let is_new = edit.as_ref().is_ok_and(|it| it.mailbox == 0);
+    let partial = |error| match is_new {
+        true => SetError::described(
+            "serverPartialFail",
+            "The mailbox was created, but shareWith was not set.",
+        ),
+        false => error,
+    };
+    let outcome = submit(call, transition, edit).await?;
+    match outcome.as_deref().ok().and_then(id::parse_mailbox) {
+        Some((number, _)) => Ok(share
+            .write(call, transition, number)
+            .await
+            .map_err(partial)
+            .and(outcome)),
+        None => Ok(outcome),
+    }
+}
+
 /// Makes the edit, and returns the mailbox's id. Only `stateMismatch` fails the whole method.
 async fn submit(
     call: &Call,
@@ -233,6 +276,8 @@ async fn submit(
             "parentId",
             "the parent must exist, and not be inside the mailbox",
         ),
+        MailboxOutcome::Forbidden => no_right(),
+        MailboxOutcome::NameTaken if answer.mailbox == 0 && call.shared.is_some() => no_right(),
         MailboxOutcome::NameTaken => {
             SetError::described("alreadyExists", "a sibling has this name").with("existingId", id)
         }

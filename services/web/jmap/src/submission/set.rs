@@ -60,6 +60,7 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
         let arguments = arguments.map(|(name, value)| (name.to_owned(), value));
         let outcome =
             crate::email::set::set(call, Arguments(arguments.into_iter().collect())).await;
+        let outcome = outcome.map(|result| call.with_account(result));
         call.implicit.push(("Email/set", outcome));
     }
     // An error now would hide that messages were sent. An old state only costs the client a `/changes`.
