@@ -1,6 +1,6 @@
 //! What a session advertises.
 
-use postino_client::credential::sasl::SCRAM;
+use postino_client::credential::sasl::{OAUTHBEARER, SCRAM};
 
 use super::session::{Session, Stage};
 
@@ -14,6 +14,8 @@ pub(super) const EXTENSIONS: &[&str] = &[
     "ENABLE",
     "IDLE",
     "NAMESPACE",
+    "ACL",
+    "RIGHTS=texk",
     "UIDPLUS",
     "MULTIAPPEND",
     "CATENATE",
@@ -62,10 +64,15 @@ impl Session {
             }
             if !self.may_log_in() {
                 names.push("LOGINDISABLED");
-            } else if self.server.logins.mechanisms().contains(&SCRAM) {
-                names.extend(["AUTH=PLAIN", "AUTH=LOGIN", "AUTH=SCRAM-SHA-256"]);
             } else {
                 names.extend(["AUTH=PLAIN", "AUTH=LOGIN"]);
+                let mechanisms = self.server.logins.mechanisms();
+                if mechanisms.contains(&SCRAM) {
+                    names.push("AUTH=SCRAM-SHA-256");
+                }
+                if mechanisms.contains(&OAUTHBEARER) {
+                    names.extend(["AUTH=OAUTHBEARER", "AUTH=XOAUTH2"]);
+                }
             }
         }
         names

@@ -1,5 +1,6 @@
 //! Log-ins: who is it, where does the account live, is the password right.
 
+mod external;
 mod scram_login;
 
 use std::iter::once;
@@ -130,6 +131,7 @@ pub struct Authenticator {
     default_domain: Option<String>,
     /// Set where `auth.scram` is on.
     scram: Option<scram_login::Decoys>,
+    accepted: Arc<external::Accepted>,
 }
 
 impl Authenticator {
@@ -152,6 +154,7 @@ impl Authenticator {
             backend,
             default_domain: config.default_domain.clone(),
             scram: scram_login::Decoys::new(config)?,
+            accepted: Arc::new(external::Accepted::new(config)),
         })
     }
 
@@ -326,6 +329,10 @@ impl Authenticator {
         let memory = self
             .checker
             .memory(account, &credential, password, claim.network);
+        if credential.is_external() {
+            self.bind(&authenticated, password, claim, memory).await?;
+            return Ok(authenticated);
+        }
         if self.checker.remembers(&memory) {
             return Ok(authenticated);
         }

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use postino_proto::account::v1::Proof;
+use postino_proto::account::v1::{AccessToken, AccessTokenHolder, Proof, SignOnOffer};
 use postino_proto::store::v1::{Credential, JudgeRequest, JudgeResponse};
-use postino_types::{AccountId, EmailAddress, ShardId};
+use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 
 use crate::AuthError;
 
@@ -70,4 +70,24 @@ pub trait Backend: Send + Sync {
     /// Starts to replace an imported password hash. The login does not wait; after a failure, a later
     /// login asks again.
     fn request_rehash(&self, account: AccountId, proof: Proof);
+
+    /// Whether the directory of an account with an external credential accepts a password.
+    fn bind(
+        &self,
+        _account: AccountId,
+        _address: &EmailAddress,
+        _password: &Secret,
+    ) -> Lookup<'_, bool> {
+        Box::pin(async { Ok(false) })
+    }
+
+    /// The last known offer of single sign-on; `None` if no domain has a provider.
+    fn sign_on_offer(&self) -> Option<SignOnOffer> {
+        None
+    }
+
+    /// The holder of a provider's access token; `None` if the token is refused.
+    fn token_holder(&self, _token: AccessToken) -> Lookup<'_, Option<AccessTokenHolder>> {
+        Box::pin(async { Ok(None) })
+    }
 }

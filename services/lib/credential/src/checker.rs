@@ -36,7 +36,7 @@ pub(super) enum Verdict {
 
 /// Under what a password is remembered: a keyed hash of it, of the very record that it is right or
 /// wrong for, so that a new epoch or another hash never meets it, and of the network that it came from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Memory([u8; 32]);
 
 /// Why nothing was found.

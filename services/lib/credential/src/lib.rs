@@ -7,6 +7,7 @@
 mod app_password;
 mod authenticator;
 mod backend;
+mod bearer_message;
 mod checker;
 mod imported;
 mod make;

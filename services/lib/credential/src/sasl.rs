@@ -1,5 +1,6 @@
-//! The server's side of a SASL exchange, for IMAP, POP3 and submission: PLAIN (RFC 4616), LOGIN and
-//! SCRAM-SHA-256 (RFC 5802, RFC 7677). All three protocols carry the messages as lines of base64.
+//! The server's side of a SASL exchange, for IMAP, POP3 and submission: PLAIN (RFC 4616), LOGIN,
+//! SCRAM-SHA-256 (RFC 5802, RFC 7677), OAUTHBEARER (RFC 7628) and XOAUTH2. All three protocols carry the
+//! messages as lines of base64.
 
 use std::net::IpAddr;
 
@@ -11,18 +12,25 @@ use postino_types::Secret;
 use postino_types::sasl::Plain;
 use zeroize::Zeroizing;
 
+use super::bearer_message::Bearer;
 use super::make::salt;
 use super::scram_message::{ClientFirst, ServerFirst, server_final};
 use super::{AuthError, Authenticated, Authenticator};
 
 /// The name of the SCRAM mechanism.
 pub const SCRAM: &str = "SCRAM-SHA-256";
+/// The name of the standard mechanism for access tokens. XOAUTH2 is offered with it.
+pub const OAUTHBEARER: &str = "OAUTHBEARER";
+const XOAUTH2: &str = "XOAUTH2";
 
 /// The mechanisms to advertise. Without an authenticator, those that carry a password.
 pub fn mechanisms(authenticator: Option<&Authenticator>) -> &'static [&'static str] {
-    match authenticator.is_some_and(Authenticator::offers_scram) {
-        true => &["PLAIN", "LOGIN", SCRAM],
-        false => &["PLAIN", "LOGIN"],
+    let scram = authenticator.is_some_and(Authenticator::offers_scram);
+    match (scram, authenticator.and_then(Authenticator::sign_on_offer)) {
+        (true, Some(_)) => &["PLAIN", "LOGIN", SCRAM, OAUTHBEARER, XOAUTH2],
+        (false, Some(_)) => &["PLAIN", "LOGIN", OAUTHBEARER, XOAUTH2],
+        (true, None) => &["PLAIN", "LOGIN", SCRAM],
+        (false, None) => &["PLAIN", "LOGIN"],
     }
 }
 
@@ -33,7 +41,7 @@ pub enum Step {
     Challenge(String),
     /// The client has sent a name and a password, which the caller must check.
     Password(Plain),
-    /// The result of a SCRAM login.
+    /// The result of a login with SCRAM or an access token.
     Checked(Result<Authenticated, AuthError>),
     /// The client sent `*`.
     Cancelled,
@@ -55,6 +63,9 @@ enum State {
     ScramFinal(Box<Authenticator>, Box<ServerFirst>),
     /// The client has the server's signature, and must answer with an empty response.
     ScramVerified(Authenticated),
+    Bearer(Box<Authenticator>, Bearer),
+    /// The client has the error, and must acknowledge it (RFC 7628 section 3.2.3).
+    BearerRefused,
     Ended,
 }
 
@@ -65,12 +76,18 @@ impl Exchange {
         authenticator: Option<&Authenticator>,
         client: IpAddr,
     ) -> Option<Self> {
+        let bearer = |mechanism| {
+            let authenticator = authenticator.filter(|it| it.sign_on_offer().is_some())?;
+            Some(State::Bearer(Box::new(authenticator.clone()), mechanism))
+        };
         let state = match mechanism.to_ascii_uppercase().as_str() {
             "PLAIN" => State::Plain,
             "LOGIN" => State::LoginName,
             SCRAM => State::ScramFirst(Box::new(
                 authenticator.filter(|it| it.offers_scram())?.clone(),
             )),
+            OAUTHBEARER => bearer(Bearer::OAuthBearer)?,
+            XOAUTH2 => bearer(Bearer::XOAuth2)?,
             _ => return None,
         };
         Some(Self { state, client })
@@ -89,6 +106,8 @@ impl Exchange {
 
     async fn decode(&mut self, response: Option<&[u8]>) -> Step {
         let decoded = match response {
+            // Any answer counts as a failed login, so that cancelling avoids no delay or limit.
+            _ if matches!(self.state, State::BearerRefused) => Ok(Vec::new()),
             None if matches!(self.state, State::LoginName) => return challenge("Username:"),
             None => return challenge(""),
             Some(b"*") => return Step::Cancelled,
@@ -143,6 +162,19 @@ impl Exchange {
                 })
             }
             State::ScramVerified(user) => message.is_empty().then_some(Step::Checked(Ok(user))),
+            State::Bearer(authenticator, mechanism) => {
+                let (login, token) = mechanism.parse(message)?;
+                let checked =
+                    authenticator.authenticate_bearer(login.as_deref(), &token, self.client);
+                Some(match checked.await {
+                    Err(AuthError::Rejected) => {
+                        self.state = State::BearerRefused;
+                        challenge(mechanism.refusal())
+                    }
+                    checked => Step::Checked(checked),
+                })
+            }
+            State::BearerRefused => Some(Step::Checked(Err(AuthError::Rejected))),
             State::Ended => None,
         }
     }

@@ -13,7 +13,7 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{Credential, SetCredentialCommand};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::internal;
-use postino_store_request::accounts::Owner;
+use postino_store_request::accounts::{Owner, credential_of};
 use postino_store_request::lookup::in_force;
 use postino_store_request::required;
 use postino_types::Secret;
@@ -36,6 +36,16 @@ pub(crate) fn refusal(error: &AuthError) -> Status {
         AuthError::Rejected => Status::unauthenticated(error.to_string()),
         AuthError::Throttled => Status::resource_exhausted(error.to_string()),
         AuthError::Unavailable(_) => Fault::new(FaultKind::Overloaded, error.to_string()).into(),
+    }
+}
+
+/// A password that an external user sets here would outlive the account at its source.
+pub(crate) fn check_has_password(credential: &Credential) -> Result<(), Status> {
+    match credential.is_external() {
+        true => Err(Status::failed_precondition(
+            "your organisation manages this password; change it there",
+        )),
+        false => Ok(()),
     }
 }
 
@@ -113,6 +123,8 @@ impl Account for OwnAccounts {
     ) -> Result<Response<SetPasswordResponse>, Status> {
         let request = request.into_inner();
         let (owner, address) = self.named_owner(request.proof).await?;
+        let old = credential_of(&self.context.shards, owner).await?;
+        check_has_password(&old.unwrap_or_default())?;
         let password = Secret::new(request.new_password);
         let credential = self.credential_for(&address, password).await?;
         let command = SetCredentialCommand {

@@ -73,6 +73,10 @@ impl IdentityService {
     #[postino_boxed::boxed]
     pub async fn administrator(&self, token: &str) -> Result<Administrator, Status> {
         let (stored, row) = self.holder(token).await?;
+        if stored.is_grant_withheld {
+            let why = "administrators must log in with single sign-on or TOTP";
+            return Err(Status::permission_denied(why));
+        }
         let may_administer = is_session(&row) || row.kind() == LoginTokenKind::Admin;
         let grant = stored.grant.filter(|_| may_administer);
         let denied = || Status::permission_denied("this needs an administrator");

@@ -9,14 +9,16 @@ pub mod app_passwords;
 mod imported;
 mod last_login;
 mod logins;
+mod providers;
 pub mod rehash;
 mod throttle;
 pub mod web_login;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use postino_client::StoreClient;
+use postino_client::{RoutingClient, StoreClient};
 use postino_config::ThrottleConfig;
+use postino_proto::account::v1::sign_on_server::SignOnServer;
 use postino_proto::store::v1::last_logins_server::LastLoginsServer;
 use postino_proto::store::v1::login_state_server::LoginStateServer;
 use postino_proto::store::v1::logins_server::LoginsServer;
@@ -24,6 +26,7 @@ use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
 use postino_store_request::add_routes;
 use postino_store_request::router::Router;
+use tonic::Status;
 
 use logins::Throttle;
 
@@ -34,6 +37,7 @@ pub struct IdentityService {
     shards: Shards,
     /// Reaches the shards that other nodes lead.
     everywhere: StoreClient,
+    routing: Arc<OnceLock<RoutingClient>>,
 }
 
 impl IdentityService {
@@ -43,13 +47,25 @@ impl IdentityService {
             config,
             shards,
             everywhere,
+            routing: Arc::default(),
         }
     }
 
-    /// Adds `LoginState`, `LastLogins` and `Logins`. The admin services add `Administrators`, behind the
+    /// Sets the client for directories and OpenID Connect providers. Only the first call counts.
+    pub fn use_routing(&self, routing: RoutingClient) {
+        self.routing.get_or_init(|| routing);
+    }
+
+    /// The client from [`Self::use_routing`].
+    pub fn routing(&self) -> Result<&RoutingClient, Status> {
+        let missing = || Status::failed_precondition("this store has no routing client");
+        self.routing.get().ok_or_else(missing)
+    }
+
+    /// Adds `LoginState`, `LastLogins`, `SignOn` and `Logins`. The admin services add `Administrators`, behind the
     /// audit log.
     pub fn add_routes(&self, router: &mut Router, throttle: &ThrottleConfig) {
-        add_routes!(router, *self => LoginStateServer, LastLoginsServer);
+        add_routes!(router, *self => LoginStateServer, LastLoginsServer, SignOnServer);
         add_routes!(router, Throttle::new(self.shards.clone(), throttle) => LoginsServer);
     }
 }

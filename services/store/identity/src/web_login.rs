@@ -1,6 +1,7 @@
 //! `WebLogin`: sessions, API tokens and TOTP (services/decisions/log-ins.md).
 
 mod session;
+mod sign_on;
 mod stored;
 mod token;
 mod totp;
@@ -15,8 +16,9 @@ use postino_store_request::required;
 use postino_types::Secret;
 use tonic::{Request, Response, Status};
 
-use super::account::{OwnAccounts, refusal};
+use super::account::{OwnAccounts, check_has_password, refusal};
 use super::app_passwords;
+pub(crate) use sign_on::provider_failure;
 use stored::NewPassword;
 pub(crate) use stored::Stored;
 pub use stored::{accepts_login, without_secrets};
@@ -86,6 +88,9 @@ impl WebLogin for OwnAccounts {
             totp: factor.is_some(),
             recovery_codes: u32::try_from(codes).unwrap_or(u32::MAX),
             grant: stored.grant.filter(|_| row.kind() != LoginTokenKind::Mail),
+            sso: row.sso,
+            external: stored.credential.is_external(),
+            grant_withheld: stored.is_grant_withheld,
         }))
     }
 
@@ -179,7 +184,9 @@ impl WebLogin for OwnAccounts {
     ) -> Answer<LoginsChanged> {
         let request = request.into_inner();
         let proof = required(request.session, "the session")?;
-        let session = self.session_with_password(&proof).await?;
+        let session = self.session(&proof).await?;
+        check_has_password(&session.stored.credential)?;
+        self.check_password(&session, &proof).await?;
         let (address, new) = (&session.stored.entry.address, request.new_password);
         let password = NewPassword {
             credential: self.credential_for(address, Secret::new(new)).await?,

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use postino_client::credential::{AuthError, Authenticated};
+use postino_proto::login::TOKEN_PREFIX;
 use postino_proto::store::v1::{Account, LoginTokenKind};
 use postino_types::{EmailAddress, Secret};
 
@@ -25,7 +26,7 @@ pub enum Method {
     Basic,
     /// A session.
     Session,
-    /// An API token with the scope mail (RFC 6750).
+    /// An API token with the scope mail, or a provider's access token (RFC 6750).
     MailToken,
     /// An API token with the scope admin.
     AdminToken,
@@ -74,7 +75,7 @@ impl Caller {
         self.method
     }
 
-    /// The session's or the API token; `None` with Basic.
+    /// The session's or the API token; `None` with Basic or a provider's access token.
     pub fn token(&self) -> Option<&Secret> {
         match &self.proof {
             Proof::Password(_) => None,
@@ -107,7 +108,12 @@ impl Caller {
         let arrival = Arrival::of(parts)?;
         let headers = &parts.headers;
         if let Some(token) = authorization(headers, "Bearer") {
-            return Self::by_token(logins, Secret::new(token), arrival).await;
+            let is_own =
+                token.starts_with(TOKEN_PREFIX) || logins.authenticator().sign_on_offer().is_none();
+            return match is_own {
+                true => Self::by_token(logins, Secret::new(token), arrival).await,
+                false => Self::by_access_token(logins, Secret::new(token), arrival).await,
+            };
         }
         if let Some(token) = cookie::read(headers, &arrival.origin) {
             cross_site::require_same_origin(headers, &arrival.origin)?;
@@ -139,6 +145,20 @@ impl Caller {
         })
     }
 
+    async fn by_access_token(
+        logins: Logins,
+        token: Secret,
+        arrival: &Arrival,
+    ) -> Result<Self, Problem> {
+        let checked = logins
+            .authenticator()
+            .authenticate_bearer(None, &token, arrival.client);
+        let user = checked
+            .await
+            .map_err(|error| refusal(error, unauthenticated()))?;
+        Ok(Self::of_user(logins, user, Method::MailToken, arrival))
+    }
+
     async fn by_password(
         logins: Logins,
         encoded: &str,
@@ -151,19 +171,27 @@ impl Caller {
         }
         let authenticator = logins.authenticator();
         let checked = authenticator.authenticate(&login, &password, arrival.client);
-        let user = checked.await.map_err(|error| match error {
-            AuthError::Rejected => wrong(),
-            AuthError::Throttled => throttled(),
-            AuthError::Unavailable(cause) => Problem::unavailable(cause),
-        })?;
-        Ok(Self {
+        let user = checked.await.map_err(|error| refusal(error, wrong()))?;
+        Ok(Self::of_user(logins, user, Method::Basic, arrival))
+    }
+
+    fn of_user(logins: Logins, user: Authenticated, method: Method, arrival: &Arrival) -> Self {
+        Self {
             logins,
             account: Account::on(user.account, user.shard),
             address: user.address.clone(),
             client: arrival.client,
-            method: Method::Basic,
+            method,
             proof: Proof::Password(user),
-        })
+        }
+    }
+}
+
+fn refusal(error: AuthError, rejected: Problem) -> Problem {
+    match error {
+        AuthError::Rejected => rejected,
+        AuthError::Throttled => throttled(),
+        AuthError::Unavailable(cause) => Problem::unavailable(cause),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The session cookie.
+//! The session cookie, and that of a single sign-on in progress.
 
 use axum::http::{HeaderMap, header};
 use postino_types::Secret;
@@ -15,19 +15,35 @@ fn name(origin: &Origin) -> &'static str {
 
 /// The session's token.
 pub(crate) fn read(headers: &HeaderMap, origin: &Origin) -> Option<Secret> {
+    find(headers, name(origin))
+}
+
+fn find(headers: &HeaderMap, name: &str) -> Option<Secret> {
     // Other applications' cookies need not be ASCII.
     let values = headers.get_all(header::COOKIE).iter();
     let pairs = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b';'));
     let mut pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='));
-    let (_, token) = pairs.find(|(key, _)| *key == name(origin))?;
+    let (_, token) = pairs.find(|(key, _)| *key == name)?;
     Some(Secret::new(token))
 }
 
 /// The value of Set-Cookie. A lifetime of 0 deletes the cookie.
 pub(crate) fn write(origin: &Origin, token: &str, lifetime_seconds: u64) -> String {
-    let (name, secure) = (
-        name(origin),
-        if origin.is_https() { "; Secure" } else { "" },
-    );
+    let (name, secure) = (name(origin), secure(origin));
     format!("{name}={token}; Path=/; Max-Age={lifetime_seconds}; HttpOnly; SameSite=Strict{secure}")
+}
+
+fn secure(origin: &Origin) -> &'static str {
+    if origin.is_https() { "; Secure" } else { "" }
+}
+
+/// The state of a single sign-on in progress.
+pub(crate) fn read_flow(headers: &HeaderMap, origin: &Origin) -> Option<Secret> {
+    find(headers, &format!("{}-sso", name(origin)))
+}
+
+/// Its Set-Cookie. It is `Lax`, because the provider's redirect is a cross-site request.
+pub(crate) fn write_flow(origin: &Origin, flow: &str, lifetime_seconds: u64) -> String {
+    let (name, secure) = (name(origin), secure(origin));
+    format!("{name}-sso={flow}; Path=/; Max-Age={lifetime_seconds}; HttpOnly; SameSite=Lax{secure}")
 }

@@ -1,7 +1,8 @@
-//! `/api/session` and `/api/account`. Times are Unix milliseconds.
+//! `/api/session`, `/api/sso` and `/api/account`. Times are Unix milliseconds.
 
 mod passwords;
 mod session;
+mod sign_on;
 mod tokens;
 mod totp;
 
@@ -12,7 +13,7 @@ use axum::http::request::Parts;
 use axum::routing::{delete, get, post};
 use postino_client::CallError;
 use postino_proto::account::v1::SessionProof;
-use postino_proto::login::{CODE_REQUIRED, INVALID_CODE, INVALID_TOKEN};
+use postino_proto::login::{CODE_REQUIRED, INVALID_CODE, INVALID_TOKEN, SIGN_ON_REQUIRED};
 use tonic::Code;
 
 use crate::logins::{throttled, unauthenticated, wrong_password};
@@ -25,6 +26,8 @@ pub fn router(logins: Logins) -> Router {
     let sessions = get(tokens::list_sessions).delete(tokens::end_other_sessions);
     Router::new()
         .route("/api/session", session.delete(session::log_out))
+        .route("/api/sso", get(sign_on::offer).post(sign_on::begin))
+        .route(sign_on::CALLBACK, get(sign_on::finish))
         .route("/api/account/password", post(passwords::change))
         .route("/api/account/app-passwords", app_passwords)
         .route(
@@ -91,6 +94,9 @@ fn refusal(error: CallError, wrong: StatusCode) -> Problem {
         }
         (Some(Code::Unauthenticated), INVALID_CODE) => {
             Problem::new(wrong, "The code is wrong or was already used.").named("invalid-code")
+        }
+        (Some(Code::Unauthenticated), SIGN_ON_REQUIRED) => {
+            Problem::new(wrong, "Repeat the single sign-on first.").named("sign-on-required")
         }
         (Some(Code::Unauthenticated), _) => wrong_password(wrong),
         (Some(Code::ResourceExhausted), _) => throttled(),

@@ -3,6 +3,7 @@
 mod cluster;
 mod listener;
 mod sessions;
+mod sso;
 mod tokens;
 mod totp;
 

@@ -5,14 +5,19 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use postino_credential::{AuthError, Backend, Lookup, User};
-use postino_proto::account::v1::{Proof, RehashPasswordRequest};
+use postino_proto::account::v1::{
+    AccessToken, AccessTokenHolder, Proof, RehashPasswordRequest, SignOnOffer,
+};
+use postino_proto::routing::v1::{BindRequest, BindResult};
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     Account, AccountState, Credential, GetCredentialRequest, JudgeRequest, JudgeResponse,
     PutRecordRequest, RecordKind,
 };
-use postino_types::{AccountId, EmailAddress, ShardId};
+use postino_types::{AccountId, EmailAddress, Secret, ShardId};
+use tonic::Code;
 
+use super::ExternalLogins;
 use super::last_login::LoginReports;
 use crate::directory::Answers;
 use crate::{CallError, DIRECTORY_MEMORY, DirectoryCache, StoreClient};
@@ -26,16 +31,23 @@ struct StoreBackend {
     directory: DirectoryCache,
     credentials: Answers<AccountId, Option<Credential>>,
     logins: LoginReports,
+    external: Option<ExternalLogins>,
 }
 
 /// Accounts and credentials come from the store behind the directory, which also counts wrong passwords.
 impl From<DirectoryCache> for Arc<dyn Backend> {
     fn from(directory: DirectoryCache) -> Self {
-        Arc::new(StoreBackend {
-            directory,
-            credentials: Answers::new(CREDENTIALS, DIRECTORY_MEMORY),
-            logins: LoginReports::new(),
-        })
+        Arc::new(StoreBackend::new(directory, None))
+    }
+}
+
+/// The same, with directories and OpenID Connect providers.
+impl From<ExternalLogins> for Arc<dyn Backend> {
+    fn from(external: ExternalLogins) -> Self {
+        Arc::new(StoreBackend::new(
+            external.directory.clone(),
+            Some(external),
+        ))
     }
 }
 
@@ -46,6 +58,15 @@ impl From<CallError> for AuthError {
 }
 
 impl StoreBackend {
+    fn new(directory: DirectoryCache, external: Option<ExternalLogins>) -> Self {
+        Self {
+            directory,
+            credentials: Answers::new(CREDENTIALS, DIRECTORY_MEMORY),
+            logins: LoginReports::new(),
+            external,
+        }
+    }
+
     fn store(&self) -> &StoreClient {
         self.directory.store()
     }
@@ -69,6 +90,7 @@ impl Backend for StoreBackend {
                 return nobody();
             };
             match entry.state() {
+                _ if entry.shared => nobody(),
                 AccountState::Active => Ok(Some(User::new(
                     AccountId::new(entry.account),
                     ShardId::new(entry.shard),
@@ -148,6 +170,47 @@ impl Backend for StoreBackend {
                     tracing::debug!(%error, "the SCRAM decoy key is not shared yet");
                     Ok(None)
                 }
+            }
+        })
+    }
+
+    fn bind(
+        &self,
+        account: AccountId,
+        address: &EmailAddress,
+        password: &Secret,
+    ) -> Lookup<'_, bool> {
+        let request = BindRequest {
+            account: account.get(),
+            address: address.to_string(),
+            password: password.expose().to_owned(),
+        };
+        Box::pin(async move {
+            let unavailable = || AuthError::Unavailable("the directory is unavailable".to_owned());
+            let routing = &self.external.as_ref().ok_or_else(unavailable)?.routing;
+            match routing.bind(request).await?.result() {
+                BindResult::Accepted => Ok(true),
+                BindResult::Rejected => Ok(false),
+                BindResult::Unavailable => Err(unavailable()),
+            }
+        })
+    }
+
+    fn sign_on_offer(&self) -> Option<SignOnOffer> {
+        self.external.as_ref()?.offer()
+    }
+
+    fn token_holder(&self, token: AccessToken) -> Lookup<'_, Option<AccessTokenHolder>> {
+        Box::pin(async move {
+            match self.store().check_access_token(token).await {
+                Ok(holder) => Ok(Some(holder)),
+                Err(error)
+                    if matches!(error.code(), Some(Code::Unauthenticated | Code::NotFound)) =>
+                {
+                    tracing::info!(%error, "access token refused");
+                    Ok(None)
+                }
+                Err(error) => Err(error.into()),
             }
         })
     }

@@ -215,6 +215,14 @@ impl Server {
                     return Step::OpenMaildrop;
                 }
                 State::Authorization(Authorization::Exchange) => self.settings.max_response,
+                // Clients send a token as an initial response, despite RFC 5034 section 4.
+                State::Authorization(Authorization::Idle { .. })
+                    if self
+                        .delegated
+                        .is_some_and(|names| names.contains(&"XOAUTH2")) =>
+                {
+                    self.settings.max_response
+                }
                 State::Authorization(Authorization::Idle { .. }) => self.settings.max_line,
                 State::Authorization(_) => return Step::Wait,
                 State::Transaction(state) => {

@@ -1,7 +1,9 @@
 //! The proof that a call comes from an account's owner.
 
 use postino_client::credential::{AuthError, Authenticated};
+use postino_clock::now_ms;
 use postino_proto::account::v1::SessionProof;
+use postino_proto::login::SIGN_ON_REQUIRED;
 use postino_proto::store::v1::WebLogins;
 use postino_store_request::accounts::Owner;
 use postino_types::{AccountId, Secret, ShardId};
@@ -11,11 +13,16 @@ use super::stored::{Stored, invalid_token};
 use super::token;
 use crate::account::{OwnAccounts, refusal};
 
+/// How long a single sign-on replaces the password.
+const RECENT_MS: u64 = 600_000;
+
 /// A valid session.
 pub(super) struct Session {
     /// The id of its token.
     pub(super) id: u64,
     pub(super) stored: Stored,
+    /// When its single sign-on was, if it began with one.
+    signed_on_ms: Option<u64>,
 }
 
 impl Session {
@@ -50,21 +57,39 @@ impl OwnAccounts {
     pub(super) async fn session(&self, proof: &SessionProof) -> Result<Session, Status> {
         let (stored, row) = self.context.holder(&proof.token).await?;
         match token::is_session(&row) {
-            true => Ok(Session { id: row.id, stored }),
+            true => Ok(Session {
+                id: row.id,
+                stored,
+                signed_on_ms: row.sso.then_some(row.created_ms),
+            }),
             false => Err(Status::permission_denied("this needs a session")),
         }
     }
 
-    /// Checks the session's token and the account's password.
+    /// Checks the session's token, and the account's password or a recent single sign-on.
     pub(super) async fn session_with_password(
         &self,
         proof: &SessionProof,
     ) -> Result<Session, Status> {
         let session = self.session(proof).await?;
+        match session.signed_on_ms.filter(|_| proof.password.is_empty()) {
+            Some(at_ms) if now_ms().saturating_sub(at_ms) < RECENT_MS => {}
+            Some(_) => return Err(Status::unauthenticated(SIGN_ON_REQUIRED)),
+            None => self.check_password(&session, proof).await?,
+        }
+        Ok(session)
+    }
+
+    /// Checks the password of a session's account.
+    pub(super) async fn check_password(
+        &self,
+        session: &Session,
+        proof: &SessionProof,
+    ) -> Result<(), Status> {
         let address = &session.stored.entry.address;
         let checked = self.first_factor(address, &proof.password, &proof.client_address);
         match checked.await?.account.get() == session.account() {
-            true => Ok(session),
+            true => Ok(()),
             false => Err(refusal(&AuthError::Rejected)),
         }
     }

@@ -31,10 +31,18 @@ const ARGON2: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA";
 pub(crate) struct Stored {
     pub(crate) entry: AccountEntry,
     pub(crate) grant: Option<Grant>,
+    /// `grant` is unset because the session has neither single sign-on nor TOTP.
+    pub(crate) is_grant_withheld: bool,
     /// Without `web`.
     pub(super) credential: Credential,
     /// Without expired tokens.
     pub(super) logins: WebLogins,
+}
+
+impl Stored {
+    pub(super) fn may_log_in(&self) -> bool {
+        !self.credential.disabled && !self.entry.shared
+    }
 }
 
 /// A password that is set in the same commit as the logins.
@@ -79,7 +87,7 @@ pub fn accepts_login(credential: &Credential, fingerprint: &[u8], now_ms: u64) -
 
 impl IdentityService {
     /// NOT_FOUND unless the account is active.
-    async fn stored(&self, account: u64) -> Result<Stored, Status> {
+    pub(super) async fn stored(&self, account: u64) -> Result<Stored, Status> {
         let found = self.everywhere.cached_login_account(account).await?;
         let entry = found.entry;
         let entry = entry.filter(|entry| entry.state() == AccountState::Active);
@@ -95,6 +103,7 @@ impl IdentityService {
         Ok(Stored {
             entry,
             grant: found.grant,
+            is_grant_withheld: false,
             credential,
             logins,
         })
@@ -103,13 +112,17 @@ impl IdentityService {
     /// A token's account and row. UNAUTHENTICATED unless the token is valid.
     pub(crate) async fn holder(&self, text: &str) -> Result<(Stored, LoginToken), Status> {
         let account = token::account_of(text).ok_or_else(invalid_token)?;
-        let stored = match self.stored(account).await {
+        let mut stored = match self.stored(account).await {
             Err(status) if status.code() == Code::NotFound => return Err(invalid_token()),
             stored => stored?,
         };
         let row = token::find(&stored.logins, text, now_ms());
-        let row = row.filter(|_| !stored.credential.disabled).cloned();
+        let row = row.filter(|_| stored.may_log_in()).cloned();
         let row = row.ok_or_else(invalid_token)?;
+        let is_weak = token::is_session(&row) && !row.sso && stored.logins.totp.is_none();
+        if is_weak && stored.grant.is_some() && self.requires_strong_logins().await? {
+            (stored.grant, stored.is_grant_withheld) = (None, true);
+        }
         if token::is_use_due(&row, now_ms()) {
             tokio::spawn(self.clone().record_use_of(account, row.id));
             self.report_login(account, stored.entry.shard);

@@ -7,10 +7,12 @@ use postino_store_cluster::shards::internal;
 use tonic::Status;
 
 /// A token is this prefix, the account's id, `_`, and 64 hexadecimal digits.
-const PREFIX: &str = "postino_";
+const PREFIX: &str = postino_proto::login::TOKEN_PREFIX;
 const HOUR_MS: u64 = 3_600_000;
 /// A session ends this long after its login.
 const SESSION_MS: u64 = 30 * 24 * HOUR_MS;
+/// The same after single sign-on. The provider is asked only at the login.
+const SIGN_ON_MS: u64 = 24 * HOUR_MS;
 /// A session ends this long after its last recorded use.
 const IDLE_MS: u64 = 7 * 24 * HOUR_MS;
 /// Sessions of one account. Another login ends the least recently used one.
@@ -75,6 +77,13 @@ impl NewToken {
             ..row
         };
         Ok(Self { text, row })
+    }
+
+    /// Marks a session as begun with single sign-on.
+    pub(super) fn signed_on(mut self) -> Self {
+        self.row.sso = true;
+        self.row.expires_ms = self.row.created_ms + SIGN_ON_MS;
+        self
     }
 
     pub(super) fn issued_to(mut self, client_address: &str) -> Self {

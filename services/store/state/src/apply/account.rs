@@ -189,6 +189,10 @@ pub(super) fn set_disabled(commit: &mut Commit<'_>, command: &SetDisabledCommand
     change_credential(commit, command.account, |mut old| {
         if disabled {
             old.web = logged_out(old.web);
+            // No later password change here would revoke them.
+            if old.is_external() {
+                old.app_passwords.clear();
+            }
         }
         Ok(Credential { disabled, ..old })
     })

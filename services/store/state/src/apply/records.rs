@@ -14,8 +14,11 @@ pub(super) fn put(commit: &mut Commit<'_>, command: PutRecordRequest) -> Outcome
     if crate::model::layout::is_shard_count(&command) {
         super::hold::check(commit)?;
     }
-    // Rules that raced with the domain's removal would apply to the next domain of that name.
-    if command.kind() == RecordKind::Retention {
+    // A record that raced with the domain's removal would apply to the next domain of that name.
+    if matches!(
+        command.kind(),
+        RecordKind::Retention | RecordKind::Sso | RecordKind::Ldap
+    ) {
         commit.domain(&command.key)?;
     }
     let (space, now_ms) = (commit.space(), commit.now_ms());

@@ -26,7 +26,7 @@ struct Login {
 /// Who is logged in. With Basic there is no holder, and its members are null.
 fn describe(logins: &Logins, address: &str, method: &str, holder: Option<&TokenHolder>) -> Value {
     let grant = holder.and_then(|holder| holder.grant.as_ref());
-    json!({
+    let mut me = json!({
         "address": address,
         "method": method,
         "totp": holder.map(|holder| holder.totp),
@@ -34,7 +34,18 @@ fn describe(logins: &Logins, address: &str, method: &str, holder: Option<&TokenH
         "admin": grant.map(|grant| json!({ "global": grant.global, "domains": grant.domains })),
         "mail": logins.applications().mail,
         "console": logins.applications().console,
-    })
+    });
+    let flags = holder.map(|it| {
+        [
+            ("sso", it.sso),
+            ("external", it.external),
+            ("adminWithheld", it.grant_withheld),
+        ]
+    });
+    for (name, _) in flags.into_iter().flatten().filter(|(_, is_set)| *is_set) {
+        me[name] = true.into();
+    }
+    me
 }
 
 pub(super) async fn log_in(

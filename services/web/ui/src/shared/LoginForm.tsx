@@ -4,6 +4,7 @@ import { Field } from "./Field";
 import { Form } from "./Form";
 import { HttpError } from "./http";
 import { common } from "./messages";
+import { SignOn } from "./SignOn";
 import { logIn } from "./session";
 
 /** With `address`, only that account can log in. */
@@ -23,31 +24,34 @@ export function LoginForm({ address }: { address?: string }): JSX.Element {
   }
 
   return (
-    <Form submit={common.logIn} onSubmit={submit}>
-      <Field label={common.address}>
-        {(field) => (
-          <input
-            {...field}
-            ref={first}
-            name="address"
-            inputMode="email"
-            autocomplete="username"
-            autocapitalize="none"
-            spellcheck={false}
-            defaultValue={address}
-            readOnly={Boolean(address)}
-            required
-          />
-        )}
-      </Field>
-      <Field label={common.password}>
-        {(field) => <input {...field} name="password" type="password" autocomplete="current-password" required />}
-      </Field>
-      {needsCode && (
-        <Field label={common.code} hint={common.codeHint}>
-          {(field) => <input {...field} ref={code} name="code" autocomplete="one-time-code" required />}
+    <>
+      <Form submit={common.logIn} onSubmit={submit}>
+        <Field label={common.address}>
+          {(field) => (
+            <input
+              {...field}
+              ref={first}
+              name="address"
+              inputMode="email"
+              autocomplete="username"
+              autocapitalize="none"
+              spellcheck={false}
+              defaultValue={address}
+              readOnly={Boolean(address)}
+              required
+            />
+          )}
         </Field>
-      )}
-    </Form>
+        <Field label={common.password}>
+          {(field) => <input {...field} name="password" type="password" autocomplete="current-password" required />}
+        </Field>
+        {needsCode && (
+          <Field label={common.code} hint={common.codeHint}>
+            {(field) => <input {...field} ref={code} name="code" autocomplete="one-time-code" required />}
+          </Field>
+        )}
+      </Form>
+      <SignOn address={() => first.current?.value ?? ""} keepsPage={Boolean(address)} />
+    </>
   );
 }

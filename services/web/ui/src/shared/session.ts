@@ -9,6 +9,12 @@ export interface Me {
   /** Whether this listener serves web mail, and the console. */
   mail: boolean;
   console: boolean;
+  /** The session began with single sign-on. */
+  sso?: true;
+  /** The account has no password of its own. */
+  external?: true;
+  /** `admin` is null because administrators must use single sign-on or TOTP. */
+  adminWithheld?: true;
 }
 
 /** Undefined until it is known; null if nobody is logged in. */

@@ -129,6 +129,7 @@ fn rows_are_golden() {
     let web = WebLogins {
         version: 1,
         tokens: vec![LoginToken {
+            sso: false,
             id: 2,
             hash: "H".into(),
             kind: LoginTokenKind::Admin.into(),

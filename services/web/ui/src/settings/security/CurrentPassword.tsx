@@ -1,10 +1,15 @@
 import type { JSX } from "preact";
 import { Field } from "../../shared/Field";
+import { RecentSignOn } from "../../shared/SignOn";
 import { me } from "../../shared/session";
 import { t } from "./messages";
 
-/** The field `password`, which confirms a change of credentials. */
+/** Confirms a change of credentials: by a recent single sign-on, or by the field `password`. */
 export function CurrentPassword(): JSX.Element {
+  return me.value?.sso ? <RecentSignOn /> : <PasswordField />;
+}
+
+export function PasswordField(): JSX.Element {
   return (
     <>
       {/* Tells a password manager which account this is. */}

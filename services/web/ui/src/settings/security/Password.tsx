@@ -2,10 +2,10 @@ import type { JSX } from "preact";
 import { Button } from "../../shared/Button";
 import { Field } from "../../shared/Field";
 import { ask, toast } from "../../shared/overlays";
-import { refreshMe } from "../../shared/session";
+import { me, refreshMe } from "../../shared/session";
 import { Section } from "../Section";
 import { account } from "./account";
-import { CurrentPassword } from "./CurrentPassword";
+import { PasswordField } from "./CurrentPassword";
 import { t } from "./messages";
 
 async function change(value: (name: string) => string): Promise<void> {
@@ -24,7 +24,7 @@ async function change(value: (name: string) => string): Promise<void> {
 function askPassword(): void {
   const body = (
     <>
-      <CurrentPassword />
+      <PasswordField />
       <Field label={t.newPassword}>
         {(field) => <input {...field} name="new" type="password" autocomplete="new-password" required />}
       </Field>
@@ -41,6 +41,7 @@ function askPassword(): void {
 }
 
 export function Password(): JSX.Element {
+  if (me.value?.external) return <Section title={t.password} about={t.externalPassword} />;
   const action = <Button onClick={askPassword}>{t.changePassword}</Button>;
   return <Section title={t.password} about={t.passwordAbout} action={action} />;
 }

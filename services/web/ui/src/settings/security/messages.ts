@@ -3,6 +3,7 @@ import { messages } from "../../shared/i18n";
 export const t = messages(
   {
     password: "Password",
+    externalPassword: "Your organisation manages your password. You cannot change it here.",
     passwordAbout: "A new password ends your other sessions and revokes your API tokens.",
     changePassword: "Change password",
     currentPassword: "Current password",
@@ -66,6 +67,7 @@ export const t = messages(
   },
   {
     password: "Password",
+    externalPassword: "La tua password è gestita dalla tua organizzazione. Non puoi cambiarla qui.",
     passwordAbout: "Una nuova password chiude le altre sessioni e revoca i token API.",
     changePassword: "Cambia password",
     currentPassword: "Password attuale",

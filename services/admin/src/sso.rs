@@ -1,0 +1,193 @@
+//! `postino sso`: OpenID Connect providers, and the login rule for administrators.
+
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{
+    AddProviderRequest, DomainProvider, ListProvidersRequest, RemoveProviderRequest,
+    RequireStrongLoginsRequest, SsoProvider, UnlinkAccountRequest,
+};
+use serde_json::json;
+
+use crate::next_step::{ACCOUNTS, DOMAINS};
+use crate::target::Target;
+use crate::{AdminError, output};
+
+const PROVIDERS: &str = "postino sso list shows the providers";
+const REQUIRED: &str = "administrators must log in with single sign-on or TOTP";
+/// The largest file with a secret or CA certificates, in bytes.
+const FILE_LIMIT: u64 = 64 << 10;
+
+/// The subcommands of `postino sso`.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+pub enum SsoAction {
+    /// Let a domain's users log in through an OpenID Connect provider.
+    Add(Box<NewProvider>),
+    /// List the providers.
+    List,
+    /// Remove a domain's provider. Its accounts and open sessions stay.
+    #[non_exhaustive]
+    Remove {
+        /// The hosted domain.
+        domain: String,
+    },
+    /// Require single sign-on or TOTP for the console. Commands and admin tokens are not affected.
+    #[non_exhaustive]
+    Require {
+        /// Lift the requirement.
+        #[arg(long)]
+        off: bool,
+    },
+    /// Forget which user of the provider an account belongs to. The next login links it again.
+    #[non_exhaustive]
+    Unlink {
+        /// The account's address.
+        address: String,
+    },
+}
+
+/// The arguments of `postino sso add`.
+#[derive(Debug, Args)]
+pub struct NewProvider {
+    /// The hosted domain.
+    domain: String,
+    /// The provider's issuer, exactly as in its tokens.
+    #[arg(long, value_name = "URL")]
+    issuer: String,
+    /// The client id that Postino has at the provider.
+    #[arg(long, value_name = "ID")]
+    client_id: String,
+    /// The file with the client secret; - is standard input. Leave it out for a public client.
+    #[arg(long, value_name = "FILE")]
+    client_secret_file: Option<PathBuf>,
+    /// The provider's name on the login button.
+    #[arg(long, value_name = "TEXT")]
+    name: Option<String>,
+    /// The claim with the account's address. Users must not be able to edit it.
+    #[arg(long, value_name = "CLAIM", default_value = "email")]
+    address_claim: String,
+    /// An accepted audience of access tokens, besides the client id. May be repeated.
+    #[arg(long, value_name = "AUDIENCE")]
+    audience: Vec<String>,
+    /// A PEM file with the provider's CAs, which replace the system's.
+    #[arg(long, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    /// Create an account at a user's first login.
+    #[arg(long)]
+    create_accounts: bool,
+    /// Replace all settings of the domain's provider.
+    #[arg(long)]
+    replace: bool,
+}
+
+/// Runs `postino sso`.
+#[postino_boxed::boxed(local)]
+pub async fn run(action: SsoAction, target: Target) -> Result<(), AdminError> {
+    let (admin, json) = (target.admin()?, target.json);
+    match action {
+        SsoAction::Add(new) => add(&admin, *new, json).await?,
+        SsoAction::List => list(&admin, json).await?,
+        SsoAction::Remove { domain } => {
+            let sentence = format!("removed the provider of {domain}");
+            let result = json!({ "domain": domain });
+            let removed = admin
+                .remove_provider(RemoveProviderRequest { domain })
+                .await;
+            removed.map_err(|error| AdminError::from(error).or_see(PROVIDERS, PROVIDERS))?;
+            output::done(json, &sentence, &result);
+        }
+        SsoAction::Require { off } => {
+            let required = !off;
+            admin
+                .require_strong_logins(RequireStrongLoginsRequest { required })
+                .await?;
+            let sentence = match required {
+                true => REQUIRED,
+                false => "administrators may log in with a password alone",
+            };
+            output::done(json, sentence, &json!({ "required": required }));
+        }
+        SsoAction::Unlink { address } => {
+            let sentence = format!("unlinked {address} from its provider's user");
+            let result = json!({ "address": address });
+            let unlinked = admin.unlink_account(UnlinkAccountRequest { address }).await;
+            unlinked.map_err(|error| AdminError::from(error).or_see(ACCOUNTS, ACCOUNTS))?;
+            output::done(json, &sentence, &result);
+        }
+    }
+    Ok(())
+}
+
+async fn add(admin: &AdminClient, new: NewProvider, json: bool) -> Result<(), AdminError> {
+    let sentence = format!("users of {} can log in through {}", new.domain, new.issuer);
+    let result = json!({ "domain": new.domain, "issuer": new.issuer });
+    let text = |path: Option<PathBuf>| path.map_or(Ok(String::new()), |path| read(&path));
+    let request = AddProviderRequest {
+        domain: new.domain,
+        provider: Some(SsoProvider {
+            issuer: new.issuer,
+            client_id: new.client_id,
+            client_secret: text(new.client_secret_file)?,
+            name: new.name.unwrap_or_default(),
+            address_claim: new.address_claim,
+            audiences: new.audience,
+            ca_pem: text(new.ca_file)?,
+            create_accounts: new.create_accounts,
+        }),
+        replace: new.replace,
+    };
+    let added = admin.add_provider(request).await;
+    added.map_err(|error| AdminError::from(error).or_see(DOMAINS, "--replace changes it"))?;
+    output::done(json, &sentence, &result);
+    if !json {
+        output::aside(
+            &"Register the redirect URI https://HOST/api/sso/callback for web mail and for the console.",
+        );
+    }
+    Ok(())
+}
+
+async fn list(admin: &AdminClient, json: bool) -> Result<(), AdminError> {
+    let listed = admin.list_providers(ListProvidersRequest {}).await?;
+    let row = |row: DomainProvider| {
+        let provider = row.provider.unwrap_or_default();
+        json!({
+            "domain": row.domain,
+            "issuer": provider.issuer,
+            "client_id": provider.client_id,
+            "name": provider.name,
+            "address_claim": provider.address_claim,
+            "audiences": provider.audiences,
+            "create_accounts": provider.create_accounts,
+        })
+    };
+    let rows = Vec::from_iter(listed.providers.into_iter().map(row));
+    output::rows(json, &["domain", "issuer", "client_id", "name"], &rows);
+    if listed.strong_admin_logins && !json {
+        output::aside(&REQUIRED);
+    }
+    Ok(())
+}
+
+/// The text of a file or of standard input, without the space around it.
+fn read(path: &Path) -> Result<String, AdminError> {
+    let mut text = String::new();
+    let mut take =
+        |from: &mut dyn std::io::Read| from.take(FILE_LIMIT + 1).read_to_string(&mut text);
+    let size = match path == Path::new("-") {
+        true => take(&mut std::io::stdin()),
+        false => std::fs::File::open(path).and_then(|mut file| take(&mut file)),
+    };
+    let why = match size {
+        Err(error) => error.to_string(),
+        Ok(size) if size as u64 > FILE_LIMIT => {
+            format!("the file has more than {FILE_LIMIT} bytes")
+        }
+        Ok(_) if text.trim().is_empty() => "the file is empty".to_owned(),
+        Ok(_) => return Ok(text.trim().to_owned()),
+    };
+    Err(AdminError::Input(format!("{}: {why}", path.display())))
+}

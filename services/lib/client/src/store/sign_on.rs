@@ -1,0 +1,27 @@
+//! Logins through an OpenID Connect provider.
+
+use postino_proto::account::v1::sign_on_client::SignOnClient;
+use postino_proto::account::v1::{
+    AccessToken, AccessTokenHolder, BeginSignOnRequest, BeginSignOnResponse, FinishSignOnRequest,
+    GetSignOnOfferRequest, IssuedToken, SignOnOffer,
+};
+use postino_types::ShardId;
+
+use super::{Place, StoreClient, timed, unary};
+use crate::CallError;
+use crate::retry::Repeat;
+
+unary! { SignOnClient, quick:
+    /// What login pages and SASL offer.
+    get_sign_on_offer(GetSignOnOfferRequest) -> SignOnOffer, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+}
+
+unary! { SignOnClient, patient:
+    /// Starts an authorization code flow.
+    begin_sign_on(BeginSignOnRequest) -> BeginSignOnResponse, Always, Place::Anywhere;
+    /// Redeems the code, and starts a session.
+    finish_sign_on(FinishSignOnRequest) -> IssuedToken, Unsubmitted, Place::Anywhere;
+    /// Tells whose access token it is.
+    check_access_token(AccessToken) -> AccessTokenHolder, Always, Place::Anywhere;
+}

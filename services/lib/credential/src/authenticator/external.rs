@@ -1,0 +1,137 @@
+//! Logins that another system decides: a directory's passwords, and a provider's access tokens.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use postino_cache::Cache;
+use postino_clock::now_ms;
+use postino_config::AuthConfig;
+use postino_proto::account::v1::{AccessToken, AccessTokenHolder, SignOnOffer};
+use postino_types::{AccountId, EmailAddress, Secret};
+
+use super::{AuthError, Authenticated, Authenticator};
+use crate::checker::Memory;
+use crate::throttle::Claim;
+
+/// How long an accepted password or token is cached at most. Its source reports no changes.
+const CACHE_TTL: Duration = Duration::from_secs(30);
+/// The longest access token, in bytes.
+const MAX_TOKEN: usize = 16 << 10;
+
+/// Recently accepted passwords and tokens. HTTP clients send them with each request.
+pub(super) struct Accepted {
+    passwords: Cache<Memory, ()>,
+    tokens: Cache<blake3::Hash, AccessTokenHolder>,
+}
+
+impl Accepted {
+    pub(super) fn new(config: &AuthConfig) -> Self {
+        let (entries, ttl) = (config.cache_entries, config.cache_ttl.get().min(CACHE_TTL));
+        Self {
+            passwords: Cache::builder(entries).time_to_live(ttl).build(),
+            tokens: Cache::builder(entries).time_to_live(ttl).build(),
+        }
+    }
+}
+
+impl Authenticator {
+    /// Checks a password at the directory. An outage does not count as a wrong password.
+    pub(super) async fn bind(
+        &self,
+        user: &Authenticated,
+        password: &Secret,
+        claim: Claim,
+        memory: Memory,
+    ) -> Result<(), AuthError> {
+        if self.accepted.passwords.contains_key(&memory) {
+            return Ok(());
+        }
+        if self
+            .backend
+            .bind(user.account, &user.address, password)
+            .await?
+        {
+            self.throttle.right(claim).await?;
+            self.accepted.passwords.insert(memory, ());
+            return Ok(());
+        }
+        // A guess must not be cheaper than one at an unknown user.
+        self.checker
+            .check_nobody(AccountId::new(claim.nobody()), password)
+            .await?;
+        self.throttle.wrong(claim, password).await?;
+        Err(AuthError::Rejected)
+    }
+
+    /// What login pages and SASL offer; `None` if no domain has a provider. It makes no call.
+    pub fn sign_on_offer(&self) -> Option<SignOnOffer> {
+        self.backend.sign_on_offer()
+    }
+
+    /// Checks a provider's access token. With a `login` name, the token must be that account's.
+    ///
+    /// Tokens cannot be guessed, so they are not throttled. The login outlasts the token: it ends when
+    /// the account is disabled or gets a new password.
+    pub fn authenticate_bearer<'a>(
+        &'a self,
+        login: Option<&'a str>,
+        token: &'a Secret,
+        client: IpAddr,
+    ) -> BoxFuture<'a, Result<Authenticated, AuthError>> {
+        Box::pin(async move {
+            let login = login.map(|login| self.qualified(login));
+            let Some(user) = self.bearer(login, token.expose(), client).await? else {
+                let error = AuthError::Rejected;
+                tracing::info!(client.address = %client, %error, "log-in refused");
+                return Err(error);
+            };
+            self.backend.record_login(user.account, user.shard);
+            Ok(user)
+        })
+    }
+
+    async fn bearer(
+        &self,
+        login: Option<String>,
+        token: &str,
+        client: IpAddr,
+    ) -> Result<Option<Authenticated>, AuthError> {
+        let Ok(address) = login.as_deref().map(str::parse::<EmailAddress>).transpose() else {
+            return Ok(None);
+        };
+        let folded = address.map(|address| address.folded()).unwrap_or_default();
+        let domain = folded.rsplit('@').next().unwrap_or_default();
+        let Some(holder) = self.token_holder(token, domain).await? else {
+            return Ok(None);
+        };
+        let login = login.unwrap_or(holder.address);
+        let found = self
+            .find(&login, self.throttle.claim(&login, client))
+            .await?;
+        Ok(found
+            .map(|(user, _)| user)
+            .filter(|user| user.account.get() == holder.account))
+    }
+
+    async fn token_holder(
+        &self,
+        token: &str,
+        domain: &str,
+    ) -> Result<Option<AccessTokenHolder>, AuthError> {
+        if !(1..=MAX_TOKEN).contains(&token.len()) || !token.bytes().all(|b| b.is_ascii_graphic()) {
+            return Ok(None);
+        }
+        let key = blake3::hash(token.as_bytes());
+        let is_live = |it: &AccessTokenHolder| it.expires_ms == 0 || now_ms() < it.expires_ms;
+        if let Some(holder) = self.accepted.tokens.get(&key).filter(is_live) {
+            return Ok(Some(holder));
+        }
+        let (token, domain) = (token.to_owned(), domain.to_owned());
+        let holder = self
+            .backend
+            .token_holder(AccessToken { token, domain })
+            .await?;
+        Ok(holder.inspect(|holder| self.accepted.tokens.insert(key, holder.clone())))
+    }
+}

@@ -1,0 +1,175 @@
+//! `SignOn`: from a user that a provider vouches for to an account and a session.
+
+use postino_client::CallError;
+use postino_clock::now_ms;
+use postino_proto::account::v1::sign_on_server::SignOn;
+use postino_proto::account::v1::{
+    AccessToken, AccessTokenHolder, BeginSignOnRequest, BeginSignOnResponse, FinishSignOnRequest,
+    GetSignOnOfferRequest, IssuedToken, SignOnOffer,
+};
+use postino_proto::routing::v1::ProviderUser;
+use postino_proto::store::v1::get_external_request::Key;
+use postino_proto::store::v1::{
+    ExternalEntry, ExternalKind, ExternalScope, ExternalSource, GetExternalRequest,
+    PutExternalRequest, UnlinkExternalRequest, WebLogins,
+};
+use postino_store_request::lookup::addition_in_force;
+use postino_store_request::{names, required};
+use tonic::{Request, Response, Status};
+
+use super::{Answer, NewToken, Stored};
+use crate::IdentityService;
+
+/// The status for a failed call to routing. Another store would fare no better, so it is final.
+pub(crate) fn provider_failure(error: CallError) -> Status {
+    match error.code() {
+        Some(_) => error.into(),
+        None => Status::failed_precondition(format!("routing: {error}")),
+    }
+}
+
+fn scope(address: &str) -> Result<ExternalScope, Status> {
+    Ok(ExternalScope {
+        domain: names::address(address)?.domain,
+        source: ExternalSource::Oidc.into(),
+        kind: ExternalKind::User.into(),
+    })
+}
+
+fn check_may_log_in(stored: &Stored) -> Result<(), Status> {
+    match stored.may_log_in() {
+        true => Ok(()),
+        false => Err(Status::not_found(format!(
+            "{} is disabled or shared",
+            stored.entry.address
+        ))),
+    }
+}
+
+impl IdentityService {
+    /// The account that is linked to the user's issuer and subject. Only the first login goes by the
+    /// address, so a later holder of that address does not get the mail.
+    async fn account_of(&self, user: &ProviderUser) -> Result<u64, Status> {
+        let (address, scope) = (&user.address, Some(scope(&user.address)?));
+        let get = |key| {
+            self.everywhere.get_external(GetExternalRequest {
+                scope: scope.clone(),
+                key: Some(key),
+            })
+        };
+        // An issuer is a URL, and has no space.
+        let issuer = format!("{} ", user.issuer);
+        let id = format!("{issuer}{}", user.subject);
+        if let Some(entry) = get(Key::ExternalId(id.clone())).await?.entry {
+            return Ok(entry.principal);
+        }
+        match get(Key::Address(address.clone())).await?.entry {
+            None if user.create_account => {}
+            None => return Err(Status::not_found(format!("there is no account {address}"))),
+            Some(entry) if !entry.linked => check_may_log_in(&self.stored(entry.principal).await?)?,
+            Some(entry) if entry.external_id == id => return Ok(entry.principal),
+            Some(entry) if entry.external_id.starts_with(&issuer) => {
+                let why = format!("{address} is linked to another user; see postino sso unlink");
+                return Err(Status::not_found(why));
+            }
+            // The domain has changed its provider.
+            Some(entry) => self.unlink(address, entry.principal).await?,
+        }
+        self.link(user, id).await
+    }
+
+    async fn link(&self, user: &ProviderUser, external_id: String) -> Result<u64, Status> {
+        let request = PutExternalRequest {
+            scope: Some(scope(&user.address)?),
+            entries: vec![ExternalEntry {
+                external_id,
+                address: user.address.clone(),
+                display_name: names::display_name(&user.name).unwrap_or_default(),
+                ..ExternalEntry::default()
+            }],
+            create: user.create_account,
+            adopt: true,
+            ..PutExternalRequest::default()
+        };
+        let outcome = self.everywhere.put_external(request).await?.outcomes.pop();
+        let outcome = required(outcome, "the outcome")?;
+        if outcome.code != 0 {
+            return Err(Status::not_found(format!(
+                "{}: {}",
+                user.address, outcome.error
+            )));
+        }
+        tracing::info!(
+            account = outcome.principal,
+            issuer = user.issuer,
+            "account linked to a provider"
+        );
+        addition_in_force().await;
+        Ok(outcome.principal)
+    }
+
+    /// Deletes the link of the account at this address.
+    pub(crate) async fn unlink(&self, address: &str, account: u64) -> Result<(), Status> {
+        let request = UnlinkExternalRequest {
+            scope: Some(scope(address)?),
+            principals: vec![account],
+            remove: false,
+        };
+        self.everywhere.unlink_external(request).await?;
+        Ok(())
+    }
+}
+
+#[tonic::async_trait]
+impl SignOn for IdentityService {
+    async fn get_sign_on_offer(&self, _: Request<GetSignOnOfferRequest>) -> Answer<SignOnOffer> {
+        let (mut providers, mut offer) =
+            (self.providers().await?.into_iter(), SignOnOffer::default());
+        if let Some((domain, first)) = providers.next() {
+            offer.available = true;
+            if providers.all(|(_, other)| other.is_same_client(&first)) {
+                (offer.domain, offer.name) = (domain, first.name);
+            }
+        }
+        Ok(Response::new(offer))
+    }
+
+    async fn begin_sign_on(
+        &self,
+        request: Request<BeginSignOnRequest>,
+    ) -> Answer<BeginSignOnResponse> {
+        let built = self.routing()?.build_authorization(request.into_inner());
+        built.await.map(Response::new).map_err(provider_failure)
+    }
+
+    async fn finish_sign_on(&self, request: Request<FinishSignOnRequest>) -> Answer<IssuedToken> {
+        let request = request.into_inner();
+        let user = self
+            .routing()?
+            .redeem_code(required(request.code, "the code")?);
+        let account = self
+            .account_of(&user.await.map_err(provider_failure)?)
+            .await?;
+        let new = NewToken::session(account, &request.user_agent, now_ms())?;
+        let new = new.signed_on().issued_to(&request.client_address);
+        let change = |stored: &Stored, logins: &mut WebLogins| {
+            check_may_log_in(stored)?;
+            Ok((new.add_to(logins)?, stored.entry.shard))
+        };
+        let (issued, shard) = self.change_logins(account, change).await?;
+        self.report_login(account, shard);
+        Ok(Response::new(issued))
+    }
+
+    async fn check_access_token(&self, request: Request<AccessToken>) -> Answer<AccessTokenHolder> {
+        let user = self.routing()?.verify_access_token(request.into_inner());
+        let user = user.await.map_err(provider_failure)?;
+        let stored = self.stored(self.account_of(&user).await?).await?;
+        check_may_log_in(&stored)?;
+        Ok(Response::new(AccessTokenHolder {
+            account: stored.entry.account,
+            address: stored.entry.address,
+            expires_ms: user.expires_ms,
+        }))
+    }
+}

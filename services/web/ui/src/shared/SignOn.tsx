@@ -1,0 +1,119 @@
+import { LogIn } from "lucide-preact";
+import type { JSX } from "preact";
+import { Button } from "./Button";
+import { useAction, useLoad } from "./hooks";
+import { HttpError, isExpired, request } from "./http";
+import { messages } from "./i18n";
+import { common } from "./messages";
+import { toastError } from "./overlays";
+import { Notice } from "./Status";
+import { logOut, me, refreshMe } from "./session";
+
+const own = messages(
+  {
+    button: (name: string) => `Log in with ${name || "single sign-on"}`,
+    recent: "You need no password for ten minutes after single sign-on. After that, log in again first.",
+    required: "Administrators need single sign-on or two-step login",
+    setUp: "Set up two-step login",
+  },
+  {
+    button: (name) => `Accedi con ${name || "single sign-on"}`,
+    recent: "Per dieci minuti dopo il single sign-on non serve la password. Poi devi prima accedere di nuovo.",
+    required: "Agli amministratori serve il single sign-on o l’accesso in due passaggi",
+    setUp: "Configura l’accesso in due passaggi",
+  },
+);
+
+/** By the server's names for them. */
+const failures = messages(
+  {
+    refused: "Single sign-on failed. Try again.",
+    "no-account": "You have no active mail account here. Ask your administrator.",
+    "no-provider": "This address has no single sign-on.",
+    "address-required": "Enter your email address first.",
+    "provider-unavailable": "Single sign-on is unavailable. Try again later.",
+  },
+  {
+    refused: "Il single sign-on non è riuscito. Riprova.",
+    "no-account": "Non hai un account di posta attivo qui. Rivolgiti all’amministratore.",
+    "no-provider": "Questo indirizzo non ha il single sign-on.",
+    "address-required": "Inserisci prima il tuo indirizzo email.",
+    "provider-unavailable": "Il single sign-on non è disponibile. Riprova più tardi.",
+  },
+);
+
+function failureText(name: string | null): string | undefined {
+  return Object.entries(failures).find(([key]) => key === name)?.[1];
+}
+
+// A failed login returns with ?sso=REASON, which a reload must not show again.
+const returnedWith = new URLSearchParams(location.search).get("sso");
+if (returnedWith) history.replaceState(null, "", location.pathname + location.hash);
+
+interface Props {
+  /** It selects the provider, and may be empty if there is only one. */
+  address: () => string;
+  /** Logs in on another tab, so that an open draft survives. */
+  keepsPage?: boolean;
+}
+
+/** The button for single sign-on, if any domain has a provider. */
+export function SignOn({ address, keepsPage }: Props): JSX.Element | null {
+  const offer = useLoad(() => request<{ available: boolean; name: string }>("GET", "/api/sso")).data;
+  const action = useAction();
+
+  async function begin(): Promise<void> {
+    const body = { address: address(), returnTo: location.pathname + (keepsPage ? "" : location.hash) };
+    const { url } = await request<{ url: string }>("POST", "/api/sso", body).catch((error) => {
+      throw error instanceof HttpError ? new Error(failureText(error.kind) ?? error.message) : error;
+    });
+    if (!keepsPage) return location.assign(url);
+    addEventListener("focus", resume);
+    open(url, "_blank", "noopener");
+  }
+
+  if (!offer?.available) return null;
+  const error = action.error ?? (keepsPage ? undefined : failureText(returnedWith));
+  return (
+    <>
+      <Button icon={LogIn} aria-disabled={action.isBusy} onClick={() => action.run(begin)}>
+        {own.button(offer.name)}
+      </Button>
+      {error && <Notice tone="danger">{error}</Notice>}
+    </>
+  );
+}
+
+function resume(): void {
+  if (isExpired.value) refreshMe().catch(toastError);
+}
+
+const ownAddress = (): string => me.value?.address ?? "";
+
+/** Replaces the password field in a session that began with single sign-on. */
+export function RecentSignOn(): JSX.Element {
+  return (
+    <>
+      <Notice>{own.recent}</Notice>
+      <SignOn address={ownAddress} />
+    </>
+  );
+}
+
+/** The console's page for an administrator who has logged in with a password alone. */
+export function StrongLoginRequired(): JSX.Element {
+  return (
+    <main class="login">
+      <div class="card stack">
+        <h1>{own.required}</h1>
+        <SignOn address={ownAddress} />
+        {me.value?.mail && (
+          <a class="button" href="/#/settings/security">
+            {own.setUp}
+          </a>
+        )}
+        <Button onClick={() => logOut().catch(toastError)}>{common.logOut}</Button>
+      </div>
+    </main>
+  );
+}
