@@ -1,0 +1,38 @@
+//! Users and groups that LDAP, SCIM or an OpenID provider manages.
+
+use postino_proto::store::v1::external_identities_client::ExternalIdentitiesClient;
+use postino_proto::store::v1::{
+    ChangeExternalMembersRequest, ChangeExternalMembersResponse, GetExternalRequest,
+    GetExternalResponse, ListExternalMembersRequest, ListExternalMembersResponse,
+    ListExternalRequest, ListExternalResponse, PutExternalRequest, PutExternalResponse,
+    UnlinkExternalRequest, UnlinkExternalResponse,
+};
+use postino_types::ShardId;
+
+use super::{Place, StoreClient, timed, unary};
+use crate::CallError;
+use crate::retry::Repeat;
+
+unary! { ExternalIdentitiesClient, quick:
+    /// One user or group. Not cached.
+    get_external(GetExternalRequest) -> GetExternalResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+    /// A page of a domain's users or groups.
+    list_external(ListExternalRequest) -> ListExternalResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+    /// A page of a group's direct members.
+    list_external_members(ListExternalMembersRequest) -> ListExternalMembersResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+}
+
+unary! { ExternalIdentitiesClient, slow:
+    /// Creates or updates up to 500 users or groups.
+    put_external(PutExternalRequest) -> PutExternalResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+    /// Deletes up to 500 links.
+    unlink_external(UnlinkExternalRequest) -> UnlinkExternalResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+    /// Adds and removes up to 500 members of a group.
+    change_external_members(ChangeExternalMembersRequest) -> ChangeExternalMembersResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+}

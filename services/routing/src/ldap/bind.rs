@@ -1,0 +1,85 @@
+//! Checks a password: finds the account's entry by its external id, and binds as that entry.
+//!
+//! No DN is stored, so a user who moves to another unit can log in before the next sync.
+
+use std::sync::Arc;
+
+use postino_proto::routing::v1::{BindRequest, BindResult};
+use postino_proto::store::v1::get_external_request::Key;
+use postino_proto::store::v1::{ExternalKind, GetExternalRequest, Record, RecordKind};
+use postino_types::EmailAddress;
+
+use super::connection::Servers;
+use super::entry::{Entry, id_filter};
+use super::settings::NO_ATTRIBUTES;
+use super::{Failure, LdapService, decode, scope};
+
+impl LdapService {
+    pub(super) async fn check_password(&self, login: &BindRequest) -> Result<BindResult, Failure> {
+        // Some servers cut a password at NUL, which could leave it empty.
+        let is_usable = !login.password.is_empty() && !login.password.contains('\0');
+        let (Ok(address), true) = (login.address.parse::<EmailAddress>(), is_usable) else {
+            return Ok(BindResult::Rejected);
+        };
+        let domain = address.domain().as_str();
+        let Some(record) = self.store.cached_record(RecordKind::Ldap, domain).await? else {
+            return Ok(BindResult::Rejected);
+        };
+        let Some(id) = self.external_id(domain, &record, login.account).await? else {
+            return Ok(BindResult::Rejected);
+        };
+        let servers = self.servers(domain, &record)?;
+        Ok(match accepts(&servers, &id, &login.password).await? {
+            true => BindResult::Accepted,
+            false => BindResult::Rejected,
+        })
+    }
+
+    fn servers(&self, domain: &str, record: &Record) -> Result<Arc<Servers>, Failure> {
+        let key = (domain.to_owned(), record.version);
+        if let Some(servers) = self.servers.get(&key) {
+            return Ok(servers);
+        }
+        let servers = Arc::new(Servers::new(decode(record)?)?);
+        Ok(self.servers.get_with(&key, || servers))
+    }
+
+    /// An account keeps its link as long as the directory's record exists.
+    async fn external_id(
+        &self,
+        domain: &str,
+        record: &Record,
+        account: u64,
+    ) -> Result<Option<String>, Failure> {
+        let key = (account, record.version);
+        if let Some(id) = self.ids.get(&key) {
+            return Ok(Some(id));
+        }
+        let request = GetExternalRequest {
+            scope: Some(scope(domain, ExternalKind::User)),
+            key: Some(Key::Principal(account)),
+        };
+        let entry = self.store.get_external(request).await?.entry;
+        let id = entry.filter(|it| it.linked).map(|it| it.external_id);
+        Ok(id.inspect(|id| self.ids.insert(key, id.clone())))
+    }
+}
+
+async fn accepts(servers: &Servers, id: &str, password: &str) -> Result<bool, Failure> {
+    let settings = &servers.settings;
+    let Some(by_id) = id_filter(&settings.id_attribute, id) else {
+        return Ok(false);
+    };
+    let _permit = servers.binds.acquire().await;
+    let mut connection = servers.connect().await?;
+    let (filter, mut found) = (format!("(&{by_id}{})", settings.user_filter), Vec::new());
+    let each = &mut |entry: Entry| found.push(entry.dn);
+    let search = connection.search(&settings.base_dn, &filter, NO_ATTRIBUTES, each);
+    search.await?;
+    let [dn] = &found[..] else {
+        return Ok(false);
+    };
+    // A search of its own: negated, a filter with an unknown attribute would match nobody.
+    let disabled = connection.read(dn, &settings.disabled_filter, NO_ATTRIBUTES);
+    Ok(disabled.await?.is_none() && connection.accepts(dn, password).await?)
+}

@@ -1,0 +1,220 @@
+//! One sync: reads the directory and the store, and sends the store their difference.
+//!
+//! Domains whose directories share a URL belong to one organisation. Aliases, members and renames
+//! may cross between them, and never reach another domain.
+
+mod difference;
+mod members;
+mod report;
+
+use std::collections::HashMap;
+
+use postino_client::StoreClient;
+use postino_proto::admin::v1::{SyncDirectoryRequest, SyncReport};
+use postino_proto::store::v1::{
+    ExternalEntry, ExternalKind, ListExternalRequest, ListStoredRecordsRequest, PutExternalRequest,
+    RecordKind, UnlinkExternalRequest,
+};
+
+use super::connection::Servers;
+use super::snapshot::Snapshot;
+use super::{Failure, decode, scope};
+use difference::Difference;
+use report::Report;
+
+/// The most entries or members of one write.
+const BATCH: usize = 500;
+/// A write ends after this many bytes.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// The store's linked users or groups, by external id.
+type Linked = HashMap<String, ExternalEntry>;
+
+pub(super) async fn run(store: &StoreClient, request: &SyncDirectoryRequest) -> SyncReport {
+    let mut sync = Run {
+        store,
+        domain: &request.domain,
+        dry_run: request.dry_run,
+        report: Report::default(),
+        principals: HashMap::new(),
+    };
+    if let Err(error) = sync.all(request).await {
+        sync.report.0.error = error.to_string();
+    }
+    sync.report.0
+}
+
+struct Run<'a> {
+    store: &'a StoreClient,
+    domain: &'a str,
+    dry_run: bool,
+    report: Report,
+    /// The ids and addresses of the organisation's principals, by external id. The id is 0 for one that
+    /// a dry run would create.
+    principals: HashMap<String, (u64, String)>,
+}
+
+impl Run<'_> {
+    async fn all(&mut self, request: &SyncDirectoryRequest) -> Result<(), Failure> {
+        let (servers, domains) = self.directory().await?;
+        let snapshot = Snapshot::read(&servers, &domains).await?;
+        for (dn, why) in &snapshot.problems {
+            self.report.problem(dn, why);
+        }
+        let users = self
+            .compare(&snapshot, &domains, ExternalKind::User)
+            .await?;
+        let groups = self
+            .compare(&snapshot, &domains, ExternalKind::Group)
+            .await?;
+        (self.report.0.users, self.report.0.groups) = (users.found, groups.found);
+        let percent = servers.settings.max_disabled_percent();
+        let excess = users.excess(percent).or_else(|| groups.excess(percent));
+        if let Some(why) = excess.filter(|_| !request.force) {
+            (self.report.0.error, self.report.0.stopped) = (why, true);
+            self.dry_run = true;
+        }
+        self.remove_groups(&groups.removed).await?;
+        self.write(ExternalKind::User, users.changed).await?;
+        self.write(ExternalKind::Group, groups.changed).await?;
+        self.members(&snapshot).await
+    }
+
+    /// The domain's servers, and all domains that use them.
+    async fn directory(&self) -> Result<(Servers, Vec<String>), Failure> {
+        let record = self.store.record(RecordKind::Ldap, self.domain).await?;
+        let missing = || Failure::Settings("the domain has no directory".to_owned());
+        let servers = Servers::new(decode(&record.ok_or_else(missing)?)?)?;
+        let (mut domains, mut after) = (Vec::new(), String::new());
+        loop {
+            let request = ListStoredRecordsRequest {
+                kind: RecordKind::Ldap.into(),
+                prefix: String::new(),
+                after,
+            };
+            let page = self.store.list_records(request).await?;
+            for record in page.records {
+                let urls = decode(&record)?.settings.unwrap_or_default().urls;
+                if urls.iter().any(|url| servers.settings.urls.contains(url)) {
+                    domains.push(record.key);
+                }
+            }
+            if page.next.is_empty() {
+                return Ok((servers, domains));
+            }
+            after = page.next;
+        }
+    }
+
+    async fn compare(
+        &mut self,
+        snapshot: &Snapshot,
+        domains: &[String],
+        kind: ExternalKind,
+    ) -> Result<Difference, Failure> {
+        let mut own = Linked::new();
+        for domain in domains {
+            let mut next = Some(String::new());
+            while let Some(after) = next {
+                let request = ListExternalRequest {
+                    scope: Some(scope(domain, kind)),
+                    after,
+                    unlinked: false,
+                };
+                let page = self.store.list_external(request).await?;
+                for entry in page.entries {
+                    let principal = (entry.principal, entry.address.clone());
+                    self.principals.insert(entry.external_id.clone(), principal);
+                    if domain == self.domain {
+                        own.insert(entry.external_id.clone(), entry);
+                    }
+                }
+                next = Some(page.next).filter(|next| !next.is_empty());
+            }
+        }
+        let is_linked = |id: &str| self.principals.contains_key(id);
+        let objects = &snapshot.objects;
+        Ok(Difference::new(self.domain, kind, objects, own, is_linked))
+    }
+
+    async fn remove_groups(&mut self, groups: &[ExternalEntry]) -> Result<(), Failure> {
+        for batch in groups.chunks(BATCH) {
+            let request = UnlinkExternalRequest {
+                scope: Some(scope(self.domain, ExternalKind::Group)),
+                principals: batch.iter().map(|group| group.principal).collect(),
+                remove: true,
+            };
+            if !self.dry_run {
+                self.store.unlink_external(request).await?;
+            }
+            for group in batch {
+                self.principals.remove(&group.external_id);
+                self.report.change("remove-group", &group.address, "");
+            }
+        }
+        Ok(())
+    }
+
+    /// An entry with a problem gets a second attempt, because a later one may have freed its address.
+    async fn write(&mut self, kind: ExternalKind, all: Vec<ExternalEntry>) -> Result<(), Failure> {
+        let again = self.attempt(kind, all).await?;
+        let refused = match self.dry_run {
+            true => again,
+            false => {
+                let entries = again.into_iter().map(|(entry, _)| entry).collect();
+                self.attempt(kind, entries).await?
+            }
+        };
+        for (entry, problems) in refused {
+            for problem in problems {
+                self.report.problem(&entry.address, &problem);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the entries that have problems.
+    async fn attempt(
+        &mut self,
+        kind: ExternalKind,
+        entries: Vec<ExternalEntry>,
+    ) -> Result<Vec<(ExternalEntry, Vec<String>)>, Failure> {
+        let (mut entries, mut refused) = (entries.into_iter(), Vec::new());
+        while let Some(batch) = next_batch(&mut entries) {
+            let request = PutExternalRequest {
+                scope: Some(scope(self.domain, kind)),
+                entries: batch.clone(),
+                create: true,
+                adopt: true,
+                dry_run: self.dry_run,
+            };
+            let outcomes = self.store.put_external(request).await?.outcomes;
+            for (entry, outcome) in batch.into_iter().zip(outcomes) {
+                if outcome.principal != 0 || outcome.code == 0 {
+                    let principal = (outcome.principal, entry.address.clone());
+                    let old = self.principals.insert(entry.external_id.clone(), principal);
+                    let (_, old_address) = old.unwrap_or_default();
+                    self.report.outcome(kind, &entry, &old_address, &outcome);
+                }
+                let mut problems = outcome.warnings;
+                problems.extend((outcome.code != 0).then_some(outcome.error));
+                if !problems.is_empty() {
+                    refused.push((entry, problems));
+                }
+            }
+        }
+        Ok(refused)
+    }
+}
+
+fn next_batch(entries: &mut impl Iterator<Item = ExternalEntry>) -> Option<Vec<ExternalEntry>> {
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    for entry in entries {
+        bytes += prost::Message::encoded_len(&entry);
+        batch.push(entry);
+        if batch.len() == BATCH || bytes >= BATCH_BYTES {
+            break;
+        }
+    }
+    (!batch.is_empty()).then_some(batch)
+}

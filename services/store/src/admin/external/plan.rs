@@ -1,0 +1,233 @@
+//! Decides what a source's entries change. A dry run ends here.
+
+use std::collections::{BTreeSet, HashSet};
+
+use postino_proto::store::v1::{
+    ExternalChange as Change, ExternalEntry, ExternalKind, ExternalOutcome, ExternalSource,
+    PutExternalRequest,
+};
+use postino_store_cluster::shards::broken;
+use postino_store_db::Family;
+use postino_store_request::names::{self, Folded};
+use postino_store_state::model::{Rows, directory, grants};
+use tonic::Status;
+
+use super::scope::{Stored, View, folded, is_alias_of};
+
+const ID_BYTES: usize = 1024;
+const ATTRIBUTE_BYTES: usize = 16 << 10;
+const ALIASES: usize = 200;
+
+/// The changes for one entry.
+#[derive(Default)]
+pub(super) struct Plan {
+    /// Empty for a new principal.
+    pub(super) stored: Stored,
+    /// The source's entry without its refused parts; `None` if it is refused as a whole.
+    pub(super) wanted: Option<ExternalEntry>,
+    pub(super) outcome: ExternalOutcome,
+    /// The directory takes the place of the account's password.
+    pub(super) drops_password: bool,
+}
+
+impl Plan {
+    pub(super) fn has(&self, change: Change) -> bool {
+        self.outcome.changes.contains(&change.into())
+    }
+
+    pub(super) fn refuse(&mut self, status: &Status) {
+        self.outcome.code = status.code().into();
+        status.message().clone_into(&mut self.outcome.error);
+    }
+}
+
+/// Plans a batch.
+pub(super) fn all(view: View<'_, impl Rows>, mut request: PutExternalRequest) -> Vec<Plan> {
+    let entries = std::mem::take(&mut request.entries);
+    let mut planner = Planner {
+        view,
+        request,
+        addresses: HashSet::new(),
+        external_ids: HashSet::new(),
+        principals: HashSet::new(),
+    };
+    let plan = |entry| {
+        planner.plan(entry).unwrap_or_else(|status| {
+            let mut plan = Plan::default();
+            plan.refuse(&status);
+            plan
+        })
+    };
+    entries.into_iter().map(plan).collect()
+}
+
+/// Its sets hold what earlier entries of the batch have claimed.
+struct Planner<'a, R> {
+    view: View<'a, R>,
+    request: PutExternalRequest,
+    addresses: HashSet<String>,
+    external_ids: HashSet<String>,
+    principals: HashSet<u64>,
+}
+
+impl<R: Rows> Planner<'_, R> {
+    fn plan(&mut self, mut wanted: ExternalEntry) -> Result<Plan, Status> {
+        self.check(&wanted)?;
+        let mut plan = Plan::default();
+        wanted.disabled &= self.view.scope.kind == ExternalKind::User;
+        match self.find(&wanted)? {
+            Some(stored) => {
+                plan.stored = stored;
+                self.update(&mut plan, &mut wanted)?;
+            }
+            None if self.request.create => {
+                let address = names::account_address(&wanted.address)?;
+                if address.domain != self.view.scope.domain {
+                    return Err(self.outside());
+                }
+                wanted.display_name = names::display_name(&wanted.display_name)?;
+                self.claim(&address, &plan.stored.entry)?;
+                wanted.address = address.address;
+                plan.outcome.push_changes(Change::Created);
+            }
+            None => return Err(missing()),
+        }
+        self.aliases(&mut plan, &mut wanted);
+        let old = &plan.stored.entry;
+        // LDAP repeats its entries at each sync, which must not undo an operator's `account disable`.
+        let may_enable = old.disabled_at_source || self.view.scope.source != ExternalSource::Ldap;
+        match (old.disabled, wanted.disabled) {
+            (false, true) => plan.outcome.push_changes(Change::Disabled),
+            (true, false) if may_enable => plan.outcome.push_changes(Change::Enabled),
+            _ => {}
+        }
+        plan.wanted = Some(wanted);
+        Ok(plan)
+    }
+
+    fn check(&mut self, wanted: &ExternalEntry) -> Result<(), Status> {
+        let id = &wanted.external_id;
+        let is_needed = self.view.scope.source != ExternalSource::Scim;
+        let why = if id.len() > ID_BYTES || (id.is_empty() && is_needed) {
+            format!("an external id has 1 to {ID_BYTES} bytes")
+        } else if wanted.attributes.len() > ATTRIBUTE_BYTES {
+            format!("the attributes have more than {ATTRIBUTE_BYTES} bytes")
+        } else if !id.is_empty() && !self.external_ids.insert(id.clone()) {
+            "another entry has the same external id".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(Status::invalid_argument(why))
+    }
+
+    /// The principal that an entry stands for.
+    fn find(&self, wanted: &ExternalEntry) -> Result<Option<Stored>, Status> {
+        if wanted.principal != 0 {
+            let stored = self.view.principal(wanted.principal)?.ok_or_else(missing)?;
+            let is_new_id = stored.entry.external_id != wanted.external_id;
+            if is_new_id && self.view.by_external_id(&wanted.external_id)?.is_some() {
+                return Err(Status::already_exists("the external id is in use"));
+            }
+            return Ok(Some(stored));
+        }
+        let linked = self.view.by_external_id(&wanted.external_id)?;
+        if linked.is_some() || !self.request.adopt {
+            return Ok(linked);
+        }
+        match self.view.at(&names::address(&wanted.address)?)? {
+            // A new person never gets the mailbox of a former one.
+            Some(stored) if stored.entry.linked => Err(taken("another entry of the source")),
+            found => Ok(found),
+        }
+    }
+
+    fn update(&mut self, plan: &mut Plan, wanted: &mut ExternalEntry) -> Result<(), Status> {
+        let (old, source) = (plan.stored.entry.clone(), self.view.scope.source);
+        if !self.principals.insert(old.principal) {
+            return Err(taken("another entry of the source"));
+        }
+        plan.outcome.principal = old.principal;
+        if !old.linked {
+            plan.outcome.push_changes(Change::Adopted);
+            let grant = grants::find(self.view.rows, self.view.space, old.principal);
+            plan.drops_password =
+                source == ExternalSource::Ldap && grant.map_err(broken)?.is_none();
+        }
+        if source == ExternalSource::Oidc {
+            let external_id = std::mem::take(&mut wanted.external_id);
+            *wanted = ExternalEntry { external_id, ..old };
+            return Ok(());
+        }
+        let address = std::mem::replace(&mut wanted.address, old.address.clone());
+        if folded(&address) != folded(&old.address) {
+            let parsed = names::account_address(&address);
+            match parsed.and_then(|new| self.claim(&new, &old).map(|()| new.address)) {
+                Ok(address) => {
+                    wanted.address = address;
+                    plan.outcome.push_changes(Change::Renamed);
+                }
+                Err(status) => plan.refuse(&status),
+            }
+        }
+        wanted.display_name = names::display_name(&wanted.display_name).unwrap_or_else(|status| {
+            plan.refuse(&status);
+            old.display_name.clone()
+        });
+        if wanted.display_name != old.display_name {
+            plan.outcome.push_changes(Change::Name);
+        }
+        Ok(())
+    }
+
+    /// Keeps the aliases that the principal can have.
+    fn aliases(&mut self, plan: &mut Plan, wanted: &mut ExternalEntry) {
+        let mut aliases = BTreeSet::from_iter(wanted.aliases.drain(..).map(|it| folded(&it)));
+        aliases.remove(&folded(&wanted.address));
+        let (old, warnings) = (&plan.stored.entry, &mut plan.outcome.warnings);
+        if aliases.len() > ALIASES {
+            warnings.push(format!("only the first {ALIASES} aliases are used"));
+        }
+        for alias in aliases.into_iter().take(ALIASES) {
+            match names::address(&alias).and_then(|address| self.claim(&address, old)) {
+                Ok(()) => wanted.aliases.push(alias),
+                Err(status) => warnings.push(format!("alias {alias}: {}", status.message())),
+            }
+        }
+        if wanted.aliases != old.aliases {
+            plan.outcome.push_changes(Change::Aliases);
+        }
+    }
+
+    /// Reserves an address that is free, or already leads to `owner` alone.
+    fn claim(&mut self, address: &Folded, owner: &ExternalEntry) -> Result<(), Status> {
+        if !self.view.scope.reaches(address) {
+            return Err(self.outside());
+        }
+        let key = directory::domain(self.view.space, &address.domain);
+        let domain = self.view.rows.get(Family::Directory, key);
+        if domain.map_err(broken)?.is_none() {
+            return Err(Status::failed_precondition("the domain is not hosted here"));
+        }
+        match self.view.address(address)? {
+            Some(row) if is_alias_of(&row, &owner.address) => Ok(()),
+            Some(row) if row.account == 0 => Err(taken("an alias")),
+            Some(row) if row.account == owner.principal => Ok(()),
+            Some(_) => Err(taken("another account or group")),
+            None if self.addresses.insert(folded(&address.address)) => Ok(()),
+            None => Err(taken("another entry of the source")),
+        }
+    }
+
+    fn outside(&self) -> Status {
+        let domain = &self.view.scope.domain;
+        Status::invalid_argument(format!("the address is not in the domain {domain}"))
+    }
+}
+
+fn missing() -> Status {
+    Status::not_found("there is no such account or group")
+}
+
+fn taken(user: &str) -> Status {
+    Status::already_exists(format!("the address is in use by {user}"))
+}

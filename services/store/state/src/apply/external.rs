@@ -1,0 +1,63 @@
+//! Writes and deletes the links of external identities.
+
+use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{
+    Done, ExternalLink, ExternalSource, LinkExternalCommand, RefusalKind,
+};
+use postino_store_db::Family;
+
+use super::commit::{Commit, Outcome, refuse};
+use crate::model::{external, fixed, groups};
+
+const SOURCES: [ExternalSource; 3] = [
+    ExternalSource::Ldap,
+    ExternalSource::Scim,
+    ExternalSource::Oidc,
+];
+
+pub(super) fn link(commit: &mut Commit<'_>, command: LinkExternalCommand) -> Outcome {
+    let (space, id, source) = (commit.space(), command.principal, command.source());
+    if !SOURCES.contains(&source) {
+        return Err(refuse(RefusalKind::Invalid, "the source is unknown"));
+    }
+    let old = unlink(commit, id, source)?;
+    let Some(mut link) = command.link else {
+        return Ok(Answer::Done(Done {}));
+    };
+    if commit.directory_account(id)?.is_none() && groups::find(&commit.rows, space, id)?.is_none() {
+        let why = "there is no such account or group";
+        return Err(refuse(RefusalKind::NotFound, why));
+    }
+    link.modified_ms = commit.stamp_ms();
+    link.created_ms = old.map_or(link.modified_ms, |old| old.created_ms);
+    commit.put(Family::Directory, external::key(space, id, source), &link);
+    if !link.external_id.is_empty() {
+        let key = external::by_id(space, source, &link.external_id).u64(id);
+        commit.rows.put(Family::Directory, key, fixed(&[]));
+    }
+    Ok(Answer::Done(Done {}))
+}
+
+/// Deletes the links of a principal that is being erased.
+pub(super) fn forget(commit: &mut Commit<'_>, id: u64) -> Outcome<()> {
+    for source in SOURCES {
+        unlink(commit, id, source)?;
+    }
+    Ok(())
+}
+
+fn unlink(
+    commit: &mut Commit<'_>,
+    id: u64,
+    source: ExternalSource,
+) -> Outcome<Option<ExternalLink>> {
+    let space = commit.space();
+    let old = external::find(&commit.rows, space, id, source)?;
+    if let Some(old) = &old {
+        let index = external::by_id(space, source, &old.external_id).u64(id);
+        for key in [external::key(space, id, source), index] {
+            commit.rows.delete(Family::Directory, key);
+        }
+    }
+    Ok(old)
+}
