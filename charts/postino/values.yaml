@@ -596,6 +596,23 @@ networkPolicy:
   # The peers of telemetry.otlpEndpoint. Empty: its port anywhere.
   otlpTo: []
 
+# The identity servers that routing pods may reach. `postino directory add` and `postino sso add` connect a domain to
+# them: see deploy/docs/identity.md.
+identity:
+  ldap:
+    # Allows connections to LDAP and Active Directory servers.
+    enabled: false
+    ports: [389, 636]
+    # The servers, as NetworkPolicy peers. Empty: these ports anywhere.
+    to: []
+  oidc:
+    # Allows connections to OpenID providers.
+    enabled: false
+    # For a provider in this cluster, the port of its pods.
+    ports: [443]
+    # The providers, as NetworkPolicy peers. Empty: these ports anywhere.
+    to: []
+
 # ---- Observability ----------------------------------------------------------------------------
 
 telemetry:

@@ -457,6 +457,17 @@ tests:
           - {exp_labels: {severity: warning, namespace: post, release: mail, certificate: grpc}}
           - {exp_labels: {severity: warning, namespace: post, release: mail, certificate: mail}}
 
+  - name: directory syncs fail once, and later for good
+    interval: 1m
+    input_series:
+      - {series: 'postino_routing_ldap_syncs_total{namespace="post",pod="mail-postino-routing-a",outcome="failed"}', values: "0x4 1x64 2+1x30"}
+      - {series: 'postino_routing_ldap_syncs_total{namespace="post",pod="mail-postino-routing-a",outcome="succeeded"}', values: "0+1x100"}
+    alert_rule_test:
+      - {eval_time: 60m, alertname: PostinoDirectorySyncFails}
+      - eval_time: 80m
+        alertname: PostinoDirectorySyncFails
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail, outcome: failed}}]
+
   - name: logins, TLS policies, DANE and signing fail
     interval: 1m
     input_series:

@@ -211,6 +211,8 @@ RULES = {
     "networkPolicy.smtp.except": CIDRS,
     "networkPolicy.metricsFrom": OBJECTS,
     "networkPolicy.otlpTo": OBJECTS,
+    "identity.*.ports": {"type": "array", "items": PORT, "minItems": 1},
+    "identity.*.to": OBJECTS,
     "telemetry.otlpEndpoint": {"type": "string", "pattern": r"^$|^(http://[^/:]+:[0-9]+|https://[^/:]+(:[0-9]+)?)(/\S*)?$"},
     "telemetry.sampling": {"type": "number", "minimum": 0, "maximum": 1},
     "telemetry.logFormat": one_of("text", "json"),

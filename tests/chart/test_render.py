@@ -185,7 +185,7 @@ class Render(unittest.TestCase):
         that does with grpc.insecure."""
         callers = {
             "store": {"store", "routing", "queue", "ingress", "access", "cluster-init", "check", "backup"},
-            "routing": {"queue", "ingress"},
+            "routing": {"store", "queue", "ingress", "access"},
             "queue": {"queue"},
         }
         for _, objects in self.each():
@@ -214,7 +214,7 @@ class Render(unittest.TestCase):
                 wanted = callers.get(role, set())
                 if not any(one["kind"] == "CronJob" for one in objects):
                     wanted = wanted - {"backup"}
-                if role in ("ingress", "routing") and any(one["metadata"]["name"].endswith("-submit") for one in objects):
+                if role == "ingress" and any(one["metadata"]["name"].endswith("-submit") for one in objects):
                     wanted = wanted | {"access"}
                 self.assertEqual(found, wanted, role)
 

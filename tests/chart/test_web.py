@@ -73,7 +73,6 @@ class Web(unittest.TestCase):
             self.assertIn(peer, [one["podSelector"]["matchLabels"]["app.kubernetes.io/component"] for one in rule[key]])
 
     def test_the_console_reaches_routing(self):
-        self.assertNotIn("routing_client", settings(chart.rendered({})))
         objects = chart.rendered(DIRECT)
         self.assertIn("-routing.", settings(objects)["routing_client"]["endpoints"][0])
         rule, = rules(objects, "routing", "ingress", 2090)

@@ -261,6 +261,14 @@ groups:
           summary: 'over a quarter of the DNS lookups fail'
           description: 'Mail to these domains is deferred. Check the resolver of the routing pods.'
           runbook_url: '{{ $runbooks }}/PostinoDnsFails.md'
+      - alert: PostinoDirectorySyncFails
+        expr: sum by (namespace, outcome) (increase(postino_routing_ldap_syncs_total{outcome=~"failed|stopped", {{ $pods }}}[1h])) > 2.5
+        for: 5m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'LDAP syncs have {{ "{{ $labels.outcome }}" }} repeatedly'
+          description: 'Disabled users keep their sessions, and new users get no account. Run postino directory list.'
+          runbook_url: '{{ $runbooks }}/PostinoDirectorySyncFails.md'
       - alert: PostinoSmartHostLoginFails
         # Retries back off, so failures can be far apart.
         expr: sum by (namespace) (increase(postino_queue_secured_connections_total{outcome="login_failed", {{ $pods }}}[1h])) > 1

@@ -120,11 +120,6 @@ these are others than before, its pods must start anew.
 {{- with $.Values.postmaster }}{{- $own = set $own "routing" (dict "postmaster" .) }}{{- end -}}
 {{- else -}}
 {{- $sections = concat $sections (list $role) -}}
-{{- /* The admin console asks routing for DNS records. */ -}}
-{{- if or (ne $role "access") $.Values.services.web.enabled -}}
-{{- $sections = append $sections "routing_client" -}}
-{{- $own = set $own "routing_client" (dict "endpoints" (list (printf "http://%s-routing.%s:2090" $full (include "postino.domain" $)))) -}}
-{{- end -}}
 {{- if ne $role "queue" -}}
 {{- $own = set $own "tls" (ternary
       (dict "names" (include "postino.hosts" $ | fromJsonArray | rest))
@@ -141,6 +136,11 @@ these are others than before, its pods must start anew.
 {{- $own = set $own "web" (include "postino.web.settings" $ | fromJson) -}}
 {{- $own = set $own "ingress_client" (dict "endpoints" (list (printf "http://%s-submit.%s:2090" $full (include "postino.domain" $)))) -}}
 {{- end -}}
+{{- end -}}
+{{- /* Stores and access pods call routing for directories and single sign-on. */ -}}
+{{- if ne $role "routing" -}}
+{{- $sections = append $sections "routing_client" -}}
+{{- $own = set $own "routing_client" (dict "endpoints" (list (printf "http://%s-routing.%s:2090" $full (include "postino.domain" $)))) -}}
 {{- end -}}
 {{- /* Who hashes passwords: also the store, when users change theirs. */ -}}
 {{- if has $role (list "store" "ingress" "access") -}}

@@ -5,11 +5,11 @@
 {{- $grpc := list (dict "protocol" "TCP" "port" 2090) -}}
 {{- /* Who talks to whom: role to the roles whose gRPC it calls. */ -}}
 {{- $calls := dict
-      "store" (list "store")
+      "store" (list "store" "routing")
       "routing" (list "store")
       "queue" (list "store" "routing" "queue")
       "ingress" (list "store" "routing")
-      "access" (list "store")
+      "access" (list "store" "routing")
       "cluster-init" (list "store")
       "check" (list "store") -}}
 {{- if .Values.services.web.enabled }}{{- $calls = set $calls "access" (list "store" "routing" "ingress") }}{{- end -}}
@@ -127,6 +127,16 @@ spec:
 {{- end }}
 {{- end }}
 {{- if eq $role "routing" }}{{- $out = concat $out $resolver }}{{- end }}
+{{- /* LDAP servers and OpenID providers. */ -}}
+{{- range $server := ternary (list $.Values.identity.ldap $.Values.identity.oidc) list (eq $role "routing") }}
+{{- if $server.enabled }}
+{{- $ports := list }}
+{{- range $port := $server.ports }}{{- $ports = append $ports (dict "protocol" "TCP" "port" (int $port)) }}{{- end }}
+{{- $rule := dict "ports" $ports }}
+{{- with $server.to }}{{- $rule = set $rule "to" . }}{{- end }}
+{{- $out = append $out $rule }}
+{{- end }}
+{{- end }}
 {{- $out = concat $out (include "postino.bucketOf" (list $ $role) | fromJson | include "postino.bucketEgress" | fromJsonArray) }}
 {{- with get $scans $role }}
 {{- $out = append $out (include "postino.edge" (list $ "to" .to .port) | fromYaml) }}
