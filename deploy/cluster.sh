@@ -188,6 +188,22 @@ configure() {
         printf '[routing_client]\nendpoints = %s\n' "$(endpoints routing)" >>"$dir/cluster.toml"
 }
 
+# place_routing COUNT: chooses routing's gRPC ports in advance, because stores start first and call it.
+# They are below the range that the kernel assigns.
+place_routing() {
+    local n host list='' port=$((10000 + RANDOM % 20000))
+    for n in $(seq 1 "$1"); do
+        host=$(awk -v name="routing-$n" '$1 == name { print $2 }' "$dir/hosts" 2>/dev/null || true)
+        host=${host:-127.0.0.1}
+        port=$((port + 1))
+        while grep -qs "$(printf ':%04X ' "$port")" /proc/net/tcp /proc/net/tcp6; do port=$((port + 1)); done
+        mkdir -p "$dir/routing-$n"
+        printf '{\n"admin": "%s",\n"http": "%s"\n}\n' "$host:$port" "$host:0" >"$dir/routing-$n/addresses.json"
+        list+="${list:+, }\"http://$host:$port\""
+    done
+    printf '[routing_client]\nendpoints = [%s]\n' "$list" >"$dir/cluster.toml"
+}
+
 # From now on, commands show the operator's certificate.
 show() {
     export POSTINO_CERTIFICATE=$certificates/admin.pem POSTINO_KEY=$certificates/admin.key
@@ -229,6 +245,7 @@ up() {
     fi
     printf '%s\n' --set routing.postmaster=alice@example.org "$@" >"$dir/flags"
 
+    place_routing "$routings"
     start_role store "$stores"
     for n in $(seq 2 "$stores"); do
         others+=("http://$(address "store-$n" admin)")

@@ -44,6 +44,8 @@ test=(
     libdb5.3 libgnutls-dane0 libgnutls30 libidn12 libidn2-0 libnsl2 libpcre2-8-0 libcrypt1
     libevent-2.1-7 libpam0g libssl3 zlib1g
     libical3 libicu72 libjansson4 libkrb5-3 libpcre3 libpq5 libsqlite3-0 libwrap0 libxapian30 libxml2
+    # Directories: OpenLDAP and an Active Directory domain controller.
+    slapd ldap-utils samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
     # What drives them.
     python3 python3-venv jq openssl procps iproute2 ca-certificates time
     # dkimpy needs it for ARC.
@@ -75,7 +77,7 @@ case ${1:-} in
     bench) wanted=("${build[@]}" "${test[@]}" dovecot-fts-xapian bogofilter-bdb) ;;
     browser)
         wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback openssl unbound python3 python3-venv
-            poppler-utils)
+            poppler-utils slapd ldap-utils)
         unpacked=()
         ;;
     firefox) wanted=(firefox-esr) unpacked=() ;;

@@ -6,6 +6,7 @@
 #        bench.sh cluster [ROW…]                       three stores: costs, failover, rest: see bench/cluster.py
 #        bench.sh scale [--svg FILE] [SERIES…]         3 to 9 stores, 1 to 4 ingress processes: see bench/scale.py
 #        bench.sh directory [--accounts N]             1,000 accounts beside many: see bench/directory.py
+#        bench.sh groups [--members N]                 one message to a large group: see bench/groups.py
 #        bench.sh encryption [--messages N]            three stores with and without a key: see bench/encryption.py
 #        bench.sh bucket [--messages N]                bodies in object storage: see bench/bucket.py
 #        bench.sh import [--messages N]                beside doveadm import: see bench/imports.py
@@ -13,6 +14,7 @@
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
 #        bench.sh spam [--messages N] [ROW…]           the spam filter beside bogofilter: see bench/spam.py
 #        bench.sh recovery [--baseline DIR]            deleting with and without recovery: see bench/recovery.py
+#        bench.sh ldap [--users FEW MANY]              the directory sync at two sizes: see bench/ldap.py
 #        bench.sh web [--messages N]                   web mail beside Roundcube: see bench/web.py
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -27,7 +29,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(mail|cluster|scale|directory|encryption|bucket|imap|sieve|spam|recovery|web)$ ]]; then
+if [[ ${1:-} =~ ^(mail|cluster|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|ldap|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi

@@ -5,7 +5,7 @@
 #        web.sh --pictures       takes the screenshots in deploy/docs/pictures
 #        web.sh --types         generates the console's types from the OpenAPI document
 #        web.sh --firefox        runs the tests of reading, replying and printing in Debian's Firefox
-# jmapc, http-ece, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
+# jmapc, http-ece, scim2-tester, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 top=$PWD
@@ -31,11 +31,12 @@ fi
 jmapc=jmapc==0.4.0
 # Decrypts push messages.
 ece=http-ece==1.2.1
-venv=$tools/$(cksum <<<"$jmapc $ece $(python3 --version)" | cut -d ' ' -f 1)
+scim=(scim2-tester==0.6.5 scim2-client==0.14.1 scim2-models==0.12.4 httpx2==2.18.2)
+venv=$tools/$(cksum <<<"$jmapc $ece ${scim[*]} $(python3 --version)" | cut -d ' ' -f 1)
 if [ ! -e "$venv/installed" ]; then
-    echo "installing $jmapc and $ece"
+    echo "installing $jmapc, $ece and ${scim[0]}"
     python3 -m venv --clear "$venv"
-    "$venv/bin/pip" install -q --disable-pip-version-check "$jmapc" "$ece"
+    "$venv/bin/pip" install -q --disable-pip-version-check "$jmapc" "$ece" "${scim[@]}"
     touch "$venv/installed"
 fi
 export POSTINO_BIN POSTINO_JMAPC_PYTHON=$venv/bin/python3

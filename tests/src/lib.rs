@@ -29,6 +29,7 @@ pub mod program;
 pub mod release;
 pub mod replicas;
 pub mod rspamd;
+pub mod sharing_model;
 pub mod single;
 pub mod smtp;
 pub mod status;

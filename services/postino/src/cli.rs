@@ -17,9 +17,11 @@ use postino_admin::backup::BackupCommand;
 use postino_admin::bucket::BucketAction;
 use postino_admin::bucket_verify::ClusterLine;
 use postino_admin::certificates::CertificatesArgs;
+use postino_admin::directory::DirectoryAction;
 use postino_admin::discovery::DiscoveryAction;
 use postino_admin::domain::DomainCommand;
 use postino_admin::events::EventsArgs;
+use postino_admin::group::GroupAction;
 use postino_admin::hold::HoldAction;
 use postino_admin::migrate::MigrateAction;
 use postino_admin::provision::ApplyArgs;
@@ -28,8 +30,10 @@ use postino_admin::reports::ReportsArgs;
 use postino_admin::restore::RestoreCommand;
 use postino_admin::retention::RetentionAction;
 use postino_admin::setup::SetupArgs;
+use postino_admin::share::ShareAction;
 use postino_admin::sieve::SieveAction;
 use postino_admin::spam::SpamAction;
+use postino_admin::sso::SsoAction;
 use postino_admin::target::Target;
 use postino_admin::trace::TraceArgs;
 use postino_admin::upgrade::UpgradeAction;
@@ -128,6 +132,34 @@ pub(crate) enum Command {
     Retention {
         #[command(subcommand)]
         action: RetentionAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Manage groups: their members, and who may send to them.
+    Group {
+        #[command(subcommand)]
+        action: GroupAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Manage single sign-on with OpenID Connect.
+    Sso {
+        #[command(subcommand)]
+        action: SsoAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Share mailboxes with accounts and groups, and grant send-as or send-on-behalf.
+    Share {
+        #[command(subcommand)]
+        action: ShareAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Take a domain's users, groups and passwords from LDAP or Active Directory.
+    Directory {
+        #[command(subcommand)]
+        action: DirectoryAction,
         #[command(flatten)]
         target: Target,
     },

@@ -111,7 +111,13 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         Command::Retention { action, target } => {
             (target.json, admin::retention::run(action, target).await)
         }
+        Command::Group { action, target } => (target.json, admin::group::run(action, target).await),
+        Command::Sso { action, target } => (target.json, admin::sso::run(action, target).await),
         Command::Hold { action, target } => (target.json, admin::hold::run(action, target).await),
+        Command::Share { action, target } => (target.json, admin::share::run(action, target).await),
+        Command::Directory { action, target } => {
+            (target.json, admin::directory::run(action, target).await)
+        }
         Command::Discovery { action, target } => {
             (target.json, admin::discovery::run(action, target).await)
         }

@@ -12,8 +12,10 @@ use postino_proto::account::v1::account_server::AccountServer;
 use postino_proto::account::v1::rehash_server::RehashServer;
 use postino_proto::account::v1::web_login_server::WebLoginServer;
 use postino_proto::console::v1::console_server::ConsoleServer;
+use postino_proto::console::v1::organisation_server::OrganisationServer;
 use postino_proto::console::v1::protection_server::ProtectionServer;
 use postino_proto::console::v1::provisioning_server::ProvisioningServer;
+use postino_proto::console::v1::scim_server::ScimServer;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{AllocateNodeCommand, NodeState};
@@ -228,6 +230,8 @@ impl Store {
         services.search.start_sweeping();
         let expiring = services.admin.clone().expire();
         tokio::spawn(stop.clone().run_until_cancelled_owned(expiring));
+        let syncing = services.admin.clone().sync_directories();
+        tokio::spawn(stop.clone().run_until_cancelled_owned(syncing));
         let encryption = options.keyring.map(|keyring| {
             let search = services.search.clone();
             Converter {
@@ -277,6 +281,11 @@ impl Store {
     /// octets of one message, each way.
     pub fn routes(&self, auth: &AuthConfig, max_message: usize) -> Routes {
         self.services.routes(auth, max_message)
+    }
+
+    /// Sets the client through which the store reaches directories and OpenID Connect providers.
+    pub fn use_routing(&self, routing: postino_client::RoutingClient) {
+        self.services.identity.use_routing(routing);
     }
 
     /// Sets how the shards that this node leads confirm their reads.
@@ -369,6 +378,27 @@ impl Store {
     ) -> InterceptedService<ProtectionServer<AdminConsole>, SameCluster> {
         let console = AdminConsole::new(self.services.admin.clone(), authenticator, auth);
         SameCluster::guard(&self.cluster, ProtectionServer::new(console))
+    }
+
+    /// The console's gRPC service for names, groups, shares and directories; the arguments are those
+    /// of [`Self::own_accounts`].
+    pub fn organisation(
+        &self,
+        authenticator: Authenticator,
+        auth: &AuthConfig,
+    ) -> InterceptedService<OrganisationServer<AdminConsole>, SameCluster> {
+        let console = AdminConsole::new(self.services.admin.clone(), authenticator, auth);
+        SameCluster::guard(&self.cluster, OrganisationServer::new(console))
+    }
+
+    /// The gRPC service behind SCIM; the arguments are those of [`Self::own_accounts`].
+    pub fn scim(
+        &self,
+        authenticator: Authenticator,
+        auth: &AuthConfig,
+    ) -> InterceptedService<ScimServer<AdminConsole>, SameCluster> {
+        let console = AdminConsole::new(self.services.admin.clone(), authenticator, auth);
+        SameCluster::guard(&self.cluster, ScimServer::new(console))
     }
 
     /// The gRPC service that replaces imported password hashes, at the cost that `auth` sets.

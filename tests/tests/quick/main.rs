@@ -5,6 +5,8 @@ mod archive;
 mod exporter;
 mod far_end;
 mod first_letter;
+mod imap_rights;
+mod jmap_sharing;
 mod licences;
 mod refusals;
 mod setup;

@@ -1,12 +1,20 @@
 //! The client of the routing service.
 
+mod ldap;
+
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use postino_config::{Duration, SettingError};
+use postino_proto::account::v1::{
+    AccessToken, AuthorizationCode, BeginSignOnRequest, BeginSignOnResponse,
+};
+use postino_proto::admin::v1::SsoProvider;
 use postino_proto::routing::v1::authentication_client::AuthenticationClient;
 use postino_proto::routing::v1::forwarding_client::ForwardingClient;
+use postino_proto::routing::v1::group_expansion_client::GroupExpansionClient;
+use postino_proto::routing::v1::oidc_client::OidcClient;
 use postino_proto::routing::v1::outbound_client::OutboundClient;
 use postino_proto::routing::v1::reporting_client::ReportingClient;
 use postino_proto::routing::v1::reputation_client::ReputationClient;
@@ -19,9 +27,11 @@ use postino_proto::routing::v1::{
     VerifyRequest, VerifyResponse,
 };
 use postino_proto::routing::v1::{DescribeZoneRequest, ZoneDescription};
+use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse};
 use postino_proto::routing::v1::{FindDestinationsRequest, FindDestinationsResponse};
 use postino_proto::routing::v1::{FindRouteRequest, FindRouteResponse};
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
+use postino_proto::routing::v1::{ProbeProviderResponse, ProviderUser};
 use postino_telemetry::Role;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
@@ -126,6 +136,16 @@ impl RoutingClient {
         ReputationClient::look_up_client(LookUpClientRequest) -> LookUpClientResponse;
         /// The reverse-path for forwarded copies of a message.
         ForwardingClient::rewrite(RewriteRequest) -> RewriteResponse;
+        /// Fetches the metadata and keys of an OpenID Connect provider.
+        OidcClient::probe_provider(SsoProvider) -> ProbeProviderResponse;
+        /// The authorization request that starts a single sign-on.
+        OidcClient::build_authorization(BeginSignOnRequest) -> BeginSignOnResponse;
+        /// The user of an authorization code. The provider refuses a code that is repeated.
+        OidcClient::redeem_code(AuthorizationCode) -> ProviderUser;
+        /// The user of an access token.
+        OidcClient::verify_access_token(AccessToken) -> ProviderUser;
+        /// The targets of a page of a group's members.
+        GroupExpansionClient::expand_group(ExpandGroupRequest) -> ExpandGroupResponse;
         /// Where a domain's aggregate reports go.
         ReportingClient::find_destinations(FindDestinationsRequest) -> FindDestinationsResponse;
     }

@@ -126,6 +126,41 @@ const TABLE: &[Row] = &[
         &[ADMIN, STORE],
     ),
     ("postino.admin.v1.Tracking", &["FollowEvents"], &[ADMIN]),
+    // Directories: routing talks to the LDAP servers, and stores schedule its syncs.
+    (
+        "postino.admin.v1.Directories",
+        &[
+            "AddDirectory",
+            "ListDirectories",
+            "GetDirectory",
+            "RemoveDirectory",
+            "SyncDirectory",
+            "GetDirectorySync",
+        ],
+        &[ADMIN, STORE],
+    ),
+    (
+        "postino.store.v1.ExternalIdentities",
+        &[
+            "GetExternal",
+            "ListExternal",
+            "PutExternal",
+            "UnlinkExternal",
+            "ListExternalMembers",
+            "ChangeExternalMembers",
+        ],
+        &[ROUTING, STORE],
+    ),
+    (
+        "postino.routing.v1.Ldap",
+        &["Bind"],
+        &[INGRESS, ACCESS, STORE],
+    ),
+    (
+        "postino.routing.v1.Ldap",
+        &["ProbeDirectory", "RunSync"],
+        &[STORE],
+    ),
     // The spam filter: access adds users' samples, and the queue trains.
     (
         "postino.store.v1.Samples",
@@ -147,6 +182,38 @@ const TABLE: &[Row] = &[
             "ResetSpamFilter",
         ],
         &[ADMIN],
+    ),
+    // Single sign-on: only stores have routing verify codes and tokens.
+    (
+        "postino.admin.v1.Sso",
+        &[
+            "AddProvider",
+            "RemoveProvider",
+            "ListProviders",
+            "RequireStrongLogins",
+            "UnlinkAccount",
+        ],
+        &[ADMIN, STORE],
+    ),
+    (
+        "postino.account.v1.SignOn",
+        &["GetSignOnOffer", "CheckAccessToken"],
+        &[INGRESS, ACCESS],
+    ),
+    (
+        "postino.account.v1.SignOn",
+        &["BeginSignOn", "FinishSignOn"],
+        &[ACCESS],
+    ),
+    (
+        "postino.routing.v1.Oidc",
+        &[
+            "ProbeProvider",
+            "BuildAuthorization",
+            "RedeemCode",
+            "VerifyAccessToken",
+        ],
+        &[STORE],
     ),
     // The web listener.
     ("postino.store.v1.Domains", &["ListHosted"], &[ACCESS]),
@@ -294,6 +361,17 @@ const TABLE: &[Row] = &[
     ),
     ("postino.store.v1.Snooze", &["SnoozeEmails"], &[ACCESS]),
     (
+        "postino.store.v1.Sharing",
+        &[
+            "GetRights",
+            "GetAcls",
+            "SetAcl",
+            "GetSendGrants",
+            "SetSendGrant",
+        ],
+        &[ACCESS, STORE],
+    ),
+    (
         "postino.store.v1.Recovery",
         &["ListDeleted", "RestoreDeleted"],
         &[ACCESS, STORE],
@@ -345,6 +423,28 @@ const TABLE: &[Row] = &[
     ),
     ("postino.admin.v1.Usage", &["ListUsage"], &[ADMIN, STORE]),
     (
+        "postino.admin.v1.Groups",
+        &[
+            "AddGroup",
+            "ChangeGroup",
+            "RemoveGroup",
+            "ListGroups",
+            "GetGroup",
+        ],
+        &[ADMIN, STORE],
+    ),
+    ("postino.store.v1.GroupReads", &["ReadMembers"], &[ROUTING]),
+    (
+        "postino.store.v1.GroupReads",
+        &["SearchPrincipals"],
+        &[ACCESS],
+    ),
+    (
+        "postino.routing.v1.GroupExpansion",
+        &["ExpandGroup"],
+        &[QUEUE],
+    ),
+    (
         "postino.admin.v1.DeletedMail",
         &[
             "ListDeletedMail",
@@ -373,6 +473,22 @@ const TABLE: &[Row] = &[
             "PreviewRetention",
             "PreviewShard",
         ],
+        &[ADMIN, STORE],
+    ),
+    (
+        "postino.admin.v1.Names",
+        &[
+            "AddNamedAccount",
+            "SetAccountName",
+            "RenameAccount",
+            "RenameDomain",
+            "AwaitDomainRename",
+        ],
+        &[ADMIN, STORE],
+    ),
+    (
+        "postino.admin.v1.Shares",
+        &["AddShare", "RemoveShare", "ListShares"],
         &[ADMIN, STORE],
     ),
     (
@@ -558,6 +674,36 @@ const TABLE: &[Row] = &[
         "postino.console.v1.Console",
         &["GetDomain"],
         &[ACCESS, ROUTING],
+    ),
+    (
+        "postino.console.v1.Organisation",
+        &[
+            "AddNamedAccount",
+            "SetAccountName",
+            "RenameAccount",
+            "ListGroups",
+            "GetGroup",
+            "ListMembers",
+            "AddGroup",
+            "ChangeGroup",
+            "RemoveGroup",
+            "ListShares",
+            "AddShare",
+            "RemoveShare",
+            "RenameDomain",
+            "ListDirectories",
+            "GetDirectory",
+            "AddDirectory",
+            "RemoveDirectory",
+            "SyncDirectory",
+            "GetDirectorySync",
+        ],
+        &[ACCESS],
+    ),
+    (
+        "postino.console.v1.Scim",
+        &["FindResources", "PutResource", "DeleteResource"],
+        &[ACCESS],
     ),
     (
         "postino.console.v1.Protection",

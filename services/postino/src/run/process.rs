@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use postino_admin::ports::{Ports, PortsFile};
-use postino_client::credential::Authenticator;
+use postino_client::credential::{Authenticator, ExternalLogins};
 use postino_client::{Channels, DirectoryCache, RoutingClient, StoreClient};
 use postino_net::{HttpService, Listeners, Readiness, TlsAcceptor, bind_grpc, serve_http};
 use postino_store::Keyring;
@@ -48,6 +48,7 @@ pub(crate) struct Process {
     pub(super) copies: tokio::sync::mpsc::Sender<postino_access::Copied>,
     pub(super) copied: Option<tokio::sync::mpsc::Receiver<postino_access::Copied>>,
     authenticator: OnceLock<Authenticator>,
+    logins: ExternalLogins,
     tls: OnceLock<TlsAcceptor>,
     telemetry: Guard,
 }
@@ -131,6 +132,7 @@ impl Process {
             copies,
             copied: Some(copied),
             directory: DirectoryCache::new(store.clone()),
+            logins: ExternalLogins::new(DirectoryCache::new(store.clone()), routing.clone()),
             registry,
             readiness: Readiness::new(tiers.stopping()),
             tiers,
@@ -175,6 +177,9 @@ impl Process {
         if self.has(Role::Access) {
             access::start(self).context("access")?;
         }
+        if self.has(Role::Access) || self.has(Role::Ingress) {
+            self.follow_providers();
+        }
         self.watch_store();
         process_metrics::register(self);
         self.serve_http();
@@ -208,7 +213,7 @@ impl Process {
         if let Some(authenticator) = self.authenticator.get() {
             return Ok(authenticator.clone());
         }
-        let made = Authenticator::new(self.directory.clone(), &self.config.auth)?;
+        let made = Authenticator::new(self.logins.clone(), &self.config.auth)?;
         let shared = self.authenticator.get_or_init(|| {
             process_metrics::watch_passwords(&self.registry, made.clone());
             made
@@ -237,6 +242,14 @@ impl Process {
                 }
             };
             shutdown.until_begun(reached).await;
+            anyhow::Ok(())
+        });
+    }
+
+    fn follow_providers(&mut self) {
+        let (logins, shutdown) = (self.logins.clone(), self.tiers.shutdown(Place::Base));
+        self.tiers.spawn(Place::Base, "providers", async move {
+            shutdown.until_begun(logins.follow_providers()).await;
             anyhow::Ok(())
         });
     }

@@ -19,10 +19,12 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
     let selectors =
         postino_routing::SelectorService::new(&process.config.routing, routing.metrics())?;
     grpc.add(selectors.server());
+    grpc.add(postino_routing::LdapService::new(process.store.clone(), &process.registry).server());
     let store = process.store.clone();
     let zones =
         postino_routing::setup::ZoneService::new(&process.config.routing, routing.metrics(), store);
     grpc.add(zones.server());
+    grpc.add(postino_routing::OidcService::new(process.store.clone()).server());
     let reporting =
         postino_routing::ReportingService::new(&process.config.routing, routing.metrics())?;
     grpc.add(reporting.server());
@@ -40,7 +42,8 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         &process.config.outbound,
         &process.registry,
     )?;
-    let (routing, outbound) = routing.servers(process.channels.max_message());
+    let (routing, outbound, groups) = routing.all_servers(process.channels.max_message());
+    grpc.add(groups);
     grpc.add(routing);
     grpc.add(outbound);
     let authentication =

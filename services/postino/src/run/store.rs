@@ -37,6 +37,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     options.recovery = process.config.recovery.clone();
     let store = Store::start_with(config, &directory, endpoint, channels, options).await?;
     store.configure_reads(&process.config.store_reads);
+    store.use_routing(process.routing.clone());
     store.balance_with(process.config.balancer.clone());
     store
         .use_object_storage(&process.config.object_storage)
@@ -50,6 +51,8 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     grpc.add(store.console(process.authenticator()?, &process.config.auth));
     grpc.add(store.provisioning(process.authenticator()?, &process.config.auth));
     grpc.add(store.protection(process.authenticator()?, &process.config.auth));
+    grpc.add(store.organisation(process.authenticator()?, &process.config.auth));
+    grpc.add(store.scim(process.authenticator()?, &process.config.auth));
     grpc.add(store.rehasher(process.authenticator()?, &process.config.auth));
     let counted = store.clone();
     process

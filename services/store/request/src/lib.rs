@@ -13,12 +13,14 @@ pub mod lookup;
 pub mod names;
 pub mod pages;
 mod parts;
+pub mod principals;
 pub mod propose;
 pub mod records;
 pub mod router;
 pub mod same_cluster;
 pub mod samples;
 pub mod senders;
+pub mod shares;
 pub mod uploads;
 pub mod work;
 

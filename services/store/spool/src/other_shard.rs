@@ -24,7 +24,7 @@ pub(crate) async fn alone<T>(step: impl Future<Output = Result<T, Status>>) -> R
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn the_queue_does_not_repeat_a_batch_for_another_shard() {
         let failed = alone::<()>(async { Err(Status::unavailable("no quorum")) }).await;
         for outcome in [failed, alone(std::future::pending()).await] {

@@ -23,19 +23,24 @@ use postino_proto::admin::v1::backup_server::Backup;
 use postino_proto::admin::v1::bucket_server::Bucket;
 use postino_proto::admin::v1::bulk_server::Bulk;
 use postino_proto::admin::v1::deleted_mail_server::DeletedMail;
+use postino_proto::admin::v1::directories_server::Directories;
 use postino_proto::admin::v1::discovery_server::Discovery;
 use postino_proto::admin::v1::dkim_server::Dkim;
 use postino_proto::admin::v1::formation_server::Formation;
 use postino_proto::admin::v1::forwards_server::Forwards;
+use postino_proto::admin::v1::groups_server::Groups;
 use postino_proto::admin::v1::growth_server::Growth;
 use postino_proto::admin::v1::legal_holds_server::LegalHolds;
+use postino_proto::admin::v1::names_server::Names;
 use postino_proto::admin::v1::nodes_server::Nodes;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
 use postino_proto::admin::v1::removed_accounts_server::RemovedAccounts;
 use postino_proto::admin::v1::restores_server::Restores;
 use postino_proto::admin::v1::retention_server::Retention;
+use postino_proto::admin::v1::shares_server::Shares;
 use postino_proto::admin::v1::sieve_server::Sieve;
 use postino_proto::admin::v1::spam_server::Spam;
+use postino_proto::admin::v1::sso_server::Sso;
 use postino_proto::admin::v1::tracking_server::Tracking;
 use postino_proto::admin::v1::*;
 use postino_proto::admin::v1::{AdoptRequest, AdoptResponse};
@@ -53,7 +58,7 @@ use super::AdminServices;
 use act::Act;
 pub(super) use act::{AuditLog, How};
 use arguments::Paged;
-pub(super) use arguments::{Arguments, LIMIT as ARGUMENT_LIMIT};
+pub(super) use arguments::{Arguments, LIMIT as ARGUMENT_LIMIT, argument};
 pub(super) use caller::Caller;
 
 /// The services of operators, with every act recorded.
@@ -99,6 +104,10 @@ impl Audited {
 
     fn filter(&self) -> &super::FilterService {
         &self.0.filter
+    }
+
+    fn ldap(&self) -> &super::directories::LdapAdmin {
+        &self.0.ldap
     }
 
     fn spam(&self) -> &super::spam::SpamAdmin {
@@ -361,6 +370,21 @@ audited! {
 }
 
 audited! {
+    Sso by identity {
+        acts {
+            add_provider(AddProviderRequest) -> SsoChanged;
+            remove_provider(RemoveProviderRequest) -> SsoChanged;
+            require_strong_logins(RequireStrongLoginsRequest) -> SsoChanged;
+            unlink_account(UnlinkAccountRequest) -> SsoChanged;
+        }
+        polls {}
+        others {
+            list_providers(ListProvidersRequest) -> ListProvidersResponse;
+        }
+    }
+}
+
+audited! {
     Retention by directory {
         acts {
             set_retention(SetRetentionRequest) -> SetRetentionResponse;
@@ -376,6 +400,49 @@ audited! {
 }
 
 audited! {
+    Groups by directory {
+        acts {
+            add_group(ChangeGroupRequest) -> ChangeGroupResponse;
+            change_group(ChangeGroupRequest) -> ChangeGroupResponse;
+            remove_group(RemoveGroupRequest) -> RemoveGroupResponse;
+        }
+        polls {}
+        others {
+            list_groups(ListGroupsRequest) -> ListGroupsResponse;
+            get_group(GetGroupRequest) -> GetGroupResponse;
+        }
+    }
+}
+
+audited! {
+    Names by directory {
+        acts {
+            add_named_account(AddNamedAccountRequest) -> AddAccountResponse;
+            set_account_name(SetAccountNameRequest) -> SetAccountNameResponse;
+            rename_account(RenameAccountRequest) -> RenameAccountResponse;
+            rename_domain(RenameDomainRequest) -> DomainRenameProgress;
+        }
+        polls {}
+        others {
+            await_domain_rename(RenameDomainRequest) -> DomainRenameProgress;
+        }
+    }
+}
+
+audited! {
+    Shares by directory {
+        acts {
+            add_share(AddShareRequest) -> AddShareResponse;
+            remove_share(RemoveShareRequest) -> RemoveShareResponse;
+        }
+        polls {}
+        others {
+            list_shares(ListSharesRequest) -> ListSharesResponse;
+        }
+    }
+}
+
+audited! {
     LegalHolds by directory {
         acts {
             add_hold(AddHoldRequest) -> AddHoldResponse;
@@ -384,6 +451,22 @@ audited! {
         polls {}
         others {
             list_holds(ListHoldsRequest) -> ListHoldsResponse;
+        }
+    }
+}
+
+audited! {
+    Directories by ldap {
+        acts {
+            add_directory(AddDirectoryRequest) -> DirectoryStatus;
+            remove_directory(RemoveDirectoryRequest) -> RemoveDirectoryResponse;
+            sync_directory(SyncDirectoryRequest) -> DirectorySync;
+        }
+        polls {}
+        others {
+            list_directories(ListDirectoriesRequest) -> ListDirectoriesResponse;
+            get_directory(GetDirectoryRequest) -> DirectoryStatus;
+            get_directory_sync(GetDirectorySyncRequest) -> DirectorySync;
         }
     }
 }

@@ -9,12 +9,16 @@ mod bulk;
 pub(crate) mod checksums;
 pub(crate) mod console;
 mod deleted_mail;
+mod directories;
 mod disabling;
 mod dkim;
 mod expiry;
+mod external;
 mod forwards;
+mod groups;
 mod holds;
 mod imports;
+mod names;
 mod nodes;
 mod queue_control;
 mod queue_survey;
@@ -24,6 +28,7 @@ mod reports;
 mod restores;
 mod retention;
 mod service;
+mod shares;
 mod spam;
 mod suspensions;
 mod trace;
@@ -47,22 +52,27 @@ use postino_proto::admin::v1::backup_server::BackupServer;
 use postino_proto::admin::v1::bucket_server::BucketServer;
 use postino_proto::admin::v1::bulk_server::BulkServer;
 use postino_proto::admin::v1::deleted_mail_server::DeletedMailServer;
+use postino_proto::admin::v1::directories_server::DirectoriesServer;
 use postino_proto::admin::v1::discovery_server::DiscoveryServer;
 use postino_proto::admin::v1::dkim_server::DkimServer;
 use postino_proto::admin::v1::formation_server::FormationServer;
 use postino_proto::admin::v1::forwards_server::ForwardsServer;
+use postino_proto::admin::v1::groups_server::GroupsServer;
 use postino_proto::admin::v1::growth_server::GrowthServer;
 use postino_proto::admin::v1::imports_server::ImportsServer;
 use postino_proto::admin::v1::legal_holds_server::LegalHoldsServer;
 use postino_proto::admin::v1::mailboxes_server::MailboxesServer;
+use postino_proto::admin::v1::names_server::NamesServer;
 use postino_proto::admin::v1::nodes_server::NodesServer;
 use postino_proto::admin::v1::queue_control_server::QueueControlServer;
 use postino_proto::admin::v1::removed_accounts_server::RemovedAccountsServer;
 use postino_proto::admin::v1::reports_server::ReportsServer;
 use postino_proto::admin::v1::restores_server::RestoresServer;
 use postino_proto::admin::v1::retention_server::RetentionServer;
+use postino_proto::admin::v1::shares_server::SharesServer;
 use postino_proto::admin::v1::sieve_server::SieveServer;
 use postino_proto::admin::v1::spam_server::SpamServer;
+use postino_proto::admin::v1::sso_server::SsoServer;
 use postino_proto::admin::v1::tracking_server::TrackingServer;
 use postino_proto::admin::v1::usage_server::UsageServer;
 use postino_proto::admin::v1::web_server::WebServer;
@@ -71,6 +81,7 @@ use postino_proto::cluster::v1::placement_server::PlacementServer;
 use postino_proto::console::v1::shard_history_server::ShardHistoryServer;
 use postino_proto::store::v1::checksums_server::ChecksumsServer;
 use postino_proto::store::v1::domains_server::DomainsServer;
+use postino_proto::store::v1::external_identities_server::ExternalIdentitiesServer;
 use postino_proto::store::v1::report_intake_server::ReportIntakeServer;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
@@ -114,6 +125,7 @@ pub(crate) struct AdminServices {
     identity: IdentityService,
     filter: FilterService,
     spam: spam::SpamAdmin,
+    ldap: directories::LdapAdmin,
     /// Held while the console takes an administrator's access away.
     demotions: Arc<tokio::sync::Mutex<()>>,
 }
@@ -143,17 +155,19 @@ impl AdminServices {
             shards: shards.clone(),
             spool: parts.spool,
         };
+        let directory = DirectoryAdmin {
+            config: Arc::clone(&config),
+            shards: shards.clone(),
+            accounts: parts.accounts,
+            identity: parts.identity.clone(),
+            queue: queue.clone(),
+            credential_cost: CredentialCost::default(),
+            everywhere: parts.everywhere.clone(),
+            clock_ms: Arc::default(),
+        };
+        let external = external::ExternalService::new(directory.clone());
         Self {
-            directory: DirectoryAdmin {
-                config: Arc::clone(&config),
-                shards: shards.clone(),
-                accounts: parts.accounts,
-                identity: parts.identity.clone(),
-                queue: queue.clone(),
-                credential_cost: CredentialCost::default(),
-                everywhere: parts.everywhere.clone(),
-                clock_ms: Arc::default(),
-            },
+            directory,
             mail: MailAdmin {
                 everywhere: parts.everywhere.clone(),
                 audit: audit.clone(),
@@ -163,6 +177,7 @@ impl AdminServices {
                 shards: shards.clone(),
                 everywhere: parts.everywhere.clone(),
             },
+            ldap: directories::LdapAdmin::new(shards.clone(), parts.identity.clone(), external),
             demotions: Arc::default(),
             restores: RestoreAdmin {
                 config: Arc::clone(&config),
@@ -201,6 +216,11 @@ impl AdminServices {
         tokio::join!(expiry::run(admin), retention::job::run(admin));
     }
 
+    /// Starts the directory syncs that are due, until the future is dropped.
+    pub(crate) async fn sync_directories(self) {
+        self.ldap.schedule().await;
+    }
+
     /// Adds the admin services. `auth` sets the credential cost that they report to clients.
     pub(crate) fn add_routes(&self, router: &mut Router, auth: &AuthConfig) {
         let scram = auth.scram.then_some(auth.scram_iterations);
@@ -213,12 +233,17 @@ impl AdminServices {
         };
         add_routes!(router, audited => AdminServer, AccountsServer, AdministratorsServer);
         add_routes!(router, audited => AliasesServer, DkimServer, ForwardsServer, SieveServer);
-        add_routes!(router, audited => AcmeServer, BucketServer, BulkServer);
+        add_routes!(router, audited => AcmeServer, SharesServer, BucketServer, BulkServer);
         add_routes!(router, audited => QueueControlServer, TrackingServer, AuditServer);
         add_routes!(router, audited => FormationServer, NodesServer, PlacementServer, BackupServer);
         add_routes!(router, audited => BackupReaderServer, GrowthServer, RestoresServer);
         add_routes!(router, audited => DeletedMailServer, RemovedAccountsServer, RetentionServer);
         add_routes!(router, audited => DiscoveryServer, LegalHoldsServer, SpamServer);
+        add_routes!(router, audited => GroupsServer);
+        add_routes!(router, audited => NamesServer);
+        add_routes!(router, audited => DirectoriesServer);
+        add_routes!(router, self.ldap.external => ExternalIdentitiesServer);
+        add_routes!(router, audited => SsoServer);
         add_routes!(router, self.nodes.placer => BalancerServer);
         add_routes!(router, self.mail => MailboxesServer, ImportsServer);
         add_routes!(router, self.directory => DomainsServer, UsageServer, WebServer);

@@ -86,13 +86,19 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::ImportEmail(_)
         | Kind::AddSamples(_)
         | Kind::RestoreKept(_)
+        | Kind::SetAccountName(_)
+        | Kind::RenameAccount(_)
+        | Kind::RenameDomain(_)
         | Kind::ImportRows(_) => false,
         Kind::EditMailbox(command) => command.edit.as_ref().is_some_and(|edit| edit.mailbox != 0),
         Kind::AppendEvents(command) => command.mail.is_none() && command.refusals.is_none(),
         Kind::WriteBlob(command) => command.chunk.is_none(),
+        Kind::PutGroup(command) => command.group != 0 && command.add.is_empty(),
         Kind::ChangeSenders(command) => command.correspondents.is_empty(),
         Kind::WriteDocuments(command) => command.writes.iter().all(|it| it.value.is_empty()),
         Kind::PutRecord(command) => command.value.is_empty(),
+        Kind::Delegated(command) => command.urgent,
+        Kind::SetAcl(_) | Kind::SetShareHints(_) | Kind::SetSendGrant(_) => true,
         Kind::Settle(_)
         | Kind::Retry(_)
         | Kind::AcquireLease(_)
@@ -156,6 +162,8 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::ExpireKept(_)
         | Kind::ChangeAccountStatus(_)
         | Kind::SetAccountStatus(_)
+        | Kind::DeleteGroup(_)
+        | Kind::LinkExternal(_)
         | Kind::SetDisabled(_) => true,
     }
 }
@@ -192,6 +200,8 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::WriteDocuments(command) => Some(command.account),
         Kind::ChangeSenders(command) => Some(command.account),
         Kind::SetMetadata(command) => Some(command.account),
+        Kind::SetAcl(command) => Some(command.account),
+        Kind::Delegated(command) => Some(command.account),
         Kind::ChangeScripts(command) => Some(command.account),
         Kind::Accept(_)
         | Kind::BackfillCatalog(_)
@@ -253,6 +263,8 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::RecordAct(_)
         | Kind::RecordBackup(_)
         | Kind::AppendEvents(_)
+        | Kind::SetShareHints(_)
+        | Kind::SetSendGrant(_)
         | Kind::PutRecord(_)
         | Kind::BeginPack(_)
         | Kind::CommitPack(_)
@@ -265,6 +277,12 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::ExpireKept(_)
         | Kind::ChangeAccountStatus(_)
         | Kind::SetAccountStatus(_)
+        | Kind::PutGroup(_)
+        | Kind::DeleteGroup(_)
+        | Kind::SetAccountName(_)
+        | Kind::RenameAccount(_)
+        | Kind::RenameDomain(_)
+        | Kind::LinkExternal(_)
         | Kind::SetDisabled(_) => None,
     }
 }

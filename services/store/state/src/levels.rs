@@ -95,6 +95,8 @@ pub const PACKS: u32 = 9;
 pub const RECOVERY: u32 = 9;
 /// The level that brings the spam filter's samples, and personal sender lists.
 pub const SPAM: u32 = 9;
+/// The level that brings renames, groups, external identities and sharing.
+pub const ORGANISATIONS: u32 = 9;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -189,11 +191,20 @@ pub fn needed(kind: &Kind) -> u32 {
     let imported = |credential: &Option<Credential>| {
         credential.iter().any(|known| !known.import_id.is_empty())
     };
+    let external = |credential: &Option<Credential>| credential.iter().any(Credential::is_external);
     let has_proof = |credential: &Option<Credential>| {
         credential.iter().any(|known| known.import_id.contains(' '))
     };
     match kind {
         Kind::IndexAliases(_) | Kind::InitAccounts(_) => LARGE_DIRECTORY,
+        Kind::SetAccountName(_) | Kind::RenameAccount(_) | Kind::RenameDomain(_) => ORGANISATIONS,
+        Kind::CreateAccount(create) if create.profile.is_some() => ORGANISATIONS,
+        Kind::CreateAccount(create) if external(&create.credential) => ORGANISATIONS,
+        Kind::InitAccount(init) if external(&init.credential) => ORGANISATIONS,
+        Kind::SetCredential(set) if external(&set.credential) => ORGANISATIONS,
+        Kind::SetWebLogins(set) if set.logins.iter().flat_map(|it| &it.tokens).any(|it| it.sso) => {
+            ORGANISATIONS
+        }
         Kind::SetCredential(set) if has_proof(&set.credential) => LARGE_DIRECTORY,
         Kind::CreateAccount(create) if imported(&create.credential) => IMPORTED_HASHES,
         Kind::InitAccount(init) if imported(&init.credential) => IMPORTED_HASHES,
@@ -208,6 +219,10 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::SetMetadata(_) => METADATA,
         Kind::ChangeScripts(_) => SIEVE,
         Kind::ChangeSenders(_) => SPAM,
+        Kind::SetAcl(_) | Kind::Delegated(_) => ORGANISATIONS,
+        Kind::SetShareHints(_) | Kind::SetSendGrant(_) => ORGANISATIONS,
+        Kind::ImportRows(import) if has_acl_rows(import) => ORGANISATIONS,
+        Kind::LinkExternal(_) => ORGANISATIONS,
         Kind::ImportRows(import) if has_sender_rows(import) => SPAM,
         Kind::Accept(accept) if has_edits(&accept.local) => SIEVE_ADDITIONS,
         Kind::Deliver(deliver) if has_edits(&deliver.targets) => SIEVE_ADDITIONS,
@@ -250,6 +265,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::EndSchedule(_) => SCHEDULES,
         Kind::WriteDocuments(_) | Kind::WriteBlob(_) => DOCUMENTS,
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
+        Kind::PutGroup(_) | Kind::DeleteGroup(_) => ORGANISATIONS,
         Kind::PutRecord(put) if crate::model::layout::is_shard_count(put) => GROWTH,
         Kind::ChangeAccountStatus(_) | Kind::SetAccountStatus(_) => RECOVERY,
         Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Retention => {
@@ -318,6 +334,11 @@ fn has_catalog_rows(import: &ImportRowsCommand) -> bool {
 fn has_last_login(command: &postino_proto::store::v1::WriteDocumentsCommand) -> bool {
     let login = postino_proto::store::v1::DocumentKind::Login;
     command.writes.iter().any(|write| write.kind() == login)
+}
+
+fn has_acl_rows(import: &ImportRowsCommand) -> bool {
+    let first = Family::by_name(&import.family).zip(import.rows.first());
+    first.and_then(|(family, row)| RowKind::of(family, &row.key)) == Some(RowKind::Acl)
 }
 
 fn has_sender_rows(import: &ImportRowsCommand) -> bool {

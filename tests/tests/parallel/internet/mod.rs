@@ -14,7 +14,7 @@ mod certificate;
 mod forwarding;
 mod message;
 mod names;
-mod network;
+pub(crate) mod network;
 mod receiving;
 mod remote;
 mod sending;

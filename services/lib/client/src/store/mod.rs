@@ -10,6 +10,7 @@ pub(crate) mod console;
 mod details;
 mod directory;
 mod documents;
+mod external;
 mod greylist;
 mod homes;
 mod import;
@@ -29,6 +30,8 @@ mod search;
 mod senders;
 mod sending;
 mod settings;
+mod sharing;
+mod sign_on;
 mod snooze;
 mod spam;
 mod spool;
@@ -45,7 +48,6 @@ use futures::Stream;
 use postino_proto::store::v1::directory_client::DirectoryClient;
 use postino_proto::store::v1::{GetTopologyRequest, Topology};
 use postino_proto::{Fault, FaultKind};
-use postino_telemetry::Role;
 use postino_types::{Opaque, QueueId, ShardId};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
@@ -78,7 +80,11 @@ const FOREIGN_PAUSE: Duration = Duration::from_secs(60);
 ///
 /// It belongs to the cluster of the first node that answers: nodes of others are of no use to it.
 #[derive(Clone)]
-pub struct StoreClient(Opaque<Inner>);
+pub struct StoreClient(
+    Opaque<Inner>,
+    /// The delegate for whom this clone acts.
+    Option<u64>,
+);
 
 struct Inner {
     config: StoreClientConfig,
@@ -121,7 +127,7 @@ impl StoreClient {
         channels: Channels,
     ) -> Self {
         let view = Mutex::new(View::new(&config.endpoints));
-        Self(Opaque::new(Inner {
+        let inner = Inner {
             directory: cached::State::new(&config, directory),
             config,
             channels: channels.of_one_cluster(),
@@ -131,7 +137,8 @@ impl StoreClient {
             foreign: Mutex::default(),
             reads_missing: reads::Missing::default(),
             read_streams: read_stream::ReadStreams::default(),
-        }))
+        };
+        Self(Opaque::new(inner), None)
     }
 
     /// The settings.
@@ -192,7 +199,7 @@ impl StoreClient {
         A: Fn(Channel, Duration) -> F,
         F: Future<Output = Result<R, Status>>,
     {
-        let channel = match self.0.channels.get(endpoint, Role::Store) {
+        let channel = match self.channel_to(endpoint) {
             Ok(channel) => channel,
             Err(error) => return Err(Verdict::NodeDown(error.to_string())),
         };

@@ -58,6 +58,16 @@ arguments! {
     RemoveRetentionRequest { domain, role };
     AddHoldRequest { address, reason };
     LiftHoldRequest { address };
+    AddShareRequest { owner, grantee, mailbox, rights, send_as, send_on_behalf };
+    RemoveShareRequest { owner, grantee, mailbox, account_rights, send_as, send_on_behalf };
+    RemoveDirectoryRequest { domain };
+    SyncDirectoryRequest { domain, dry_run, force };
+    AddNamedAccountRequest { address, name, shared } secret { credential };
+    SetAccountNameRequest { address, name };
+    RenameAccountRequest { address, new_address };
+    RenameDomainRequest { domain, new_domain };
+    ChangeGroupRequest { address, name, senders, add, remove };
+    RemoveGroupRequest { address };
     SetSpamFilterRequest { enabled };
     ResetSpamFilterRequest {};
     TrainSpamFilterRequest {} secret { samples };
@@ -69,6 +79,11 @@ arguments! {
     RevokeAdministratorRequest { address };
     CreateAdminTokenRequest { address, name, lifetime_ms };
     ResetTotpRequest { address };
+    SsoProvider { issuer, client_id, name, address_claim, audiences, create_accounts }
+        secret { client_secret, ca_pem };
+    RemoveProviderRequest { domain };
+    RequireStrongLoginsRequest { required };
+    UnlinkAccountRequest { address };
     AddAppPasswordRequest { address, name };
     RevokeAppPasswordRequest { address, name };
     MoveAccountRequest { address, shard };
@@ -163,6 +178,14 @@ impl Arguments for AddAccountsRequest {
     }
 }
 
+impl Arguments for AddProviderRequest {
+    fn arguments(&self) -> Vec<AuditArgument> {
+        let mut all = vec![argument("domain", &self.domain)];
+        all.extend(self.provider.iter().flat_map(Arguments::arguments));
+        all
+    }
+}
+
 impl Arguments for SetGlobalScriptRequest {
     fn arguments(&self) -> Vec<AuditArgument> {
         vec![
@@ -194,7 +217,7 @@ impl<T> Arguments for Streaming<T> {
 }
 
 /// An argument, cut to what is kept.
-pub(super) fn argument(name: &str, value: &str) -> AuditArgument {
+pub(in crate::admin) fn argument(name: &str, value: &str) -> AuditArgument {
     let mut kept: String = value.chars().take(LIMIT).collect();
     if kept.len() < value.len() {
         kept.push('…');
@@ -223,6 +246,29 @@ macro_rules! shown {
 }
 
 shown!(String, u64, u32, bool);
+
+impl Arguments for AddDirectoryRequest {
+    fn arguments(&self) -> Vec<AuditArgument> {
+        let settings = self.settings.clone().unwrap_or_default();
+        // A URL with a password is refused only after this record.
+        let urls = Vec::from_iter(settings.urls.into_iter().filter(|url| !url.contains('@')));
+        vec![
+            argument("domain", &settings.domain),
+            argument("urls", &urls.shown()),
+            argument("plaintext", &settings.plaintext.shown()),
+            argument("base_dn", &settings.base_dn),
+            argument("bind_dn", &settings.bind_dn),
+            argument("user_filter", &settings.user_filter),
+            argument("replace", &self.replace.shown()),
+        ]
+    }
+}
+
+impl Shown for Option<String> {
+    fn shown(&self) -> String {
+        self.clone().unwrap_or_default()
+    }
+}
 
 impl Shown for Option<u64> {
     fn shown(&self) -> String {

@@ -7,6 +7,7 @@
 
 mod account;
 mod account_status;
+mod acls;
 mod aliases;
 mod append;
 mod append_all;
@@ -18,17 +19,21 @@ mod catalog;
 mod commit;
 mod control;
 mod copy;
+mod delegate;
 mod deliver;
 mod directory;
 mod documents;
+mod domain_rename;
 mod edited;
 mod emails;
 mod expunge;
+mod external;
 mod filing;
 mod filter;
 mod flags;
 mod forwards;
 mod grants;
+mod groups;
 mod hold;
 mod import;
 mod lease;
@@ -37,6 +42,7 @@ mod level;
 mod mailbox;
 mod mailbox_edit;
 mod metadata;
+mod names;
 mod overlay;
 mod packs;
 mod placement;
@@ -51,8 +57,10 @@ mod samples;
 mod schedule;
 mod scripts;
 mod senders;
+mod sent_copy;
 mod settle;
 mod shard_status;
+mod share_links;
 mod snooze;
 mod source_uids;
 mod spool;
@@ -246,6 +254,10 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::SetQuota(command) => account::set_quota(commit, &command),
         Kind::BackfillCatalog(command) => catalog::backfill(commit, &command),
         Kind::SetMetadata(command) => metadata::set(commit, &command),
+        Kind::SetAcl(command) => acls::set(commit, &command),
+        Kind::Delegated(command) => delegate::apply(commit, command),
+        Kind::SetShareHints(command) => share_links::set_hints(commit, &command),
+        Kind::SetSendGrant(command) => share_links::set_send_grant(commit, &command),
         Kind::ChangeScripts(command) => scripts::change(commit, command),
         Kind::OpenImport(command) => import::open(commit, &command),
         Kind::ImportEmail(command) => import::email(commit, command),
@@ -263,7 +275,12 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::ForgetAccount(command) => directory::forget_account(commit, &command),
         Kind::ChangeAccountStatus(command) => account_status::change(commit, command),
         Kind::SetAccountStatus(command) => shard_status::set(commit, &command),
+        Kind::SetAccountName(command) => names::set_name(commit, &command),
+        Kind::RenameAccount(command) => names::rename_account(commit, &command),
+        Kind::RenameDomain(command) => domain_rename::rename(commit, &command),
         Kind::SetAlias(command) => directory::set_alias(commit, command),
+        Kind::PutGroup(command) => groups::put(commit, &command).map(Answer::Group),
+        Kind::DeleteGroup(command) => groups::remove(commit, &command),
         Kind::SetForward(command) => forwards::set_forward(commit, command),
         Kind::SetDomainAlias(command) => forwards::set_domain_alias(commit, command),
         Kind::RemoveAlias(command) => directory::remove_alias(commit, &command),
@@ -289,6 +306,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::AddSamples(command) => samples::add(commit, command),
         Kind::ForgetSamples(command) => samples::forget(commit, &command),
         Kind::RecordAct(command) => audit::record(commit, &command),
+        Kind::LinkExternal(command) => external::link(commit, command),
         Kind::PutRecord(command) => records::put(commit, command),
         Kind::SetDisabled(command) => match commit.space().shard().is_control() {
             true => directory::record_disabled(commit, &command),

@@ -58,6 +58,7 @@ fn settled() -> proto::SettledLetter {
             reply: "r".into(),
             remote: "h".into(),
             delay_notified: true,
+            expanded_to: Bytes::new(),
         }),
         Outcome::Bounced(proto::Bounced {
             reply: "r".into(),
@@ -521,6 +522,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 mail_shards: 5,
                 quota_octets: 6,
                 quota_messages: 7,
+                profile: None,
             }),
             "019203250a01621201611a03414062221208011201681801220153280532014b\
              3a0156280530063807",
@@ -1100,13 +1102,56 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01 f2100b 0801 1002 1a0172 2004 2805",
         ),
         (
+            Kind::PutGroup(proto::PutGroupCommand {
+                group: 1,
+                address: "a".into(),
+                domain: "d".into(),
+                local_part: "l".into(),
+                name: Some("n".into()),
+                senders: Some(3),
+                named_senders: vec![7],
+                add: vec![proto::GroupMember::default()],
+                remove: vec![proto::GroupMember::default()],
+            }),
+            "01 b21317 0801 120161 1a0164 22016c 2a016e 3003 3a0107 4a00 5200",
+        ),
+        (
+            Kind::DeleteGroup(proto::DeleteGroupCommand { group: 1 }),
+            "01 ba1302 0801",
+        ),
+        (
             Kind::SetAccountStatus(proto::SetAccountStatusCommand {
                 account: 1,
                 version: 2,
                 held: true,
                 removed: true,
+                address: "a".into(),
             }),
-            "01 fa1008 0801 1002 1801 2001",
+            "01 fa100c 0801 1002 1801 2001 e2120161",
+        ),
+        (
+            Kind::SetAccountName(proto::SetAccountNameCommand {
+                account: 1,
+                name: "a".into(),
+            }),
+            "01 e21205 0801 120161",
+        ),
+        (
+            Kind::RenameAccount(proto::RenameAccountCommand {
+                account: 1,
+                domain: "b".into(),
+                local_part: "a".into(),
+                address: "A@b".into(),
+            }),
+            "01 ea120d 0801 120162 1a0161 2203414062",
+        ),
+        (
+            Kind::RenameDomain(proto::RenameDomainCommand {
+                from: "a".into(),
+                to: "b".into(),
+                limit: 3,
+            }),
+            "01 f21208 0a0161 120162 1803",
         ),
         (
             Kind::AddSamples(proto::AddSamplesRequest {
@@ -1124,6 +1169,63 @@ fn golden() -> Vec<(Kind, &'static str)> {
         (
             Kind::ForgetSamples(proto::ForgetSamplesCommand { account: Some(7) }),
             "01 ca1102 0807",
+        ),
+        (
+            Kind::SetAcl(proto::SetAclCommand {
+                account: 1,
+                mailbox: 2,
+                name: "n".into(),
+                changes: vec![proto::AclChange {
+                    principal: 7,
+                    grantee: String::new(),
+                    mode: proto::AclMode::Add.into(),
+                    rights: 3,
+                }],
+                replace: true,
+            }),
+            "01 a21511 0801 1002 1a016e 2206 0807 1801 2003 2801",
+        ),
+        (
+            Kind::Delegated(proto::DelegatedCommand {
+                account: 1,
+                principals: vec![7],
+                command: bytes("C"),
+                urgent: true,
+            }),
+            "01 aa150a 0801 120107 1a0143 2001",
+        ),
+        (
+            Kind::SetShareHints(proto::SetShareHintsCommand {
+                owner: 1,
+                mod_seq: 2,
+                present: vec![7],
+                absent: vec![8],
+            }),
+            "01 b2150a 0801 1002 1a0107 220108",
+        ),
+        (
+            Kind::SetSendGrant(proto::SetSendGrantCommand {
+                owner: 1,
+                principal: 7,
+                send_as: Some(true),
+                send_on_behalf: Some(false),
+            }),
+            "01 ba1508 0801 1007 1801 2000",
+        ),
+        (
+            Kind::LinkExternal(proto::LinkExternalCommand {
+                principal: 7,
+                source: proto::ExternalSource::Ldap.into(),
+                link: Some(proto::ExternalLink {
+                    external_id: "i".into(),
+                    disabled: true,
+                    aliases: vec!["a".into()],
+                    attributes: bytes("b"),
+                    created_ms: 1,
+                    modified_ms: 2,
+                }),
+            }),
+            "01 821415 0807 1001 1a0f 0a0169 1001 1a0161 220162 2801 3002",
         ),
     ]
 }

@@ -104,6 +104,7 @@ row_kinds! {
     KeptBySize: Spool, super::recovery::BY_SIZE, Shard;
     ExpiryClock: Spool, super::recovery::CLOCK, Shard;
     Senders: Mailbox, super::senders::SENDERS, Catalog;
+    Acl: Mailbox, super::acls::ACL, Catalog;
 }
 
 impl RowKind {
@@ -233,6 +234,7 @@ mod tests {
             ("mailbox", account(44)),
             ("mailbox", account(45)),
             ("mailbox", account(40)),
+            ("mailbox", account(112)),
         ];
         assert_eq!(moved, golden);
     }

@@ -26,27 +26,33 @@
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
 //! | `grants`    | Directory           | administrators' grants                                  |
+//! | `groups`    | Directory           | groups, their members, and groups by member             |
 //! | `account_status` | Directory      | legal holds and removed accounts                        |
 //! | `aliases`   | Directory           | aliases by their targets                                |
+//! | `external`  | Directory           | links to LDAP, SCIM and OpenID Connect                  |
 //! | `tracking`  | Directory           | the tracking history and its index                      |
 //! | `samples`   | Directory           | the spam filter's samples, and counts of corrections    |
 //! | `directory` | Directory           | domains, addresses, accounts, shards, nodes             |
 
 pub mod account;
 pub mod account_status;
+pub mod acls;
 pub mod aliases;
 pub mod blobs;
 pub mod catalog;
 pub mod directory;
 pub mod documents;
 pub mod email;
+pub mod external;
 pub mod grants;
+pub mod groups;
 pub mod keywords;
 mod kinds;
 pub mod layout;
 pub mod mailbox;
 pub mod message;
 pub mod metadata;
+pub mod names;
 pub mod packs;
 pub mod records;
 pub mod recovery;
@@ -54,6 +60,7 @@ mod rows;
 pub(crate) mod runs;
 pub mod samples;
 pub mod senders;
+pub mod share_links;
 pub mod sieve;
 pub mod snooze;
 pub mod spool;
