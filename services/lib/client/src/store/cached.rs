@@ -40,6 +40,8 @@ const RENEWAL_WAIT: Duration = Duration::from_millis(200);
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long stores without `DirectoryReads` are not asked for it again.
 const OLD_STORES: Duration = Duration::from_secs(5);
+/// The same for a store that only waits for the feature level, as in a new cluster. It logs no refusal.
+const LOW_LEVEL: Duration = Duration::from_millis(250);
 
 pub(super) struct State {
     known: Known,
@@ -197,7 +199,9 @@ impl StoreClient {
                         return Ok(found);
                     }
                     Err(error) if error.is_unknown_method() => {
-                        *lock(&state.old_stores_until) = Some(Instant::now() + OLD_STORES);
+                        let is_upgraded = error.to_string().contains("needs feature level");
+                        let pause = if is_upgraded { LOW_LEVEL } else { OLD_STORES };
+                        *lock(&state.old_stores_until) = Some(Instant::now() + pause);
                         state.outage.end();
                         continue;
                     }
