@@ -21,7 +21,7 @@ EVERY = {"prometheusRule": {"enabled": True, "backupAge": "2h"}, "backup": {"ena
 
 
 def promtool(*arguments, given=None):
-    done = subprocess.run([PROMTOOL, *arguments], input=given, capture_output=True, text=True, timeout=60)
+    done = subprocess.run([PROMTOOL, *arguments], input=given, capture_output=True, text=True, timeout=300)
     return done.returncode, done.stdout + done.stderr
 
 

@@ -89,6 +89,11 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -486,12 +491,22 @@ spec:
     - from:
       - podSelector:
           matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
             app.kubernetes.io/component: ingress
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
       ports:
@@ -643,6 +658,11 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
     - ports:
@@ -883,6 +903,9 @@ data:
     secret_access_key_file = "/etc/postino/object-storage/secret-access-key"
     url = "s3://mail/bodies"
     
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
+    
     [store]
     join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
     shards = 64
@@ -1086,6 +1109,9 @@ data:
     
     [net]
     drain = "20s"
+    
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
     
     [store_client]
     endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
@@ -1952,7 +1978,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: 984275936f8f319f37c1d60634c091405ba206ba98a8d74cfcdf09302208b61c
+        checksum/config: 342d0635e3e35964cddab99a7a4b729e0b122d60a6dedf0436ad0abb411dacee
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -2104,7 +2130,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: 1693c2f448e2109442e164dae6ff6805b865e65ac08a76c26ded3d4afedeb0e9
+        checksum/config: 5e61a36d41057c133dcf96dd82a5e43482ec70b99532c05f72321ab7582ad376
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false

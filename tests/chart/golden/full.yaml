@@ -631,6 +631,11 @@ spec:
             app.kubernetes.io/component: queue
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
       ports:
       - port: 2090
         protocol: TCP
@@ -803,6 +808,11 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
     - ports:
@@ -1227,6 +1237,7 @@ data:
     
     [routing_client]
     call_timeout = "25s"
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.example:2090"]
     
     [store]
     filed_ttl = "30d"
@@ -3785,7 +3796,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/config: 019f22e403f5878d3af94540fb8857eb25ef7b077eb6ab7a1478ca8a13c793ee
+        checksum/config: 43f6eb64ec78afb5f3bc57844ee41e888889ac939d53f94639c2371c2c086e23
         example.org/team: mail
       labels:
         app.kubernetes.io/component: store
@@ -4939,6 +4950,14 @@ spec:
             summary: 'over a quarter of the DNS lookups fail'
             description: 'Mail to these domains is deferred. Check the resolver of the routing pods.'
             runbook_url: 'deploy/runbooks/PostinoDnsFails.md'
+        - alert: PostinoDirectorySyncFails
+          expr: sum by (namespace, outcome) (increase(postino_routing_ldap_syncs_total{outcome=~"failed|stopped", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 2.5
+          for: 5m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'LDAP syncs have {{ $labels.outcome }} repeatedly'
+            description: 'Disabled users keep their sessions, and new users get no account. Run postino directory list.'
+            runbook_url: 'deploy/runbooks/PostinoDirectorySyncFails.md'
         - alert: PostinoSmartHostLoginFails
           # Retries back off, so failures can be far apart.
           expr: sum by (namespace) (increase(postino_queue_secured_connections_total{outcome="login_failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 1

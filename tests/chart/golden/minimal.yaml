@@ -89,6 +89,11 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
 ---
 # Source: postino/templates/objects.yaml
 # _networkpolicy.yaml
@@ -421,12 +426,22 @@ spec:
     - from:
       - podSelector:
           matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
             app.kubernetes.io/component: ingress
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
       ports:
@@ -573,6 +588,11 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: postino
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: postino
 ---
@@ -774,6 +794,9 @@ data:
     
     [net]
     drain = "20s"
+    
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
     
     [store]
     join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
@@ -978,6 +1001,9 @@ data:
     
     [net]
     drain = "20s"
+    
+    [routing_client]
+    endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
     
     [store_client]
     endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
@@ -1844,7 +1870,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: 984275936f8f319f37c1d60634c091405ba206ba98a8d74cfcdf09302208b61c
+        checksum/config: 342d0635e3e35964cddab99a7a4b729e0b122d60a6dedf0436ad0abb411dacee
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -1996,7 +2022,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: d0aa84ad3f33b1da6c77cf6df91d6faba089434604b93e5d56cda25d6f118017
+        checksum/config: efb96d906c37acf60e834012701c85f3912b52c93bfce6cebb91fefe3bd71cab
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false

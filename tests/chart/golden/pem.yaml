@@ -78,6 +78,11 @@ spec:
             app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
     - ports:
       - port: 4317
         protocol: TCP
@@ -414,12 +419,22 @@ spec:
     - from:
       - podSelector:
           matchLabels:
+            app.kubernetes.io/component: access
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+      - podSelector:
+          matchLabels:
             app.kubernetes.io/component: ingress
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: queue
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: store
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
       ports:
@@ -556,6 +571,11 @@ spec:
       - podSelector:
           matchLabels:
             app.kubernetes.io/component: store
+            app.kubernetes.io/instance: mail
+            app.kubernetes.io/name: mta
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/component: routing
             app.kubernetes.io/instance: mail
             app.kubernetes.io/name: mta
     - ports:
@@ -791,6 +811,9 @@ data:
     [net]
     drain = "20s"
     
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
+    
     [store]
     join = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
     shards = 64
@@ -999,6 +1022,9 @@ data:
     
     [net]
     drain = "20s"
+    
+    [routing_client]
+    endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
     
     [store_client]
     endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
@@ -1874,7 +1900,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: 9af7da0a8e4d867a899d4d0c097c9fa9d2e630b35f4dfb2121e041ce067c3f60
+        checksum/config: a28a48eda6bb92218579bad1883d4b1c80afee0d85983b9972218fa7d8b8ba6f
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
     spec:
       serviceAccountName: mail-mta
@@ -2080,7 +2106,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: d64d7433ebd23dd11f7302d56923fa79dcaa7c37c08e7c77e3aa7ac1d835205a
+        checksum/config: 3dbc24d846e012f97c9b788ecdde272dc07b4291a904f1c9a4a414ddb9cf06db
     spec:
       serviceAccountName: mail-mta
       automountServiceAccountToken: false

@@ -52,6 +52,9 @@ data:
     [net]
     drain = "20s"
     
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
+    
     [store]
     join = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
     shards = 16
@@ -233,6 +236,9 @@ data:
     
     [net]
     drain = "20s"
+    
+    [routing_client]
+    endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
     
     [store_client]
     endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
@@ -1067,7 +1073,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: d42e2f8fbb71180e186919caaef87b526ba6c6eb7a45a261f126067655e42dd1
+        checksum/config: ab899df59c265bcebc3af586f58a8a512008018d0956a28923c30384e63a7050
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -1217,7 +1223,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.2.0
       annotations:
-        checksum/config: 079323bac2e7c4a0feadf8bcfc01f160ac9f825ed011e2c9ef5862d992d3611c
+        checksum/config: d681403f0e11c670efaf1a809a534ff5e9db30a921ca83c922c50a9caf9979fe
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
