@@ -44,10 +44,22 @@ pub(in crate::imap) async fn matching(
     if !concerns(OTHER_USERS) && !concerns(SHARED) {
         return Ok(HashMap::new());
     }
-    let owners = user.owners(|it| concerns(&namespace::root(it))).await?;
-    let reads = stream::iter(owners).map(|owner| async move { of_owner(user, &owner).await });
+    let owners = if_available(user.owners(|it| concerns(&namespace::root(it))).await)?;
+    let reads =
+        stream::iter(owners).map(|owner| async move { if_available(of_owner(user, &owner).await) });
     let places: Vec<Place> = reads.buffer_unordered(CONCURRENCY).try_concat().await?;
     Ok(places.into_iter().map(|it| (key(&it), it)).collect())
+}
+
+/// An outage of shard 0 or of an owner's shard must not hide the user's own mailboxes.
+fn if_available<T>(read: Result<Vec<T>, StoreError>) -> Result<Vec<T>, StoreError> {
+    match read {
+        Err(StoreError::Unavailable(error)) => {
+            tracing::debug!(%error, "shared mailboxes are left out of a list");
+            Ok(Vec::new())
+        }
+        read => read,
+    }
 }
 
 /// Identifies a shared mailbox in a list. Mailbox ids count from 1 in each account.
