@@ -111,8 +111,6 @@ impl Members {
                         open.push(nested);
                     } else if target.local.is_none() && envelope.local_members_only {
                         tally.skipped += 1;
-                        // A DSN to a forged sender would be backscatter.
-                        tally.is_reached = true;
                     } else {
                         tally.is_reached = true;
                         let entry = self.targets.entry(key(&target));

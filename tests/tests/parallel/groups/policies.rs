@@ -169,6 +169,15 @@ async fn outside_members_are_forwarded_to(cluster: &Cluster, postfix: &Postfix) 
     gain(cluster, known, "u1").await?;
     let trace = run(cluster, &format!("trace {id}")).await?.to_string();
     assert!(trace.contains("members skipped: 1"), "{trace}");
+
+    // It bounces if no member is left.
+    run(cluster, "group add away% far@remote.test --senders anyone").await?;
+    let away = full("away%");
+    let message = letter(&fresh_id(), BOB, &away, 500);
+    let reply = client.transaction(&full("u1%"), &[&away], &message).await?;
+    assert_eq!(reply.code, 250);
+    gain(cluster, known, "u1").await?;
+    run(cluster, "group remove away%").await?;
     Ok(())
 }
 

@@ -73,10 +73,10 @@ pub(crate) async fn forwarding_does_not_authenticate_a_forgery(world: &World) ->
         ensure!(is_refused, "<{sender}> as {author} to {alias}: {reply:?}");
     }
 
-    // Our policy is p=none, so local recipients get the message.
+    // Our policy is p=none, so local recipients get the message. It is Junk, since reverse DNS fails too.
     let forged = Message::new(ALICE, "forged for an alias and for Bob");
     forge(smtp, ALICE, &[GROUP], forged.bytes()).await?;
-    let arrived = world.arrived(BOB, "INBOX", &forged).await?;
+    let arrived = world.arrived(BOB, "Junk", &forged).await?;
     arrived.has(&["dmarc=fail"])?;
     never_left(world, &forged).await?;
 
