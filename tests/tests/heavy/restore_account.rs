@@ -249,7 +249,7 @@ async fn an_account_returns_from_the_bucket_and_an_encrypted_backup_in_it() -> R
     assert!(objects.iter().map(|it| it.size).sum::<u64>() < 1 << 20);
 
     for address in [ALICE, BOB] {
-        json(cluster, &format!("account remove {address} --yes")).await?;
+        json(cluster, &format!("account remove {address} --purge --yes")).await?;
     }
     let pinned = async || {
         let status = json(cluster, "bucket status").await.ok()?;
