@@ -973,7 +973,7 @@ mod tests {
         only("/postino.store.v1.Spool/Accept", &[INGRESS, QUEUE]);
         only("/postino.store.v1.ReportIntake/AddReport", &[INGRESS]);
         only("/postino.store.v1.Spool/Settle", &[QUEUE]);
-        only("/postino.store.v1.MailStore/Deliver", &[QUEUE]);
+        only("/postino.store.v1.MailStore/Deliver", &[QUEUE, STORE]);
         only("/postino.store.v1.MailStore/ReadMessage", &[ACCESS, STORE]);
         only("/postino.store.v1.MailStore/Watch", &[ACCESS]);
         only("/postino.admin.v1.Formation/Init", &[ADMIN]);
