@@ -86,7 +86,9 @@ async fn view(site: &Site<'_>) -> Result<View> {
 async fn view_jmap(site: &Site<'_>, view: &mut View) -> Result<()> {
     let jmap = site.jmap(ALICE).await?;
     let query = |filter| json!({"filter": filter, "sort": [{"property": "size"}]});
-    let found = jmap.call("Email/query", query(json!({"body": "flies"})));
+    // A short word alone can occur in the random text of the large message.
+    let words = format!("{MARKER} flies");
+    let found = jmap.call("Email/query", query(json!({"body": words})));
     let found = found.await?["ids"].take();
     ensure!(found.as_array().map(Vec::len) == Some(1), "{found}");
     view.insert("Email/query".to_owned(), found.to_string().into_bytes());
