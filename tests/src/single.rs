@@ -84,6 +84,13 @@ impl Builder {
 
     /// Starts it, and waits until it is ready.
     pub async fn start(self) -> Result<Postino> {
+        let mut postino = self.start_without_waiting().await?;
+        postino.wait_ready().await?;
+        Ok(postino)
+    }
+
+    /// Starts it. Its addresses are the reserved ones, and may not listen yet.
+    pub async fn start_without_waiting(self) -> Result<Postino> {
         let directory = TempDir::with_prefix("postino-e2e-")?;
         let data = directory.path().join("data");
         if let Some(archive) = &self.archive {
@@ -96,16 +103,17 @@ impl Builder {
         for listener in LISTENERS {
             reserved.insert(listener, Port::reserve()?);
         }
-        let mut postino = Postino {
+        let ports = reserved
+            .iter()
+            .map(|(name, port)| ((*name).to_owned(), port.address()));
+        Ok(Postino {
             process: self.spawn(&data, &reserved)?,
             data,
             builder: self,
-            ports: Ports::new(),
+            ports: ports.collect(),
             reserved,
             _directory: directory,
-        };
-        postino.wait_ready().await?;
-        Ok(postino)
+        })
     }
 
     /// Starts the process. A listener that the arguments name does not use its reserved port.

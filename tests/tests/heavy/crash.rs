@@ -60,3 +60,17 @@ async fn a_drained_process_ends_well_and_soon() -> Result<()> {
     assert!(rest.starts_with("421"), "{rest:?}");
     Ok(())
 }
+
+#[tokio::test]
+async fn sigterm_during_startup_drains_the_first_client() -> Result<()> {
+    let mut postino = Postino::builder().start_without_waiting().await?;
+    let greeted = async || postino_tests::smtp::Smtp::greet(postino.smtp()).await.ok();
+    let mut idle = until("the first greeting", seconds(60), greeted).await?;
+    postino.stop().await?;
+    let rest = String::from_utf8_lossy(&idle.rest().await?).into_owned();
+    assert!(rest.starts_with("421"), "{rest:?}");
+
+    postino.start_again().await?;
+    postino_tests::imap::Imap::login(postino.imap(), BOB, PASSWORD).await?;
+    Ok(())
+}

@@ -38,12 +38,20 @@ const ADMIN: Duration = Duration::from_secs(30);
 /// Everything in one process, with demo accounts.
 pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     let config = Config::load_for_dev(&arguments)?;
-    let auth = config.auth.clone();
     let mut process = Process::prepare(config, Role::ALL.to_vec()).await?;
     web::bind_for_dev(&mut process)?;
     ingress::bind_for_dev(&mut process)?;
     access::bind_for_dev(&mut process)?;
     process.start().await?;
+    // If a task fails meanwhile, `until_stopped` returns its error.
+    let stopping = process.tiers.stopping();
+    let file = stopping.until_begun(set_up_dev(&process)).await;
+    process.until_stopped(file.transpose()?).await
+}
+
+/// Forms the store, creates the demo accounts, and prints the greeting. The next start completes an
+/// interrupted setup.
+async fn set_up_dev(process: &Process) -> Result<PortsFile> {
     let endpoint = process
         .endpoint
         .clone()
@@ -54,17 +62,17 @@ pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
         shards = identity.shard_count,
         "the one-node store is formed"
     );
-    all_led(&process).await?;
+    all_led(process).await?;
     // A new store is ready once its feature level has risen, which the DKIM key needs.
-    all_ready(&process).await?;
+    all_ready(process).await?;
     let admin = AdminClient::new(vec![endpoint], process.channels.clone(), ADMIN);
-    demo::make_once(process.data.path(), &admin, &auth).await?;
-    web::publish(&process).await;
+    demo::make_once(process.data.path(), &admin, &process.config.auth).await?;
+    web::publish(process).await;
     let ports = process.ports();
     let file = PortsFile::write(process.data.path(), &ports).context("ports.json")?;
-    let browser = demo::in_a_browser(&web::links(&process), &admin).await;
+    let browser = demo::in_a_browser(&web::links(process), &admin).await;
     output::if_read(&(demo::greeting(&ports) + &browser));
-    process.until_stopped(file).await
+    Ok(file)
 }
 
 /// Some roles of a system.
@@ -76,18 +84,16 @@ pub(crate) async fn serve(arguments: ServeArgs) -> Result<()> {
     let mut process = Process::prepare(config, roles).await?;
     process.start().await?;
     let file = PortsFile::write(process.data.path(), &process.ports()).context("ports.json")?;
-    process.until_stopped(file).await
+    process.until_stopped(Some(file)).await
 }
 
-/// Waits until `/readyz` says so, too: whoever finds `ports.json` may rely on it. A process that stops
-/// already is never ready, and [`Process::until_stopped`] tells why.
+/// Waits until `/readyz` says so, too: whoever finds `ports.json` may rely on it.
 async fn all_ready(process: &Process) -> Result<()> {
-    let ready = until(async || match process.readiness.obstacle() {
+    until(async || match process.readiness.obstacle() {
         None => Ok(()),
         Some(why) => anyhow::bail!("not ready: {why}"),
-    });
-    let stopping = process.tiers.stopping();
-    stopping.until_begun(ready).await.unwrap_or(Ok(()))
+    })
+    .await
 }
 
 /// Waits until every shard has a leader.

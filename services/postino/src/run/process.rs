@@ -163,6 +163,8 @@ impl Process {
         if self.has(Role::Store) {
             store::start(self, &mut grpc).await.context("store")?;
         }
+        // Before any client is served. While the store opens, which can take long, a signal kills.
+        self.tiers.catch_signals().context("signals")?;
         if self.has(Role::Routing) {
             routing::start(self, &mut grpc).context("routing")?;
         }
@@ -270,7 +272,7 @@ impl Process {
     }
 
     /// Runs until it is told to stop, and stops in order.
-    pub(crate) async fn until_stopped(self, file: PortsFile) -> Result<()> {
+    pub(crate) async fn until_stopped(self, file: Option<PortsFile>) -> Result<()> {
         let outcome = self.tiers.until_stopped().await;
         drop(file);
         self.telemetry.shutdown().await;

@@ -94,26 +94,25 @@ impl Tiers {
         });
     }
 
-    /// Runs until a signal, or until a task ends; then stops the tiers one after the other.
-    pub(crate) async fn until_stopped(mut self) -> Result<()> {
-        let signals = tokio::spawn(self.stop.clone().on_signals());
-        self.stop.begun().await;
-        tracing::info!("stopping");
-        let all: Vec<Shutdown> = self
-            .tiers
-            .iter()
-            .map(|tier| tier.shutdown.clone())
-            .collect();
-        // `on_signals` ends with the second signal.
-        let hurry = tokio::spawn(async move {
-            let _ = signals.await;
+    /// From now on, a signal begins the shutdown, and a second one aborts all tiers.
+    pub(crate) fn catch_signals(&self) -> std::io::Result<()> {
+        let second_signal = self.stop.clone().catch_signals()?;
+        let all = self.tiers.each_ref().map(|tier| tier.shutdown.clone());
+        tokio::spawn(async move {
+            second_signal.await;
             all.iter().for_each(Shutdown::abort);
         });
+        Ok(())
+    }
+
+    /// Runs until a signal, or until a task ends; then stops the tiers one after the other.
+    pub(crate) async fn until_stopped(mut self) -> Result<()> {
+        self.stop.begun().await;
+        tracing::info!("stopping");
         let mut outcome = Ok(());
         for tier in &mut self.tiers {
             outcome = outcome.and(tier.stop().await);
         }
-        hurry.abort();
         outcome
     }
 }
