@@ -54,6 +54,8 @@ stage() {
         echo
         echo "FAILED: $name (exit $status): $*"
         grep -aE '^(error|test .* FAILED|---- |failures:)' "$log/$name" | sort -u | head -40
+        # The causes come before the logs of the servers, and CI shows only the end of the output.
+        grep -aE -A 6 '^(thread .* panicked at |Error: )' "$log/$name" | cut -c 1-500 | head -60
         close
         exit 1
     fi
