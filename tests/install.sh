@@ -93,6 +93,11 @@ test_image() {
     buildah copy --quiet "$container" "$debian" /
     buildah config --env PATH=/opt/rust/bin:/usr/sbin:/usr/bin --env HOME=/root --env CARGO_NET_OFFLINE=true \
         "$container"
+    # npm must trust the same authorities as on this machine, such as that of a proxy.
+    if [ -n "${NODE_EXTRA_CA_CERTS:-}" ]; then
+        buildah copy --quiet "$container" "$NODE_EXTRA_CA_CERTS" /opt/authorities.pem
+        buildah config --env NODE_EXTRA_CA_CERTS=/opt/authorities.pem "$container"
+    fi
     buildah commit --quiet --rm "$container" localhost/base
     volumes=(--volume "$sysroot:/opt/rust:ro" --volume "${CARGO_HOME:-$HOME/.cargo}/registry:/root/.cargo/registry")
     [ -z "${CARGO_TARGET_DIR:-}" ] || volumes+=(--volume "$CARGO_TARGET_DIR:$cache/postino-target")
