@@ -131,7 +131,7 @@ def rspamd(lab: Lab) -> None:
     shutil.copy(sources / "rules.lua", directory)
     shutil.copytree("/usr/share/rspamd/languages", directory / "languages")
     values = {"DBDIR": directory, "RUNDIR": directory, "NAMESERVER": "127.0.0.1:53"}
-    values |= {"SCANNER": f"127.0.0.1:{RSPAMD}", "CONTROLLER": "127.0.0.1:11334"}
+    values |= {"WORKER": "normal", "ADDRESS": f"127.0.0.1:{RSPAMD}"}
     variables = [f"--var={name}={value}" for name, value in values.items()]
     lab.start("rspamd", "rspamd", "--no-fork", "--insecure", "--config", sources / "rspamd.conf", *variables)
     until("rspamd listens", lambda: listens(RSPAMD))
