@@ -8,7 +8,7 @@ import threading
 
 import policies
 from engine import USER
-from shell import answers, run
+from shell import answers, run, say
 
 BALANCED = "10.216.0"
 # Tables of nftables.
@@ -76,6 +76,8 @@ class Cloud:
         for service in services:
             spec, address = service["spec"], self.address(service)
             there = [node for (node, port), answer in asked.items() if port == spec.get("healthCheckNodePort") and answer.result()]
+            if not there and f"ip daddr {address} " in self.balancers:
+                say(f"the load balancer of {service['metadata']['name']} has no healthy node")
             for port in spec["ports"]:
                 if not there:
                     continue
@@ -85,7 +87,9 @@ class Cloud:
         # Chains first: rules name them.
         text = "\n".join([*chains, "chain choose {", *rules, "}",
                           "chain before { type nat hook prerouting priority dstnat; jump choose; }",
-                          "chain out { type nat hook output priority -100; jump choose; }"])
+                          "chain out { type nat hook output priority -100; jump choose; }",
+                          # Without a healthy node, a connection would follow the default route.
+                          f"chain refuse {{ type filter hook output priority 0; ip daddr {BALANCED}.0/24 reject with tcp reset; }}"])
         if text != self.balancers:
             load(BALANCERS, text)
             self.balancers = text

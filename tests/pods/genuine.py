@@ -60,11 +60,12 @@ class Kubernetes:
         until(f"{self.release} is gone", lambda: not self.found())
 
     def test(self):
-        """What the chart's own test says. Besides, access must reach the stores, and must not reach routing."""
+        """What the chart's own test says. Besides, access must reach the stores and routing, and must not reach the queue."""
         said = self.helm("test", self.release, "--logs")
         pods = {pod.component: pod for pod in self.pods.values()}
-        assert self.reaches(pods["access"], pods["store"]), "a network policy is too strict"
-        assert not self.reaches(pods["access"], pods["routing"]), "network policies are not in force"
+        for role in ("store", "routing"):
+            assert self.reaches(pods["access"], pods[role]), f"a network policy keeps access from {role}"
+        assert not self.reaches(pods["access"], pods["queue"]), "network policies are not in force"
         return said[said.index("POD LOGS"):]
 
     def reaches(self, pod, other):

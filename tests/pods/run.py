@@ -63,7 +63,8 @@ SENDERS = 16
 # The CPU limit of an ingress pod in the scaling steps: so low that each is busy, and four leave the machine room.
 MILLICORES = 25
 LITTLE = f"{MILLICORES}m"
-# Senders while messages are counted. Connections go to pods at random, so with fewer a pod would often have none.
+# Senders per pod while messages are counted. Each size gets the same load per pod, as in `bench.sh scale`.
+# Connections go to pods at random, so with fewer a pod would often have none.
 SCALE_SENDERS = 32
 # Seconds for which messages are counted.
 WHILE = 20
@@ -138,15 +139,17 @@ def rate(cluster, load, replicas):
     deploy(cluster, ingress={"replicas": replicas, "resources": share(LITTLE)})
     pods = pods_of(cluster, "ingress")
     until("new connections go to each of them", lambda: cluster.serves(pods))
-    changed = time.monotonic()
-    until("all senders have come anew", lambda: load.since(changed) > 2 * SCALE_SENDERS * letters.LETTERS)
-    used = [cpu_seconds(cluster, pod) for pod in pods]
-    before, machine = time.monotonic(), scaling.Machine()
-    time.sleep(WHILE)
-    per_second, idle_share = load.since(before) / (time.monotonic() - before), machine.idle()
-    after = [cpu_seconds(cluster, pod) for pod in pods]
-    cores = max((cpu - first_cpu) / (at - first_at) for (first_at, first_cpu), (at, cpu) in zip(used, after))
     usable = scaling.usable_pods(pod.node for pod in pods) if cluster.nodes else replicas
+    senders = SCALE_SENDERS * usable
+    with load.changed([[USER], [OTHER]], senders - SENDERS):
+        changed = time.monotonic()
+        until("all senders have come anew", lambda: load.since(changed) > 2 * senders * letters.LETTERS)
+        used = [cpu_seconds(cluster, pod) for pod in pods]
+        before, machine = time.monotonic(), scaling.Machine()
+        time.sleep(WHILE)
+        per_second, idle_share = load.since(before) / (time.monotonic() - before), machine.idle()
+        after = [cpu_seconds(cluster, pod) for pod in pods]
+    cores = max((cpu - first_cpu) / (at - first_at) for (first_at, first_cpu), (at, cpu) in zip(used, after))
     point = scaling.Point(usable, per_second, idle_share, cores * 1000 / MILLICORES)
     say(f"{replicas} ingress pods of {LITTLE}, of which the load balancer can fill {usable}: {per_second:.0f} messages a second; "
         f"the busiest at {point.use:.0%} of its limit; machine {idle_share:.0%} idle")
@@ -155,8 +158,7 @@ def rate(cluster, load, replicas):
 
 def scale(cluster, load):
     """More pods accept more messages. Each message is for one mailbox, which costs the other tiers least."""
-    with load.changed([[USER], [OTHER]], SCALE_SENDERS - SENDERS):
-        verdict, reason = scaling.judge([rate(cluster, load, replicas) for replicas in (1, 2, 4)])
+    verdict, reason = scaling.judge([rate(cluster, load, replicas) for replicas in (1, 2, 4)])
     assert verdict is not scaling.Verdict.FAIL, f"ingress does not scale: {reason}"
     say(f"ingress scales: {reason}" if verdict is scaling.Verdict.PASS else f"!!!! SCALING IS INCONCLUSIVE: {reason}")
     deploy(cluster)
@@ -271,6 +273,8 @@ def upgrade(cluster, load):
 def maintain(cluster, load):
     """Nodes are emptied and given back, one after another, as for a new kernel."""
     for node in cluster.nodes:
+        # A PodDisruptionBudget counts a pod once it is ready, which the load balancer learns later.
+        until("the load balancer uses every ingress pod", lambda: cluster.serves(pods_of(cluster, "ingress")))
         before = time.monotonic()
         cluster.drain(node)
         gone = time.monotonic()
