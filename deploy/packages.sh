@@ -46,6 +46,8 @@ test=(
     libical3 libicu72 libjansson4 libkrb5-3 libpcre3 libpq5 libsqlite3-0 libwrap0 libxapian30 libxml2
     # Directories: OpenLDAP and an Active Directory domain controller.
     slapd ldap-utils samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
+    # A CalDAV and CardDAV server: the source of postino migrate dav, and a peer of the benchmark.
+    radicale
     # What drives them.
     python3 python3-venv jq openssl procps iproute2 ca-certificates time
     # dkimpy needs it for ARC.

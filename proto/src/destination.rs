@@ -1,5 +1,7 @@
 //! Where a message is delivered, and the header fields that record it.
 
+mod itip;
+
 use bytes::Bytes;
 
 use crate::mail::v1::segment::Piece;

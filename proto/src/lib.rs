@@ -3,6 +3,7 @@
 //!
 //! The `.proto` files below `proto/postino/` are the documentation of each call.
 
+pub mod collections;
 pub mod convert;
 mod destination;
 pub mod directory;

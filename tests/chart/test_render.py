@@ -563,6 +563,7 @@ class Render(unittest.TestCase):
             ({"store": {"mailbox_limit": 100}}, {"store"}),
             ({"store": {"recipients_limit": 2000}}, {"store", "queue"}),
             ({"ingress": {"max_size": "10MiB"}}, {"ingress"}),
+            ({"ingress": {"rates": {"user_recipients_per_day": 9}}}, {"ingress", "store"}),
             ({"outbound": {"dane": False}}, {"routing", "queue"}),
             ({"auth": {"scram": False}}, {"store", "ingress", "access"}),
             ({"net": {"per_address": 10}}, set(chart.ROLES)),

@@ -57,6 +57,31 @@ SIEVE_RULES = (
     b'if allof (valid_notify_method "mailto:", notify_method_capability "mailto:" "online" "maybe") { unmark; }',
     b'if ihave "x" { y; } elsif environment :matches "domain" "*" { error "${0}"; }',
 )
+DAV_RANGE = b'start="20260301T000000Z" end="20260501T000000Z"'
+DAV_REQUESTS = (
+    b"""<calendar-query xmlns="urn:ietf:params:xml:ns:caldav" xmlns:d="DAV:"><d:prop><calendar-data><expand %b/>
+<comp name="VCALENDAR"><allprop/><comp name="VEVENT"><prop name="UID"/></comp></comp></calendar-data></d:prop><filter>
+<comp-filter name="VCALENDAR"><comp-filter name="VEVENT"><time-range %b/><comp-filter name="VALARM"><time-range %b/>
+</comp-filter></comp-filter></comp-filter></filter></calendar-query>"""
+    % ((DAV_RANGE,) * 3),
+    b"""<addressbook-query xmlns="urn:ietf:params:xml:ns:carddav"><filter test="allof"><prop-filter name="EMAIL">
+<text-match match-type="ends-with" collation="i;octet">org</text-match><param-filter name="TYPE"><is-not-defined/>
+</param-filter></prop-filter></filter></addressbook-query>""",
+    b"""<?xml version="1.0"?><a xmlns="DAV:" xml:lang="en"><sync-token>urn:postino:sync:1-1-2-2</sync-token>
+<href>https://a/b%20c</href><prop><x:y xmlns:x="z" x:k="&quot;">&#13;<![CDATA[<]]><!-- c --></x:y></prop></a>""",
+)
+DAV_OBJECTS = (
+    b"BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VTIMEZONE\nTZID:Z\nBEGIN:STANDARD\nDTSTART:19701025T030000\n"
+    b"TZOFFSETFROM:+0200\nTZOFFSETTO:+0100\nRRULE:FREQ=YEARLY;BYMONTH=10;BYDAY=-1SU\nEND:STANDARD\nEND:VTIMEZONE\n"
+    b"BEGIN:VEVENT\nUID:a\nDTSTART;TZID=Z:20260302T100000\nDURATION:PT1H\nEXDATE:20260309T090000Z\n"
+    b"RRULE:FREQ=WEEKLY;INTERVAL=1;COUNT=9;BYDAY=MO,TU;BYSETPOS=1\nRDATE;VALUE=PERIOD:20260401T100000Z/P1D\n"
+    b"BEGIN:VALARM\nTRIGGER:-PT5M\nREPEAT:2\nDURATION:PT1M\nEND:VALARM\nEND:VEVENT\nBEGIN:VEVENT\nUID:a\n"
+    b"RECURRENCE-ID;TZID=Europe/Rome:20260316T100000\nDTSTART;VALUE=DATE:20260317\nEND:VEVENT\nEND:VCALENDAR\n",
+    b'BEGIN:VCARD\nVERSION:4.0\nUID:a\nFN;X="^n;":A\\,\n b\ni.EMAIL;PREF=1:a@example.org\nBDAY:--0102\n'
+    b"PHOTO:data:image/png;base64,AA==\nEND:VCARD\n",
+    b"BEGIN:VCARD\nVERSION:2.1\nN;CHARSET=UTF-8;ENCODING=QUOTED-PRINTABLE:=C3=\n=A9\nTEL;HOME:1\nEND:VCARD\n",
+    b"First Name,E-mail Address,Birthday\nAlice,alice@example.org,1/2/1990\n",
+)
 
 
 def crlf(text: bytes) -> bytes:
@@ -83,6 +108,7 @@ def main(corpus: Path) -> None:
     imap = list(transcripts("access/**/*.txt", b"C:")) + [crlf(command) for command in APPENDS]
     separator = b"From alice@example.org Tue Nov 14 22:13:20 2023 +0100\nX-Status: F\nX-Keywords: work\nStatus: RO\n"
     seeds = {
+        "dav": [request + b"\0" + crlf(item) for request in DAV_REQUESTS for item in DAV_OBJECTS],
         # Single lines too: a short input is mutated in the right place more often.
         "imap_command": imap + [line for transcript in imap for line in transcript.splitlines(keepends=True)],
         "mbox": [(separator + message + b"\n") * 2 for message in messages()],

@@ -83,6 +83,11 @@ impl Builder {
         self.arguments(["--set".to_owned(), format!("{key}={value}")])
     }
 
+    /// For a test that fills a quota: otherwise a warning arrives in INBOX at an unpredictable time.
+    pub fn without_quota_warnings(self) -> Self {
+        self.set("quota.warn_at", "[]")
+    }
+
     /// Adds command-line arguments to every process.
     pub fn arguments<S: Into<String>>(mut self, more: impl IntoIterator<Item = S>) -> Self {
         self.arguments.extend(more.into_iter().map(Into::into));

@@ -171,6 +171,10 @@ these are others than before, its pods must start anew.
 {{- /* Single settings that a role reads from another role's section. */ -}}
 {{- if eq $role "queue" -}}
 {{- $chosen = set $chosen "store" (pick ($all.store | default dict) "recipients_limit") -}}
+{{- else if eq $role "store" -}}
+{{- with pick $all.ingress.rates "recipient_limits" "user_recipients_per_hour" "user_recipients_per_day" -}}
+{{- $chosen = set $chosen "ingress" . -}}
+{{- end -}}
 {{- else if has "web" $sections -}}
 {{- $chosen = set $chosen "ingress" (pick $all.ingress "max_size") -}}
 {{- end -}}

@@ -155,6 +155,8 @@ struct Row {
     name: String,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     shared: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    room: bool,
 }
 
 /// Runs `postino account`.
@@ -352,6 +354,7 @@ fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
     let state = match entry.state() {
         _ if entry.moving.is_some() => "moving",
         AccountState::Active if entry.disabled => "disabled",
+        AccountState::Active if entry.room => "room",
         AccountState::Active if entry.shared => "shared",
         AccountState::Unspecified | AccountState::Active => "active",
         AccountState::Creating => "creating",
@@ -365,6 +368,7 @@ fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
         address: entry.address,
         name: entry.name,
         shared: entry.shared,
+        room: entry.room,
         account: entry.account,
         shard: entry.shard,
         state,

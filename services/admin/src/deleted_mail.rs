@@ -15,7 +15,7 @@ use crate::progress::{Progress, Unit};
 use crate::target::Target;
 use crate::{AdminError, output, usage};
 
-const OVER_QUOTA: &str =
+pub(crate) const OVER_QUOTA: &str =
     "raise the quota with postino account quota ADDRESS SIZE, and repeat the command";
 
 /// The arguments of `postino account recover`.

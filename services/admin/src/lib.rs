@@ -20,6 +20,7 @@ pub mod cluster_shards;
 mod cluster_status;
 mod cluster_verify;
 mod cluster_wait;
+pub mod collections;
 mod confirmation;
 mod deleted_mail;
 pub mod directory;

@@ -19,6 +19,9 @@ pub(crate) struct ProfileArgs {
     /// Add a shared mailbox, which has no login. Give access with `postino share add`.
     #[arg(long, conflicts_with_all = ["password_stdin", "external"])]
     shared: bool,
+    /// Add a room: a shared mailbox that accepts invitations while its calendar is free.
+    #[arg(long, conflicts_with_all = ["password_stdin", "external"])]
+    room: bool,
     /// Store no password: the user logs in through the domain's directory or single sign-on.
     #[arg(long, conflicts_with = "password_stdin")]
     external: bool,
@@ -32,7 +35,8 @@ pub(crate) async fn add_account(
 ) -> Result<(), AdminError> {
     let admin = target.admin()?;
     let (mut credential, mut weakness) = (profile.external.then(Credential::external), None);
-    if !profile.shared && !profile.external {
+    let shared = profile.shared || profile.room;
+    if !shared && !profile.external {
         let password = password::read(password_stdin)?;
         weakness = password::weakness(&password, &address);
         credential = Some(password::credential(password, &password::params(&admin).await?).await?);
@@ -41,7 +45,8 @@ pub(crate) async fn add_account(
         address: address.clone(),
         credential,
         name: profile.name.unwrap_or_default(),
-        shared: profile.shared,
+        shared,
+        room: profile.room,
     };
     admin.add_named_account(request).await?;
     output::warnings(weakness.as_slice());

@@ -19,7 +19,7 @@ const SHARES: &str = "postino share list shows the shares";
 #[derive(Debug, Subcommand)]
 #[non_exhaustive]
 pub enum ShareAction {
-    /// Give an account or a group access to mailboxes, or let it send from an address.
+    /// Give an account or a group access to mail, calendars and contacts, or let it send from an address.
     #[non_exhaustive]
     Add {
         /// The account that is shared. A group can grant only --send-as and --send-on-behalf.
@@ -29,6 +29,12 @@ pub enum ShareAction {
         /// Share only this mailbox. Mailboxes that are later created below it inherit the rights.
         #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
         mailbox: Option<String>,
+        /// Share only this calendar, by the name that "postino calendar list" shows.
+        #[arg(long, value_name = "NAME", conflicts_with = "mailbox", value_parser = NonEmptyStringValueParser::new())]
+        calendar: Option<String>,
+        /// Share only this address book.
+        #[arg(long, value_name = "NAME", conflicts_with_all = ["mailbox", "calendar"], value_parser = NonEmptyStringValueParser::new())]
+        address_book: Option<String>,
         /// read, write, full, or RFC 4314 letters. They replace the grantee's rights. Default: write,
         /// unless the command only grants sending.
         #[arg(long, value_name = "RIGHTS")]
@@ -62,6 +68,12 @@ pub enum ShareAction {
         /// Remove the rights on this mailbox.
         #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
         mailbox: Option<String>,
+        /// Remove the rights on this calendar, by the name that "postino calendar list" shows.
+        #[arg(long, value_name = "NAME", conflicts_with = "mailbox", value_parser = NonEmptyStringValueParser::new())]
+        calendar: Option<String>,
+        /// Remove the rights on this address book.
+        #[arg(long, value_name = "NAME", conflicts_with_all = ["mailbox", "calendar"], value_parser = NonEmptyStringValueParser::new())]
+        address_book: Option<String>,
         /// Remove the rights on the whole account, and keep those on single mailboxes.
         #[arg(long)]
         account_rights: bool,
@@ -86,8 +98,11 @@ pub async fn run(action: ShareAction, target: Target) -> Result<(), AdminError> 
             rights,
             send_as,
             send_on_behalf,
+            calendar,
+            address_book,
         } => {
-            let only_sends = mailbox.is_none() && (send_as || send_on_behalf);
+            let is_whole = mailbox.is_none() && calendar.is_none() && address_book.is_none();
+            let only_sends = is_whole && (send_as || send_on_behalf);
             let rights = rights.unwrap_or(if only_sends {
                 Rights::NONE
             } else {
@@ -104,6 +119,8 @@ pub async fn run(action: ShareAction, target: Target) -> Result<(), AdminError> 
                     rights,
                     send_as,
                     send_on_behalf,
+                    calendar: calendar.unwrap_or_default(),
+                    address_book: address_book.unwrap_or_default(),
                 },
             )
             .await
@@ -118,6 +135,7 @@ pub async fn run(action: ShareAction, target: Target) -> Result<(), AdminError> 
                 grantee: grantee.unwrap_or_default(),
                 domain: domain.unwrap_or_default(),
                 after: 0,
+                collections: true,
             };
             list(&admin, json, request).await
         }
@@ -128,6 +146,8 @@ pub async fn run(action: ShareAction, target: Target) -> Result<(), AdminError> 
             account_rights,
             send_as,
             send_on_behalf,
+            calendar,
+            address_book,
         } => {
             let sentence = format!("removed the share of {owner} with {grantee}");
             let result = json!({ "owner": owner, "grantee": grantee, "mailbox": mailbox });
@@ -139,6 +159,8 @@ pub async fn run(action: ShareAction, target: Target) -> Result<(), AdminError> 
                 account_rights,
                 send_as,
                 send_on_behalf,
+                calendar: calendar.unwrap_or_default(),
+                address_book: address_book.unwrap_or_default(),
             };
             let removed = admin.remove_share(request).await;
             removed.map_err(|error| AdminError::from(error).or_see(SHARES, SHARES))?;
@@ -169,6 +191,8 @@ async fn add(admin: &AdminClient, json: bool, share: Share) -> Result<(), AdminE
         rights: share.rights,
         send_as: share.send_as,
         send_on_behalf: share.send_on_behalf,
+        calendar: share.calendar,
+        address_book: share.address_book,
     };
     admin.add_share(request).await?;
     output::done(json, &sentence, &result);
@@ -207,6 +231,8 @@ fn object(share: &Share) -> Value {
         "owner": share.owner,
         "grantee": share.grantee,
         "mailbox": Some(&share.mailbox).filter(|name| !name.is_empty()),
+        "calendar": Some(&share.calendar).filter(|name| !name.is_empty()),
+        "address_book": Some(&share.address_book).filter(|name| !name.is_empty()),
         "rights": share.rights,
         "send_as": share.send_as,
         "send_on_behalf": share.send_on_behalf,
@@ -217,17 +243,18 @@ fn table_row(share: &Share) -> Value {
     json!({
         "owner": share.owner,
         "grantee": share.grantee,
-        "mailbox": if share.rights.is_empty() { "" } else { scope(share) },
+        "mailbox": if share.rights.is_empty() { String::new() } else { scope(share) },
         "rights": rights(share),
         "send": Vec::from_iter(sending(share)).join(", "),
     })
 }
 
-fn scope(share: &Share) -> &str {
-    if share.mailbox.is_empty() {
-        "all mailboxes"
-    } else {
-        &share.mailbox
+fn scope(share: &Share) -> String {
+    match [&share.mailbox, &share.calendar, &share.address_book].map(String::as_str) {
+        ["", "", ""] => "the whole account".to_owned(),
+        ["", name, ""] => format!("calendar {name}"),
+        ["", "", name] => format!("address book {name}"),
+        [name, ..] => name.to_owned(),
     }
 }
 

@@ -41,6 +41,12 @@ pub enum SsoAction {
         #[arg(long)]
         off: bool,
     },
+    /// Let the next single sign-on link an account that has TOTP, or an administrator with a local password.
+    #[non_exhaustive]
+    Allow {
+        /// The account's address.
+        address: String,
+    },
     /// Forget which user of the provider an account belongs to. The next login links it again.
     #[non_exhaustive]
     Unlink {
@@ -112,10 +118,27 @@ pub async fn run(action: SsoAction, target: Target) -> Result<(), AdminError> {
         }
         SsoAction::Unlink { address } => {
             let sentence = format!("unlinked {address} from its provider's user");
-            let result = json!({ "address": address });
-            let unlinked = admin.unlink_account(UnlinkAccountRequest { address }).await;
-            unlinked.map_err(|error| AdminError::from(error).or_see(ACCOUNTS, ACCOUNTS))?;
-            output::done(json, &sentence, &result);
+            unlink(
+                &target,
+                UnlinkAccountRequest {
+                    address,
+                    allow_link: false,
+                },
+                &sentence,
+            )
+            .await?;
+        }
+        SsoAction::Allow { address } => {
+            let sentence = format!("the next single sign-on as {address} links the account");
+            unlink(
+                &target,
+                UnlinkAccountRequest {
+                    address,
+                    allow_link: true,
+                },
+                &sentence,
+            )
+            .await?;
         }
     }
     Ok(())
@@ -190,4 +213,16 @@ fn read(path: &Path) -> Result<String, AdminError> {
         Ok(_) => return Ok(text.trim().to_owned()),
     };
     Err(AdminError::Input(format!("{}: {why}", path.display())))
+}
+
+async fn unlink(
+    target: &Target,
+    request: UnlinkAccountRequest,
+    sentence: &str,
+) -> Result<(), AdminError> {
+    let result = json!({ "address": request.address });
+    let unlinked = target.admin()?.unlink_account(request).await;
+    unlinked.map_err(|error| AdminError::from(error).or_see(ACCOUNTS, ACCOUNTS))?;
+    output::done(target.json, sentence, &result);
+    Ok(())
 }

@@ -17,13 +17,14 @@ use postino_admin::backup::BackupCommand;
 use postino_admin::bucket::BucketAction;
 use postino_admin::bucket_verify::ClusterLine;
 use postino_admin::certificates::CertificatesArgs;
+use postino_admin::collections::CollectionCommand;
 use postino_admin::directory::DirectoryAction;
 use postino_admin::discovery::DiscoveryAction;
 use postino_admin::domain::DomainCommand;
 use postino_admin::events::EventsArgs;
 use postino_admin::group::GroupAction;
 use postino_admin::hold::HoldAction;
-use postino_admin::migrate::MigrateAction;
+use postino_admin::migrate::MigrateCommand;
 use postino_admin::provision::ApplyArgs;
 use postino_admin::queue::QueueAction;
 use postino_admin::reports::ReportsArgs;
@@ -149,7 +150,11 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
-    /// Share mailboxes with accounts and groups, and grant send-as or send-on-behalf.
+    /// Manage, import and export an account's calendars.
+    Calendar(CollectionCommand),
+    /// Manage, import and export an account's address books.
+    Contacts(CollectionCommand),
+    /// Share mailboxes, calendars and address books, and grant send-as or send-on-behalf.
     Share {
         #[command(subcommand)]
         action: ShareAction,
@@ -205,12 +210,7 @@ pub(crate) enum Command {
     /// zip or tar archive. Repeating an import stores nothing twice.
     Import(ImportCommand),
     /// Copy accounts from another mail server.
-    Migrate {
-        #[command(subcommand)]
-        action: MigrateAction,
-        #[command(flatten)]
-        target: Target,
-    },
+    Migrate(MigrateCommand),
     /// Create, verify, list or prune backups of all accounts, mail and queued messages.
     Backup {
         #[command(subcommand)]

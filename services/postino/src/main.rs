@@ -122,9 +122,9 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             (target.json, admin::discovery::run(action, target).await)
         }
         Command::Sieve { action, target } => (target.json, admin::sieve::run(action, target).await),
-        Command::Migrate { action, target } => {
-            (target.json, admin::migrate::run(action, target).await)
-        }
+        Command::Migrate(command) => (command.is_json(), command.run().await),
+        Command::Calendar(command) => (command.is_json(), command.calendar().await),
+        Command::Contacts(command) => (command.is_json(), command.contacts().await),
         Command::Backup { action, target } => (target.json, action.run(target).await),
         Command::Restore(command) => (command.is_json(), command.run().await),
         Command::Upgrade { action, target } => {

@@ -17,8 +17,8 @@ use postino_proto::routing::v1::{
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBegin,
     DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetLetterRequest, Letter, ListDueRequest,
-    ListDueResponse, Peer, ReadLetterBodyRequest, RecordKind, ReleaseLeaseRequest,
-    RenewLeaseRequest, SettleRequest,
+    ListDueResponse, MessageProgress, Peer, ReadLetterBodyRequest, RecordKind, ReleaseLeaseRequest,
+    RenewLeaseRequest, SettleRequest, TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, QueueId, Reply};
 use prost::Message as _;
@@ -136,6 +136,13 @@ impl Store for StoreClient {
         Ok(StoreClient::deliver(self, begin, body).await?.results)
     }
 
+    async fn track(
+        &self,
+        request: TrackMessagesRequest,
+    ) -> Result<Vec<MessageProgress>, CallError> {
+        Ok(self.track_messages(request).await?.messages)
+    }
+
     async fn dkim_keys(&self, domain: &str) -> Result<DkimKeys, CallError> {
         let record = self.cached_record(RecordKind::Dkim, domain).await?;
         DkimKeys::decode(record.unwrap_or_default().value)
@@ -167,34 +174,20 @@ impl Routing for RoutingClient {
     }
 
     async fn refusal(&self, address: &str, size: u64) -> Result<Option<Reply>, CallError> {
-        let request = ResolveRequest {
-            recipient: address.to_owned(),
-            authenticated_account: OURSELVES,
-            announced: Some(size),
-        };
-        match RoutingClient::resolve(self, request).await?.verdict {
-            Some(resolve_response::Verdict::Targets(_)) => Ok(None),
-            Some(resolve_response::Verdict::Refusal(refusal)) => {
-                Ok(Some(refusal.try_into().map_err(|_| broken_answer())?))
-            }
-            None => Err(broken_answer()),
-        }
+        Ok(self.resolve_for(OURSELVES, address, size).await?.err())
     }
 
     async fn resolve(&self, address: &str) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
-        let recipient = address.to_owned();
-        let request = ResolveRequest {
-            recipient,
-            authenticated_account: OURSELVES,
-            announced: None,
-        };
-        match RoutingClient::resolve(self, request).await?.verdict {
-            Some(resolve_response::Verdict::Targets(targets)) => Ok(Ok(targets.recipients)),
-            Some(resolve_response::Verdict::Refusal(refusal)) => {
-                Ok(Err(refusal.try_into().map_err(|_| broken_answer())?))
-            }
-            None => Err(broken_answer()),
-        }
+        targets(self, OURSELVES, address, None).await
+    }
+
+    async fn resolve_for(
+        &self,
+        account: u64,
+        address: &str,
+        size: u64,
+    ) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
+        targets(self, account, address, Some(size)).await
     }
 
     async fn route(
@@ -253,6 +246,26 @@ impl Routing for RoutingClient {
             }
             None => Err(broken_answer()),
         }
+    }
+}
+
+async fn targets(
+    routing: &RoutingClient,
+    authenticated_account: u64,
+    address: &str,
+    announced: Option<u64>,
+) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
+    let request = ResolveRequest {
+        recipient: address.to_owned(),
+        authenticated_account,
+        announced,
+    };
+    match routing.resolve(request).await?.verdict {
+        Some(resolve_response::Verdict::Targets(targets)) => Ok(Ok(targets.recipients)),
+        Some(resolve_response::Verdict::Refusal(refusal)) => {
+            Ok(Err(refusal.try_into().map_err(|_| broken_answer())?))
+        }
+        None => Err(broken_answer()),
     }
 }
 

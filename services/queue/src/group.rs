@@ -149,6 +149,13 @@ pub(crate) fn groups(letter: &Letter, now: u64, transaction: usize) -> Vec<Group
         .into_iter()
         .map(|(shard, recipients)| Group::Local { shard, recipients })
         .collect();
+    // One message for all attendees, so that a person who is named twice gets one copy.
+    if letter.envelope.iter().any(|it| it.is_unresolved_itip())
+        && let Some(((domain, ..), mut recipients)) = remote.pop_first()
+    {
+        recipients.extend(std::mem::take(&mut remote).into_values().flatten());
+        groups.push(Group::Remote { domain, recipients });
+    }
     for ((domain, ..), recipients) in remote {
         let transactions = recipients.chunks(transaction);
         groups.extend(transactions.map(|recipients| Group::Remote {

@@ -163,13 +163,16 @@ impl Local {
 }
 
 fn targets(letter: &Letter, recipients: &[u32]) -> Vec<DeliverTarget> {
-    let envelope = letter.envelope.as_ref();
+    let Some(envelope) = &letter.envelope else {
+        return Vec::new();
+    };
+    let destination = envelope.destinations(letter.email.as_ref());
     let target = |&recipient: &u32| {
-        let local = envelope?.recipient(recipient)?.local.as_ref()?;
+        let local = envelope.recipient(recipient)?.local.as_ref()?;
         Some(DeliverTarget {
             recipient,
             account: local.account,
-            destination: envelope?.destination(recipient),
+            destination: destination(recipient),
         })
     };
     recipients.iter().filter_map(target).collect()

@@ -7,8 +7,8 @@ use postino_proto::mail::v1::{Recipient, TlsOption};
 use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse, Hosts, Route};
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
-    DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, Peer,
-    ReleaseLeaseRequest, RenewLeaseRequest, SettleRequest,
+    DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, MessageProgress,
+    Peer, ReleaseLeaseRequest, RenewLeaseRequest, SettleRequest, TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, QueueId, Reply};
 
@@ -64,6 +64,13 @@ pub trait Store: Send + Sync + 'static {
     async fn settle(&self, request: SettleRequest) -> Result<(), CallError>;
     /// Files a letter, whose accepted message is read from its spool.
     async fn deliver(&self, begin: DeliverBegin) -> Result<Vec<DeliverResult>, CallError>;
+    /// The delivery state of an account's messages. By default none is known.
+    async fn track(
+        &self,
+        _request: TrackMessagesRequest,
+    ) -> Result<Vec<MessageProgress>, CallError> {
+        Ok(Vec::new())
+    }
     /// A domain's DKIM keys. By default no domain has any.
     async fn dkim_keys(&self, _domain: &str) -> Result<DkimKeys, CallError> {
         Ok(DkimKeys::default())
@@ -75,6 +82,16 @@ pub trait Store: Send + Sync + 'static {
 pub trait Routing: Send + Sync + 'static {
     /// Who gets a letter that Postino itself sends to an address, or the reply it fails with.
     async fn resolve(&self, address: &str) -> Result<Result<Vec<Recipient>, Reply>, CallError>;
+    /// Resolves a recipient of a message of `size` bytes that an account submits. By default as
+    /// [`resolve`](Self::resolve).
+    async fn resolve_for(
+        &self,
+        _account: u64,
+        address: &str,
+        _size: u64,
+    ) -> Result<Result<Vec<Recipient>, Reply>, CallError> {
+        self.resolve(address).await
+    }
     /// Where a domain's mail goes, or the reply it fails with.
     async fn plan(&self, domain: &Domain) -> Result<Result<Hosts, Reply>, CallError>;
     /// The reply that new mail of this size to an address is refused with, such as for a full mailbox.

@@ -1,11 +1,13 @@
-//! Redirects and vacation replies. The store spools them with bare addresses, since it cannot call
-//! routing. The queue resolves those, and submits the message again in the commit that settles them.
+//! Redirects, vacation replies and scheduling messages. The store spools them with bare addresses, since it
+//! cannot call routing. The queue resolves those, and submits the message again in the commit that settles them.
+
+mod order;
 
 use bytes::Bytes;
 use futures::TryStreamExt;
 use postino_clock::now_ms;
 use postino_message::{Limits, Scanner, deliver, fields, return_path_field};
-use postino_proto::mail::v1::{Envelope, Recipient, ScriptOrigin};
+use postino_proto::mail::v1::{Assessment, EmailContent, Envelope, Recipient, ScriptOrigin};
 use postino_proto::store::v1::{Letter, NewLetter};
 use postino_types::{EnhancedStatus, QueueId, Reply, ReversePath};
 
@@ -29,6 +31,7 @@ pub(crate) async fn resubmit(
     let mut envelope = letter.envelope.clone().unwrap_or_default();
     let script = envelope.script.clone().unwrap_or_default();
     let is_redirect = !script.redirected_by.is_empty();
+    order::await_predecessors(store, id, &envelope).await;
     let new_id = QueueId::mint(id.shard(), now_ms(), fastrand::u64(..));
     let new_id = new_id.ok_or_else(|| CallError::Refused("no queue id can be made".into()))?;
     let queued = Reply::new(
@@ -39,7 +42,14 @@ pub(crate) async fn resubmit(
     let (mut results, mut recipients) = (Vec::new(), Vec::<Recipient>::new());
     for &index in indexes {
         let bare = envelope.recipient(index).cloned().unwrap_or_default();
-        let mut resolved = routing.resolve(&bare.address).await?;
+        let mut resolved = match script.calendar {
+            Some(_) => {
+                routing
+                    .resolve_for(script.account, &bare.address, letter.size)
+                    .await?
+            }
+            None => routing.resolve(&bare.address).await?,
+        };
         let mut success = queued.clone();
         if script.only_copy
             && let Some(refusal) = resolved.as_ref().err().filter(|it| !is_temporary(it))
@@ -125,15 +135,29 @@ pub(crate) async fn resubmit(
         new.message = with_allowed_author(routing, &script, chunks.concat())
             .await?
             .into();
-        let mut scanner = Scanner::new(Limits::default());
-        scanner.feed(&new.message);
-        let structure = scanner.finish();
-        envelope.message_id = structure.message_id().unwrap_or_default();
-        let return_path = return_path_field(&ReversePath::Null);
-        new.email = Some(deliver(&structure, b"", return_path.as_bytes()).into());
+        new.email = Some(describe(&mut envelope, &new.message));
     }
     new.envelope = Some(resolved(envelope, recipients));
     Ok((results, Some(new)))
+}
+
+/// Parses a message that an account has written, and completes its envelope.
+fn describe(envelope: &mut Envelope, message: &[u8]) -> EmailContent {
+    let mut scanner = Scanner::new(Limits::default());
+    scanner.feed(message);
+    let structure = scanner.finish();
+    envelope.message_id = structure.message_id().unwrap_or_default();
+    let mut path = ReversePath::Null;
+    if envelope.calendar_origin().is_some() {
+        path = envelope.reverse_path.parse().unwrap_or(path);
+        // `with_allowed_author` has checked the From field.
+        envelope.assessment = author(message).map(|author| Assessment {
+            author: author.to_string(),
+            authenticated: true,
+            ..Assessment::default()
+        });
+    }
+    deliver(&structure, b"", return_path_field(&path).as_bytes()).into()
 }
 
 fn is_own(script: &ScriptOrigin, target: &Recipient) -> bool {

@@ -118,7 +118,7 @@ impl Notice {
                 reason: match &envelope.script {
                     _ if is_page => format!("for the group members of {about_id}"),
                     Some(script) => {
-                        format!("sent by a script of {}, from {about_id}", script.address)
+                        format!("{}, from {about_id}", script.text())
                     }
                     None => format!("DSN about {about_id}"),
                 },

@@ -35,6 +35,7 @@ pub use postino_store_cluster::config::{
     DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, RecoveryConfig, StoreConfig,
     TrackingConfig,
 };
+pub use postino_store_collections::RecipientLimits;
 pub use postino_store_db::identity;
 pub use postino_store_packs::ObjectStorageConfig;
 pub use postino_store_state::levels::Levels;
@@ -44,7 +45,7 @@ pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.
 pub mod backup {
-    pub use crate::extract::{Content, Contents, SavedAccount, SavedMailbox};
+    pub use crate::extract::{Content, Contents, SavedAccount, SavedCollection, SavedMailbox};
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
 
     pub use postino_store_cluster::backup::{

@@ -17,7 +17,7 @@ use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self, ShardRow, UploadRow};
-use postino_store_state::model::{Rows, decode};
+use postino_store_state::model::{Rows, decode, scheduling};
 use tokio::time::Instant;
 use tonic::Status;
 
@@ -168,6 +168,10 @@ fn is_due(
         (
             Family::Dedupe,
             spool::appended_before(space, command.appended_before_ms),
+        ),
+        (
+            Family::Spool,
+            scheduling::delivered_before(space, command.filed_before_ms),
         ),
     ];
     for (family, range) in ranges {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use postino_config::AuthConfig;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
+use postino_store_collections::{CollectionService, Scheduler};
 use postino_store_directory::accounts::Accounts;
 use postino_store_directory::{DirectoryReader, DirectoryService};
 use postino_store_filter::FilterService;
@@ -38,6 +39,7 @@ pub(crate) struct Services {
     pub(crate) reader: DirectoryReader,
     pub(crate) spool: SpoolService,
     pub(crate) mailbox: MailboxService,
+    pub(crate) collections: CollectionService,
     pub(crate) admin: AdminServices,
     pub(crate) uploads: Uploads,
     pub(crate) work: Work,
@@ -75,6 +77,14 @@ impl Services {
             work.clone(),
             filter.clone(),
         );
+        let scheduler = Scheduler::new(
+            config.clone(),
+            shards.clone(),
+            everywhere.clone(),
+            notifier.clone(),
+        );
+        let collections =
+            CollectionService::new(shards.clone(), everywhere.clone(), work.clone(), scheduler);
         let mailbox = MailboxService::new(
             config.clone(),
             shards.clone(),
@@ -122,6 +132,7 @@ impl Services {
             identity,
             spool,
             mailbox,
+            collections,
             admin,
             uploads,
             work,
@@ -142,6 +153,7 @@ impl Services {
         self.reader.add_routes(&mut router);
         self.spool.add_routes(&mut router);
         self.mailbox.add_routes(&mut router);
+        self.collections.add_routes(&mut router);
         self.admin.add_routes(&mut router, auth);
         router.finish()
     }

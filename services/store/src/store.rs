@@ -283,6 +283,11 @@ impl Store {
         self.services.routes(auth, max_message)
     }
 
+    /// Applies the sending limits of submission to invitations.
+    pub fn limit_invitations(&self, limits: crate::RecipientLimits) {
+        self.services.collections.scheduler().limit(limits);
+    }
+
     /// Sets the client through which the store reaches directories and OpenID Connect providers.
     pub fn use_routing(&self, routing: postino_client::RoutingClient) {
         self.services.identity.use_routing(routing);

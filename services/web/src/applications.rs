@@ -1,4 +1,4 @@
-//! Which applications a listener serves: JMAP and web mail, and the admin console.
+//! Which applications a listener serves: JMAP, DAV and web mail, and the admin console.
 
 use axum::Router;
 use postino_client::credential::Authenticator;
@@ -49,6 +49,7 @@ impl Backends {
                 outside.cloned(),
                 jmap,
             ));
+            router = router.merge(postino_web_dav::router(logins.clone()));
             router = router.merge(postino_web_ui::mail());
         }
         if applications.console {

@@ -41,6 +41,7 @@ pub(crate) fn file(site: &Site, domain: &Domain) -> String {
         )
     });
     let servers = servers.concat();
+    let dav = site.dav.as_deref().map(dav).unwrap_or_default();
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
 <clientConfig version="1.1">
@@ -49,7 +50,23 @@ pub(crate) fn file(site: &Site, domain: &Domain) -> String {
     <displayName>{domain}</displayName>
     <displayShortName>{domain}</displayShortName>
 {servers}  </emailProvider>
-</clientConfig>
+{dav}</clientConfig>
 "#
     )
+}
+
+fn dav(host: &str) -> String {
+    let (host, root) = (escape(host), postino_web_dav::ROOT);
+    let services = [("addressBook", "carddav"), ("calendar", "caldav")];
+    let services = services.map(|(element, protocol)| {
+        format!(
+            r#"  <{element} type="{protocol}">
+    <username>%EMAILADDRESS%</username>
+    <authentication>http-basic</authentication>
+    <serverURL>https://{host}{root}</serverURL>
+  </{element}>
+"#
+        )
+    });
+    services.concat()
 }

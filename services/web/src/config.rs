@@ -30,7 +30,7 @@ pub struct WebConfig {
     /// Networks of HTTP reverse proxies, whose X-Forwarded-For, -Host and -Proto are trusted. Over plain
     /// HTTP, only they and loopback are served.
     pub proxies: Vec<IpNet>,
-    /// Serve JMAP and web mail.
+    /// Serve JMAP, web mail, CalDAV and CardDAV.
     pub mail: bool,
     /// Serve the admin console at /admin: on `listen.console` if that is set, or else on `listen.web`.
     /// Unset: on with `listen.console` and in `postino dev`, otherwise off.

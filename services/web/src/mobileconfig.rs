@@ -1,9 +1,9 @@
-//! Apple's configuration profile, which sets up Mail on iOS and macOS. It is not signed.
+//! Apple's configuration profile, which sets up Mail, Calendar and Contacts. It is not signed.
 
 use postino_types::{Domain, EmailAddress};
 use quick_xml::escape::escape;
 
-use crate::site::{IMAPS, SUBMISSIONS, Site};
+use crate::site::{HTTPS, IMAPS, SUBMISSIONS, Site};
 
 pub(crate) const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
 
@@ -32,9 +32,14 @@ pub(crate) fn profile(site: &Site, domain: &Domain, address: Option<&EmailAddres
         }
     }
     account += &entry("OutgoingPasswordSameAsIncomingPassword", "<true/>");
+    let mut accounts = vec![account];
+    if let Some(host) = &site.dav {
+        accounts.extend(["CalDAV", "CardDAV"].map(|protocol| dav(protocol, host, &name, address)));
+    }
+    let accounts = accounts.join("</dict><dict>\n");
     let content = entry(
         "PayloadContent",
-        &format!("<array><dict>\n{account}</dict></array>"),
+        &format!("<array><dict>\n{accounts}</dict></array>"),
     );
     let profile = payload("Configuration", &name);
     format!(
@@ -44,6 +49,21 @@ pub(crate) fn profile(site: &Site, domain: &Domain, address: Option<&EmailAddres
 {profile}{content}</dict></plist>
 "#
     )
+}
+
+/// The device finds the user's principal through /.well-known.
+fn dav(protocol: &str, host: &str, name: &str, address: Option<&EmailAddress>) -> String {
+    let key = |suffix| format!("{protocol}{suffix}");
+    let kind = format!("com.apple.{}.account", protocol.to_ascii_lowercase());
+    let mut account = payload(&kind, name);
+    account += &text(&key("AccountDescription"), name);
+    account += &text(&key("HostName"), host);
+    account += &entry(&key("Port"), &format!("<integer>{HTTPS}</integer>"));
+    account += &entry(&key("UseSSL"), "<true/>");
+    if address.is_some() {
+        account += &text(&key("Username"), name);
+    }
+    account
 }
 
 /// The keys of every payload. Its ids follow from the name, so that a second download replaces the first.

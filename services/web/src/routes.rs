@@ -96,6 +96,7 @@ pub(crate) fn kind(method: &Method, path: &str) -> Kind {
         _ if path.starts_with("/jmap/upload") => Kind::Jmap("upload"),
         _ if path.starts_with("/jmap/download") => Kind::Jmap("download"),
         _ if path.starts_with("/jmap/") => Kind::Jmap("jmap"),
+        _ if postino_web_dav::serves(path) => Kind::Application("dav"),
         "/api/session" if method == Method::POST => Kind::Public("login"),
         "/api/sso/callback" => Kind::Public("login"),
         _ if path.starts_with("/api/admin/") => Kind::Application("console"),

@@ -17,6 +17,7 @@ pub(crate) const IMAPS: u16 = 993;
 pub(crate) const POP3S: u16 = 995;
 pub(crate) const SUBMISSIONS: u16 = 465;
 pub(crate) const SUBMISSION: u16 = 587;
+pub(crate) const HTTPS: u16 = 443;
 
 /// How long the record outlives the last listener.
 const TTL_MS: u64 = 3_600_000;
@@ -32,6 +33,8 @@ pub struct Site {
     pub(crate) imap: String,
     pub(crate) pop3: String,
     pub(crate) submission: String,
+    /// Unset if the listener serves no calendars and contacts.
+    pub(crate) dav: Option<String>,
     web: Option<String>,
 }
 
@@ -45,6 +48,7 @@ impl Site {
             imap: host(&config.imap_hostname),
             pop3: host(&config.pop3_hostname),
             submission: host(&config.submission_hostname),
+            dav: config.mail.then(|| host(&config.hostname)),
             web: lower(&config.hostname),
         }
     }

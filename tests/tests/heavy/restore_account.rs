@@ -124,6 +124,7 @@ async fn fill(cluster: &Cluster) -> Result<Seen> {
 #[tokio::test]
 async fn an_account_returns_from_its_shard_alone() -> Result<()> {
     let cluster = &Cluster::builder()
+        .without_quota_warnings()
         .tls()
         .set("store.shards", 3)
         .start()
@@ -192,6 +193,8 @@ async fn an_account_returns_from_its_shard_alone() -> Result<()> {
         );
     }
 
+    json(cluster, &format!("account rename {BOB} rob@example.org")).await?;
+    json(cluster, &format!("account rename rob@example.org {BOB}")).await?;
     json(cluster, &format!("account remove {BOB} --yes")).await?;
     assert_eq!(
         json(cluster, &format!("{restore} --dry-run")).await?["created"],
@@ -209,6 +212,12 @@ async fn an_account_returns_from_its_shard_alone() -> Result<()> {
     let mut accounts = accounts.as_array().context("accounts")?.iter();
     let bob = accounts.find(|it| it["address"] == BOB).context("Bob")?;
     assert_eq!(bob["quota_size"], "1 GiB");
+    assert!(
+        json(cluster, "alias list")
+            .await?
+            .to_string()
+            .contains("rob@example.org")
+    );
 
     // Someone else gets the address.
     json(cluster, &format!("account remove {BOB} --yes")).await?;

@@ -14,7 +14,7 @@ use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
 async fn mail_clients_work_and_a_healthy_cluster_logs_no_error() -> Result<()> {
     let cluster = Cluster::builder()
         .stores(3)
-        .set("quota.warn_at", "[]")
+        .without_quota_warnings()
         .start()
         .await?;
     cluster.add("access", 2).await?;

@@ -3,6 +3,7 @@
 mod audit;
 mod authentication;
 mod bucket;
+mod calendars;
 mod certificates;
 mod deleted_mail;
 mod directory;

@@ -101,6 +101,7 @@ pub(crate) async fn refused(
 /// Three stores with mutual TLS at feature level 9.
 pub(crate) async fn start(dns: &Dns) -> Result<Cluster> {
     let builder = Cluster::builder()
+        .without_quota_warnings()
         .stores(3)
         .tls()
         .set("routing.dns", dns.address());

@@ -8,7 +8,11 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 15] = [
+const PURE: [&str; 19] = [
+    "postino-calendar",
+    "postino-contacts",
+    "postino-dav",
+    "postino-itip",
     "postino-classifier",
     "postino-types",
     "postino-jmap",
@@ -34,7 +38,7 @@ const SERVICES: [&str; 6] = [
     "postino-web",
 ];
 /// The crates of the store, bottom first.
-const STORE: [&str; 14] = [
+const STORE: [&str; 15] = [
     "postino-store-db",
     "postino-store-raft",
     "postino-store-state",
@@ -48,13 +52,15 @@ const STORE: [&str; 14] = [
     "postino-store-directory",
     "postino-store-spool",
     "postino-store-mailbox",
+    "postino-store-collections",
     "postino-store",
 ];
 /// The crates of the web service, bottom first.
-const WEB: [&str; 6] = [
+const WEB: [&str; 7] = [
     "postino-web-login",
     "postino-web-egress",
     "postino-web-jmap",
+    "postino-web-dav",
     "postino-web-console",
     "postino-web-ui",
     "postino-web",
@@ -214,6 +220,8 @@ fn dependencies_point_one_way() -> Result<()> {
         "postino-jmap" | "postino-jmap-email" => 2,
         "postino-credential" | "postino-oauth" | "postino-seal" | "postino-bucket" => 2,
         "postino-roster" | "postino-classifier" | "postino-learning" => 2,
+        "postino-calendar" | "postino-contacts" | "postino-dav" | "postino-itip" => 2,
+        "postino-groupware" => 2,
         "postino-admin" => 4,
         "postino" | "postino-tests" => 5,
         _ => 3,

@@ -3,6 +3,7 @@
 //! The store checks a delegate's changes. The caller must check a delegate's reads.
 
 use postino_client::CallError;
+use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     AclChange, AppendBegin, AppendFinish, AppendResponse, GetAclsRequest, GetRightsResponse,
     MailboxAcl, ReadMessageRequest, SetAclRequest, ShareOwner,
@@ -23,6 +24,15 @@ impl MailAccount {
         let owners = shared.owners.iter();
         let owners = owners.filter(|owner| owner.account.is_some() && wanted(owner));
         Ok(owners.cloned().collect())
+    }
+
+    /// The one address that `address` leads to, if it is an account or an alias with one target.
+    pub(crate) async fn current_address(&self, address: String) -> Answer<Option<String>> {
+        Ok(match &self.store.cached_lookup(address).await?.entry {
+            Some(Entry::Account(account)) => Some(account.address.clone()),
+            Some(Entry::Alias(alias)) if alias.targets.len() == 1 => alias.targets.first().cloned(),
+            _ => None,
+        })
     }
 
     /// An owner's mail, which this user changes as a delegate.

@@ -8,6 +8,7 @@ pub(super) mod listing;
 pub(super) mod namespace;
 pub(super) mod place;
 pub(super) mod selected;
+pub(super) mod subscriptions;
 
 use std::time::Duration;
 

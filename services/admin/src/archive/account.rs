@@ -18,6 +18,7 @@ pub(crate) struct MailAccount {
     mail: MailboxesClient<Channel>,
     pub(crate) address: EmailAddress,
     pub(super) account: Account,
+    pub(crate) is_room: bool,
 }
 
 impl MailAccount {
@@ -51,6 +52,7 @@ impl MailAccount {
             let invalid = |error| AdminError::Input(format!("{}: {error}", entry.address));
             Ok(Self {
                 mail: mail.clone(),
+                is_room: entry.room,
                 address: address.map_err(invalid)?,
                 account: Account::on(AccountId::new(entry.account), ShardId::new(entry.shard)),
             })
@@ -78,6 +80,7 @@ impl MailAccount {
         match found.entry {
             Some(Entry::Account(entry)) if entry.state() == AccountState::Active => Ok(Self {
                 mail,
+                is_room: entry.room,
                 address: parsed,
                 account: Account::on(AccountId::new(entry.account), ShardId::new(entry.shard)),
             }),

@@ -115,7 +115,8 @@ async fn run(command: ImportCommand) -> Result<(), AdminError> {
     let scripts = files::find(&path)?;
     if plan.is_empty() && scripts.is_empty() {
         let what = "neither a Maildir nor an mbox file nor a message was found";
-        return Err(AdminError::Input(format!("{}: {what}", path.display())));
+        let error = AdminError::Input(format!("{}: {what}", path.display()));
+        return Err(crate::collections::other_command(&path, error));
     }
     let mailboxes: Vec<MailboxName> = plan.mailboxes().cloned().collect();
     let roles = roles::choose(mailboxes.iter().map(|name| (name, None)));

@@ -7,6 +7,8 @@ mod account;
 mod acls;
 mod arguments;
 mod candidates;
+mod command;
+mod dav;
 mod download;
 mod fetched;
 mod folder;
@@ -41,6 +43,7 @@ use crate::pages;
 use crate::spam::{self, imported::SpamTraining};
 use crate::target::Target;
 pub use arguments::{ImapArgs, MigrateAction};
+pub use command::MigrateCommand;
 use folders::Virtual;
 use logins::{Fallback, Login, Master};
 use meter::Meter;
@@ -78,7 +81,11 @@ struct Migration {
 pub async fn run(action: MigrateAction, target: Target) -> Result<(), AdminError> {
     let MigrateAction::Imap(arguments) = action;
     let server = server(&arguments)?;
-    let (logins, rejected) = select(&arguments, &server, &addresses(&target).await?)?;
+    let accounts = addresses(&target).await?;
+    let tokens = arguments.oauth.tokens(&server.tls).map(Fallback::OAuth);
+    let fallback = tokens.or(master(&arguments)?.map(Fallback::Master));
+    let file = arguments.accounts.as_deref();
+    let (logins, rejected) = select(file, &arguments.addresses, fallback, &accounts)?;
     if arguments.train_spam {
         spam::status::require(&target.admin()?).await?;
     }
@@ -171,10 +178,6 @@ async fn copy(migration: Arc<Migration>, login: Login) -> AccountReport {
 
 fn server(arguments: &ImapArgs) -> Result<Server, AdminError> {
     let timeout = Duration::from_secs(arguments.timeout);
-    let tls = match &arguments.ca_file {
-        Some(file) => ClientTls::with_ca_file(file, timeout),
-        None => ClientTls::new(timeout),
-    };
     Ok(Server {
         host: arguments.host.clone(),
         port: arguments.port.unwrap_or(match arguments.tls {
@@ -182,10 +185,18 @@ fn server(arguments: &ImapArgs) -> Result<Server, AdminError> {
             Encryption::Starttls | Encryption::None => 143,
         }),
         encryption: arguments.tls,
-        tls: tls.map_err(|error| AdminError::Input(error.to_string()))?,
+        tls: client_tls(arguments.ca_file.as_deref(), timeout)?,
         timeout,
         max_pause: Duration::from_secs(arguments.max_pause),
     })
+}
+
+fn client_tls(ca_file: Option<&Path>, timeout: Duration) -> Result<ClientTls, AdminError> {
+    let tls = match ca_file {
+        Some(file) => ClientTls::with_ca_file(file, timeout),
+        None => ClientTls::new(timeout),
+    };
+    tls.map_err(|error| AdminError::Input(error.to_string()))
 }
 
 /// The addresses of Postino's accounts.
@@ -197,14 +208,13 @@ async fn addresses(target: &Target) -> Result<BTreeSet<String>, AdminError> {
 
 /// The accounts to copy, and why others that were named cannot be copied.
 fn select(
-    arguments: &ImapArgs,
-    server: &Server,
+    file: Option<&Path>,
+    named: &[String],
+    fallback: Option<Fallback>,
     accounts: &BTreeSet<String>,
 ) -> Result<(Vec<Login>, Vec<String>), AdminError> {
-    let tokens = arguments.oauth.tokens(&server.tls).map(Fallback::OAuth);
-    let fallback = tokens.or(master(arguments)?.map(Fallback::Master));
     let (mut logins, mut rejected) = (Vec::new(), Vec::new());
-    if let Some(file) = &arguments.accounts {
+    if let Some(file) = file {
         let text = fs::read(file).map_err(|error| at(file, &error))?;
         for line in logins::parse(&text, accounts, fallback.as_ref()) {
             match line {
@@ -220,12 +230,12 @@ fn select(
             }
         }
     }
-    if !arguments.addresses.is_empty() {
+    if !named.is_empty() {
         let folded = |text: &String| match text.parse::<EmailAddress>() {
             Ok(address) => address.folded(),
             Err(_) => text.clone(),
         };
-        let mut named: BTreeSet<String> = arguments.addresses.iter().map(folded).collect();
+        let mut named: BTreeSet<String> = named.iter().map(folded).collect();
         logins.retain(|login| named.remove(&login.address));
         let missing = |address: String| match accounts.contains(&address) {
             true => format!("{address}: --accounts has no valid line for it"),

@@ -7,7 +7,7 @@ use postino_net::ClientTls;
 use postino_oauth::{Client, TokenSource, TokenUrl};
 
 /// In the name of a token file, this stands for the user name on the source.
-const USER: &str = "{user}";
+pub(super) const USER: &str = "{user}";
 
 #[derive(Debug, Args)]
 pub(super) struct OAuthArgs {

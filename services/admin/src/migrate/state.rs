@@ -104,6 +104,18 @@ impl StateFiles {
         self.write(&self.0.join(ACLS), acls)
     }
 
+    /// The default if there is no file for the key.
+    pub(super) fn load_value<T: DeserializeOwned + Default>(&self, key: &str) -> io::Result<T> {
+        match read(&self.path(key)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
+            value => value,
+        }
+    }
+
+    pub(super) fn save_value(&self, key: &str, value: &impl Serialize) -> io::Result<()> {
+        self.write(&self.path(key), value)
+    }
+
     fn write(&self, path: &Path, state: &impl Serialize) -> io::Result<()> {
         create(&self.0)?;
         let file = tempfile::NamedTempFile::new_in(&self.0)?;

@@ -14,10 +14,13 @@ use postino_proto::store::v1::{MailboxState, MessageRow};
 use postino_store::backup::{SavedAccount, SavedMailbox, Source};
 use postino_types::{EmailAddress, MailboxName};
 
+use super::collections::Collections;
 use super::summary::Summary;
 use super::{RestoreCommand, recreate};
 use crate::AdminError;
 use crate::archive::sink::{Folder, Message, Sink};
+use crate::collections::kind::Kind;
+use crate::collections::owner::Owner;
 use crate::progress::{Progress, Unit};
 use crate::target::{ANSWER, patiently};
 
@@ -65,7 +68,7 @@ pub(super) async fn restore(
         saved,
         progress,
     };
-    let done = match selection.dry_run {
+    let mut done = match selection.dry_run {
         true => run.count(sink.as_ref()).await,
         false => {
             audit(command, address, to).await?;
@@ -81,6 +84,9 @@ pub(super) async fn restore(
                 .await
         }
     };
+    if done.is_ok() && selection.into.is_none() {
+        done = run.collections(&to.to_string()).await;
+    }
     run.progress.end();
     run.summary.print(done, target.json)
 }
@@ -181,6 +187,26 @@ impl Run<'_> {
             }
         }
         outcome
+    }
+
+    async fn collections(&mut self, address: &str) -> Result<(), AdminError> {
+        let dry_run = self.command.selection.dry_run;
+        let owner = match dry_run && self.summary.created {
+            true => None,
+            false => Some(Owner::find(&self.command.target, address).await?),
+        };
+        let collections = Collections {
+            saved: &self.saved,
+            address,
+            owner,
+            dry_run,
+        };
+        for kind in Kind::ALL {
+            collections
+                .restore(kind, &mut self.summary.collections)
+                .await?;
+        }
+        Ok(())
     }
 
     /// Creates the missing mailboxes, and opens all.

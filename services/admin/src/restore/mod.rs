@@ -1,6 +1,7 @@
 //! `postino restore`: a new cluster from a backup, or one account into the running cluster.
 
 mod account;
+mod collections;
 mod recreate;
 mod summary;
 
@@ -53,7 +54,7 @@ struct Selection {
     /// Restore only this mailbox and those below it.
     #[arg(long, value_name = "NAME", requires = "account")]
     mailbox: Option<MailboxName>,
-    /// Put the restored mailboxes below this one.
+    /// Put the restored mailboxes below this one. Calendars and contacts are then left out.
     #[arg(long, value_name = "NAME", requires = "account")]
     into: Option<MailboxName>,
     /// Put the mail into this existing account.

@@ -1,9 +1,9 @@
 //! Creates a removed account again, as the backup has it.
 
-use postino_client::AdminClient;
+use postino_client::{AdminClient, CallError};
 use postino_proto::admin::v1::{
-    AddAccountRequest, ChangeAccountScriptsRequest, SetDisabledRequest, SetForwardRequest,
-    SetQuotaRequest,
+    AddAccountRequest, AddAliasRequest, AddNamedAccountRequest, ChangeAccountScriptsRequest,
+    SetDisabledRequest, SetForwardRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::script_change::Change;
@@ -15,7 +15,7 @@ use crate::archive::account::MailAccount;
 use crate::next_step::{ADDRESSES, DOMAINS};
 use crate::sieve::{AccountScripts, copy};
 use crate::target::{ANSWER, Target, patiently};
-use crate::{AdminError, is_new};
+use crate::{AdminError, is_new, pages};
 
 const NOT_RESTORED: &str = "not restored: app passwords, tokens, sessions, admin rights, JMAP \
     identities, web mail settings, snooze times and IMAP metadata";
@@ -79,15 +79,8 @@ pub(super) async fn create(
     saved: &SavedAccount,
 ) -> Result<Vec<String>, AdminError> {
     let (admin, address) = (target.admin()?, || saved.address.clone());
-    let added = admin.add_account(AddAccountRequest {
-        address: address(),
-        credential: Some(Credential {
-            app_passwords: Vec::new(),
-            web: None,
-            ..saved.credential.clone()
-        }),
-    });
-    is_new(added.await).map_err(|error| error.or_see(DOMAINS, ADDRESSES))?;
+    keep_former_addresses(&admin, &saved.address).await?;
+    is_new(add(&admin, saved).await).map_err(|error| error.or_see(DOMAINS, ADDRESSES))?;
     let mut warnings = vec![NOT_RESTORED.to_owned()];
     if saved.credential.web.iter().any(|web| web.totp.is_some()) {
         warnings.push(NO_TOTP.to_owned());
@@ -118,6 +111,47 @@ pub(super) async fn create(
     }
     warnings.extend(scripts(&admin, saved).await?);
     Ok(warnings)
+}
+
+/// The account gets a new id, which would end the aliases that its renames left. Setting them makes them
+/// ordinary aliases.
+async fn keep_former_addresses(admin: &AdminClient, account: &str) -> Result<(), AdminError> {
+    for alias in pages::aliases(admin).await? {
+        if matches!(&alias.targets[..], [only] if only.eq_ignore_ascii_case(account)) {
+            let (address, targets) = (alias.address, alias.targets);
+            admin
+                .add_alias(AddAliasRequest { address, targets })
+                .await?;
+        }
+    }
+    Ok(())
+}
+
+async fn add(admin: &AdminClient, saved: &SavedAccount) -> Result<(), CallError> {
+    let (address, profile) = (saved.address.clone(), &saved.profile);
+    let credential = (!profile.shared).then(|| Credential {
+        app_passwords: Vec::new(),
+        web: None,
+        ..saved.credential.clone()
+    });
+    // Stores of the previous release know only this call.
+    if profile.name.is_empty() && !profile.shared {
+        return admin
+            .add_account(AddAccountRequest {
+                address,
+                credential,
+            })
+            .await
+            .map(drop);
+    }
+    let request = AddNamedAccountRequest {
+        address,
+        credential,
+        name: profile.name.clone(),
+        shared: profile.shared,
+        room: profile.room,
+    };
+    admin.add_named_account(request).await.map(drop)
 }
 
 /// Restores the Sieve scripts and the vacation response. Returns warnings.

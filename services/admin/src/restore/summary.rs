@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::archive::sink::Report;
+use crate::collections::tally::{self, Tally};
 use crate::{AdminError, output};
 
 /// Failed messages that are named.
@@ -39,6 +40,7 @@ pub(super) struct Summary {
     /// Whether the account was created again, or would be.
     pub(super) created: bool,
     pub(super) warnings: Vec<String>,
+    pub(super) collections: Vec<Tally>,
     rows: BTreeMap<MailboxName, Row>,
     failures: Vec<Failure>,
     is_over_quota: bool,
@@ -84,6 +86,7 @@ impl Summary {
         json: bool,
     ) -> Result<(), AdminError> {
         let error = outcome.err().or_else(|| self.incomplete());
+        let error = error.or_else(|| tally::incomplete(&self.collections));
         if error.is_some() {
             output::bad_news();
         }
@@ -96,6 +99,9 @@ impl Summary {
             let failures = failures.map(|it| format!("{}: {}", it.message, it.reason));
             output::warnings(&failures.collect::<Vec<_>>());
         }
+        if !json {
+            tally::table(&self.collections);
+        }
         output::warnings(&self.warnings);
         let result = json!({
             "address": self.address,
@@ -107,6 +113,7 @@ impl Summary {
             "present": self.sum(|row| row.present),
             "failed": self.sum(|row| row.failed),
             "mailboxes": rows,
+            "collections": self.collections,
             "failures": self.failures,
             "warnings": self.warnings,
             "error": error.as_ref().map(AdminError::to_string),

@@ -36,7 +36,7 @@ pub struct DnsArgs {
     /// The host for ManageSieve at port 4190 [default: no record for it].
     #[arg(long, value_name = "NAME")]
     managesieve_hostname: Option<Domain>,
-    /// The host for JMAP at port 443 [default: no record for it].
+    /// The host for JMAP, CalDAV and CardDAV at port 443 [default: no records for them].
     #[arg(long, value_name = "NAME")]
     jmap_hostname: Option<Domain>,
     /// The host from which mail leaves [default: the hostname].

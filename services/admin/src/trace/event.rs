@@ -88,13 +88,7 @@ pub(super) fn accepted(envelope: &Envelope) -> Event {
         _ if !envelope.expanded_from.is_empty() && !envelope.is_unresolved() => {
             format!("queued for the group members of {}", envelope.expanded_from)
         }
-        _ if envelope.script.is_some() => {
-            let owner = envelope
-                .script
-                .as_ref()
-                .map_or("", |it| it.address.as_str());
-            format!("sent by a script of {owner}")
-        }
+        _ if envelope.script.is_some() => envelope.script.iter().map(|it| it.text()).collect(),
         "" => "made by the system".to_owned(),
         host if grant.is_some() => {
             format!("accepted by {host}, {protocol}, from the delegate {authenticated_address}")
@@ -146,6 +140,9 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
                     "removed".to_owned()
                 }
                 _ if is_page(end, envelope) => "members queued".to_owned(),
+                RecipientStatus::Delivered if envelope.is_unresolved_itip() => {
+                    "resolved".to_owned()
+                }
                 status => ended(end.attempt, status),
             };
             events.extend(end.recipients.iter().map(|recipient| Event {
@@ -159,6 +156,7 @@ pub(super) fn of_story(story: &[StoryEntry], envelope: &Envelope) -> Vec<Event> 
         let is_named = |id: &String| {
             let mut ends = entry.ends.iter();
             ends.any(|end| is_page(end, envelope) && end.reply.ends_with(id))
+                || (envelope.is_unresolved_itip() && entry.resubmitted() == Some(id))
         };
         let notifications = entry.notifications.iter().filter(|id| !is_named(id));
         events.extend(

@@ -64,11 +64,12 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
     };
     let known = target.admin()?.trace_letter(request).await?;
     let is_held = known.letter.as_ref().is_some_and(|one| one.remote_held);
-    let story = story(id, &known).ok_or_else(|| {
+    let mut story = story(id, &known).ok_or_else(|| {
         AdminError::Input(format!(
             "no message was accepted as {id}; the log of the ingress process lists the accepted ones"
         ))
     })?;
+    add_resubmitted(&mut story, &known, &target).await?;
     if target.json {
         output::done(true, "", &story);
         return Ok(());
@@ -83,6 +84,35 @@ pub async fn run(queue_id: &str, target: Target) -> Result<(), AdminError> {
         output::aside(&HELD);
     }
     output::aside(&ELSEWHERE);
+    Ok(())
+}
+
+/// Continues the history of a scheduling message with the messages that the queue has made of it.
+async fn add_resubmitted(
+    whole: &mut Story,
+    known: &TraceLetterResponse,
+    target: &Target,
+) -> Result<(), AdminError> {
+    let queued = known.letter.iter().flat_map(|it| &it.envelope);
+    if !queued
+        .chain(&known.envelope)
+        .any(|it| it.is_unresolved_itip())
+    {
+        return Ok(());
+    }
+    let ids = known.story.iter().filter_map(|entry| entry.resubmitted());
+    for id in ids.filter_map(|id| id.parse::<QueueId>().ok()) {
+        let request = TraceLetterRequest {
+            queue_id: id.to_string(),
+        };
+        if let Some(next) = story(id, &target.admin()?.trace_letter(request).await?) {
+            // Its first event repeats who sent it.
+            whole.events.extend(next.events.into_iter().skip(1));
+            if next.state == "queued" {
+                whole.state = next.state;
+            }
+        }
+    }
     Ok(())
 }
 

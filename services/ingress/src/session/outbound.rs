@@ -128,6 +128,7 @@ impl Session {
             recipients: u32::try_from(recipients).unwrap_or(u32::MAX),
             per_hour: rates.user_recipients_per_hour,
             per_day: rates.user_recipients_per_day,
+            refund: false,
         };
         match self.server.clients.store.count_recipients(request).await {
             Ok(counted) if counted.allowed => Ok(()),

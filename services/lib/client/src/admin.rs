@@ -4,6 +4,7 @@ mod administrators;
 mod aliases;
 mod bulk;
 mod call;
+mod collections;
 mod directories;
 mod dkim;
 mod forwards;

@@ -39,7 +39,9 @@ pub use queue::QueueClient;
 pub use routing::{RoutingClient, RoutingClientConfig};
 pub use store::console::{AdminToken, ConsoleClient};
 pub use store::reports::REPORT_COUNTS_LIFETIME;
-pub use store::{BodyStream, DirectoryConfig, FetchPages, StoreClient, StoreClientConfig};
+pub use store::{
+    BodyStream, Colleagues, DirectoryConfig, FetchPages, StoreClient, StoreClientConfig,
+};
 pub use subscriptions::{Subscriber, Subscriptions};
 pub use tracker::{EventJson, TRACKING_DELAY, Tracker};
 pub use upload::{AcceptError, AcceptUpload, AppendAllUpload, AppendUpload, UploadError};

@@ -30,3 +30,11 @@ pub const SHARING: &[&str] = &[PRINCIPALS, MAIL_SHARE];
 
 /// Those that accounts have.
 pub const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, SIEVE, WEBMAIL];
+
+/// RFC 9610.
+pub const CONTACTS: &str = "urn:ietf:params:jmap:contacts";
+/// Postino's methods for the calendar of web mail.
+pub const CALENDAR: &str = "urn:postino:params:jmap:calendar";
+
+/// The capabilities for address books and calendars, which a request may also use.
+pub const COLLECTIONS: &[&str] = &[CONTACTS, CALENDAR];

@@ -53,6 +53,7 @@ impl Request {
         let is_unknown = |name: &&String| {
             !capability::ALL.contains(&name.as_str())
                 && !capability::SHARING.contains(&name.as_str())
+                && !capability::COLLECTIONS.contains(&name.as_str())
                 && *name != capability::VAPID
         };
         if let Some(name) = request.using.iter().find(is_unknown) {

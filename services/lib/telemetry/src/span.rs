@@ -43,6 +43,10 @@ pub const NAMES: &[&str] = &[
     "mail.read_report",
     // An aggregate report that is composed and queued; a new trace.
     "create mail.report",
+    // PRODUCER. A scheduling message that a calendar sends; a new trace.
+    "create mail.itip",
+    // CONSUMER. A delivered scheduling message is applied to one recipient's calendar.
+    "process mail.itip",
     // The links of a root span to other traces; its child, without duration.
     "link",
 ];

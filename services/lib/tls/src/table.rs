@@ -388,6 +388,35 @@ const TABLE: &[Row] = &[
         &[STORE],
     ),
     ("postino.store.v1.Push", &["TakeChanges"], &[ACCESS]),
+    // Calendars and address books.
+    (
+        "postino.store.v1.Collections",
+        &[
+            "ListCollections",
+            "ReadObjects",
+            "ChangeCollections",
+            "GetCollectionAcl",
+            "SetCollectionAcl",
+            "ListDeletedObjects",
+        ],
+        &[ACCESS, STORE],
+    ),
+    (
+        "postino.store.v1.Collections",
+        &["ListKeptObjects"],
+        &[STORE],
+    ),
+    ("postino.store.v1.Scheduling", &["TakeItip"], &[ACCESS]),
+    (
+        "postino.admin.v1.AccountCollections",
+        &[
+            "ListAccountCollections",
+            "ReadAccountObjects",
+            "ListRecoverableObjects",
+            "ChangeAccountCollections",
+        ],
+        &[ADMIN, STORE],
+    ),
     // Sending through JMAP.
     (
         "postino.store.v1.Documents",
@@ -396,13 +425,18 @@ const TABLE: &[Row] = &[
     ),
     (
         "postino.store.v1.Outbox",
-        &[
-            "TrackMessages",
-            "CancelMessage",
-            "AbandonMessage",
-            "ListSenders",
-        ],
+        &["CancelMessage", "AbandonMessage"],
         &[ACCESS],
+    ),
+    (
+        "postino.store.v1.Outbox",
+        &["TrackMessages"],
+        &[ACCESS, QUEUE],
+    ),
+    (
+        "postino.store.v1.Outbox",
+        &["ListSenders"],
+        &[ACCESS, STORE],
     ),
     (
         "postino.ingress.v1.Submission",
@@ -410,7 +444,11 @@ const TABLE: &[Row] = &[
         &[ACCESS],
     ),
     // Limits on sending, and forwarding.
-    ("postino.store.v1.Sending", &["CountRecipients"], &[INGRESS]),
+    (
+        "postino.store.v1.Sending",
+        &["CountRecipients"],
+        &[INGRESS, STORE],
+    ),
     (
         "postino.admin.v1.Accounts",
         &["SetDisabled", "GetPasswordHash"],
@@ -436,7 +474,7 @@ const TABLE: &[Row] = &[
     ("postino.store.v1.GroupReads", &["ReadMembers"], &[ROUTING]),
     (
         "postino.store.v1.GroupReads",
-        &["SearchPrincipals"],
+        &["SearchPrincipals", "ListPrincipals"],
         &[ACCESS],
     ),
     (

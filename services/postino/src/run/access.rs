@@ -1,7 +1,9 @@
-//! IMAP and POP3 in this process.
+//! IMAP, POP3 and the scheduling worker in this process.
 
 use anyhow::Result;
 use postino_access::{AccessListeners, Clients, ExtraListeners, Surroundings};
+use postino_groupware::worker::Worker;
+use postino_telemetry::{Role, role};
 
 use super::process::Process;
 use super::tiers::Place;
@@ -34,5 +36,8 @@ pub(crate) fn start(process: &mut Process) -> Result<()> {
         postino_access::run_with(config, listeners, extra, clients, surroundings, shutdown).await;
         anyhow::Ok(())
     });
+    let worker = Worker::new(process.store.clone(), &process.registry);
+    let working = async move { role(Role::Access, worker.run()).await };
+    super::web::until_stopped(process, "scheduling", working);
     Ok(())
 }

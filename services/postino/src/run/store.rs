@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use postino_ingress::{RatesConfig, RecipientLimits};
 use postino_store::{Readiness, StartOptions, Store};
 
 use crate::demo;
@@ -43,6 +44,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
         .use_object_storage(&process.config.object_storage)
         .context("object_storage")?;
     store.warn_of_quotas(process.config.quota.clone());
+    limit_invitations(&store, &process.config.ingress.rates);
     store.cluster().guard(demo::gate(process.authenticator()?));
     *grpc = Grpc::from(store.routes(&process.config.auth, max_message));
     grpc.add_local(store.local());
@@ -95,4 +97,15 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
         anyhow::Ok(())
     });
     Ok(())
+}
+
+/// Scheduling messages pass no ingress, so the store applies the limits of submission.
+fn limit_invitations(store: &Store, rates: &RatesConfig) {
+    if rates.recipient_limits != RecipientLimits::Off {
+        let mut limits = postino_store::RecipientLimits::default();
+        limits.per_hour = rates.user_recipients_per_hour;
+        limits.per_day = rates.user_recipients_per_day;
+        limits.only_if_new = rates.recipient_limits == RecipientLimits::Auto;
+        store.limit_invitations(limits);
+    }
 }

@@ -148,7 +148,7 @@ fn renew(process: &mut Process, challenge: Challenge) -> Result<()> {
     Ok(())
 }
 
-fn until_stopped(
+pub(super) fn until_stopped(
     process: &mut Process,
     name: &'static str,
     task: impl Future<Output = ()> + Send + 'static,

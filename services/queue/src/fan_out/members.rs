@@ -47,7 +47,7 @@ fn sender(envelope: &Envelope) -> u64 {
     let origin = envelope
         .origin
         .as_ref()
-        .filter(|_| envelope.script.is_none());
+        .filter(|_| envelope.script.is_none() || envelope.calendar_origin().is_some());
     origin.map_or(0, |origin| origin.authenticated_account)
 }
 

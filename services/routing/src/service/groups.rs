@@ -2,7 +2,8 @@
 
 use postino_proto::routing::v1::group_expansion_server::GroupExpansion;
 use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse};
-use postino_proto::store::v1::ReadMembersRequest;
+use postino_proto::store::v1::lookup_response::Entry;
+use postino_proto::store::v1::{GroupSenders, ReadMembersRequest};
 use postino_types::Recipient;
 use tonic::{Request, Response, Status};
 
@@ -45,10 +46,19 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
             ..ExpandGroupResponse::default()
         };
         for member in read.members {
-            let (Ok(address), Some(found)) = (member.address.parse(), member.found) else {
+            let (Ok(address), Some(mut found)) = (member.address.parse(), member.found) else {
                 page.refused += 1;
                 continue;
             };
+            // The outer group has accepted the message. The default policy of an inner one must not drop it.
+            if let Some(Entry::Group(inner)) = &mut found.entry
+                && matches!(
+                    inner.senders(),
+                    GroupSenders::Internal | GroupSenders::Unspecified
+                )
+            {
+                inner.set_senders(GroupSenders::Anyone);
+            }
             let mut expansion =
                 Expansion::new(&self.rules, &Recipient::Address(address), Relay::Allowed);
             expansion.set_sender(principals.clone());

@@ -58,6 +58,8 @@ fn serves_as_text(wanted: &str, found: &[&str]) -> bool {
     } else if let Some(id) = wanted.strip_prefix("v=STSv1; id=") {
         // With another id, senders keep an outdated policy.
         found.starts_with("v=STSv1") && tag("id") == Some(id)
+    } else if wanted.starts_with("path=") {
+        found.trim_end_matches('/') == wanted.trim_end_matches('/')
     } else if wanted.starts_with("v=DMARC1") {
         dmarc::Record::parse(found).is_some_and(|record| record.has_valid_policy)
     } else {
@@ -100,6 +102,8 @@ mod tests {
             (dmarc, &["v=DMARC1; sp=reject"], false),
             (tls, &["v=TLSRPTv1; rua=https://b.test"], true),
             (tls, &["v=TLSRPTv1"], false),
+            ("path=/dav/", &["path=/dav"], true),
+            ("path=/dav/", &["path=/remote.php/dav/"], false),
             ("v=STSv1; id=a1", &["v=STSv1;id=a1;"], true),
             ("v=STSv1; id=a1", &["v=STSv1; id=a2"], false),
             ("v=DKIM1; k=rsa; p=AbCd", &["p=Ab Cd"], true),

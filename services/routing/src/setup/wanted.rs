@@ -63,6 +63,7 @@ pub fn wanted(site: &Site) -> Vec<Wanted> {
         },
     }));
     all.extend(services(site));
+    all.extend(dav(site));
     all.extend(web::wanted(site));
     all.extend(site.sources.iter().map(|address| {
         let name = Data::Pointer(site.outgoing.clone());
@@ -155,6 +156,29 @@ fn services(site: &Site) -> Vec<Wanted> {
         .collect()
 }
 
+/// CalDAV and CardDAV are on the listener that serves JMAP (RFC 6764 sections 3 and 4).
+fn dav(site: &Site) -> Vec<Wanted> {
+    let Some(host) = &site.jmap else {
+        return Vec::new();
+    };
+    let records = |name| {
+        let owner = format!("_{name}._tcp.{}", site.domain);
+        let service = Service {
+            priority: 0,
+            weight: 1,
+            port: 443,
+            target: host.clone(),
+        };
+        let purpose = "service discovery for calendars and contacts (RFC 6764)";
+        [Data::Service(service), Data::Text("path=/dav/".to_owned())]
+            .map(|data| want(purpose, &owner, data))
+    };
+    ["caldavs", "carddavs"]
+        .into_iter()
+        .flat_map(records)
+        .collect()
+}
+
 /// What an answer means for a record.
 pub(super) fn presence(record: &Record, answer: &Answer<Data>) -> Presence {
     let found = match answer {
@@ -164,6 +188,7 @@ pub(super) fn presence(record: &Record, answer: &Answer<Data>) -> Presence {
     };
     // A name has texts for many purposes: only those for the same one are in the way.
     let purpose = |data: &Data| match data {
+        Data::Text(text) if text.starts_with("path=") => Some("path".to_owned()),
         Data::Text(text) => text.split([';', ' ']).next().map(str::to_ascii_lowercase),
         _ => None,
     };

@@ -1,9 +1,9 @@
-//! `GroupReads`: the members of a group, and principals by the start of their address.
+//! `GroupReads`: the members of a group, and the principals of a domain.
 
 use postino_proto::store::v1::group_reads_server::GroupReads;
 use postino_proto::store::v1::{
-    AccountState, FoundMember, GroupMember, ReadMembersRequest, ReadMembersResponse,
-    SearchPrincipalsRequest, SearchPrincipalsResponse,
+    AccountState, FoundMember, GroupMember, ListPrincipalsRequest, ListPrincipalsResponse,
+    ReadMembersRequest, ReadMembersResponse, SearchPrincipalsRequest, SearchPrincipalsResponse,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
@@ -47,6 +47,18 @@ impl GroupReads for DirectoryReader {
             search(rows, space, &request).map_err(broken)
         });
         found.await.map(Response::new)
+    }
+
+    async fn list_principals(
+        &self,
+        request: Request<ListPrincipalsRequest>,
+    ) -> Result<Response<ListPrincipalsResponse>, Status> {
+        let (mut request, control) = (request.into_inner(), self.shards.replica(ShardId::CONTROL)?);
+        request.domain = names::domain(&request.domain)?;
+        let page = self.shards.read(&control, move |rows, space| {
+            list(rows, space, &request).map_err(broken)
+        });
+        page.await.map(Response::new)
     }
 }
 
@@ -116,4 +128,32 @@ fn search(
         }
     }
     Ok(found)
+}
+
+fn list(
+    rows: &impl Rows,
+    space: Space,
+    request: &ListPrincipalsRequest,
+) -> Result<ListPrincipalsResponse, DbError> {
+    let range =
+        directory::addresses_of(space, &request.domain).after(space.key().bytes(&request.after));
+    let mut page = ListPrincipalsResponse::default();
+    for (count, (key, row)) in (1..).zip(rows.page(Family::Directory, &range, PAGE)?) {
+        if count == PAGE {
+            page.next = key[space.key().as_slice().len()..].to_vec().into();
+        }
+        let id = decode::<AddressRow>(row)?.account;
+        if directory::find_account(rows, space, id)?.is_some_and(|it| it.disabled) {
+            continue;
+        }
+        if let Some(mut entry) = principals::find(rows, space, id)? {
+            // An account's move is no change of the listing.
+            entry.shard = 0;
+            let mut hash = [0; 8];
+            hash.copy_from_slice(&blake3::hash(&entry.encode_to_vec()).as_bytes()[..8]);
+            page.digest = page.digest.wrapping_add(u64::from_be_bytes(hash));
+            page.principals.push(entry);
+        }
+    }
+    Ok(page)
 }

@@ -199,6 +199,10 @@ impl FilterService {
         if targets.is_empty() {
             return Ok(jobs);
         }
+        if self.shards.level(shard) < levels::CALENDARS {
+            let destinations = targets.iter_mut().flat_map(|to| &mut to.destination);
+            destinations.for_each(|it| it.itip.clear());
+        }
         let rows = self.account_rows(shard, targets).await?;
         self.apply_lists(shard, targets).await?;
         for (target, row) in targets.iter().zip(rows) {

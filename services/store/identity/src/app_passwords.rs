@@ -32,6 +32,8 @@ pub async fn add(context: &IdentityService, owner: Owner, name: &str) -> Result<
         .shards
         .propose_anywhere(owner.shard, Kind::AddAppPassword(command))
         .await?;
+    // Other processes may have cached the credential, and would count the new password as wrong.
+    in_force().await;
     Ok(password)
 }
 

@@ -239,6 +239,9 @@ impl Sso for IdentityService {
         self.check_sso_level()?;
         let entry = lookup::find_account(&self.shards, &group, &request.address).await?;
         self.unlink(&entry.address, entry.account).await?;
+        if request.allow_link {
+            self.allow_link(&entry.address, entry.account).await?;
+        }
         let change = |_: &Stored, logins: &mut WebLogins| {
             logins.tokens.retain(|row| !row.sso);
             Ok(())

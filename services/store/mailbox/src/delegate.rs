@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use postino_proto::sharing::ACTOR;
-use postino_proto::store::v1::DelegatedCommand;
 use postino_proto::store::v1::command::Kind;
+use postino_store_request::acls;
 use postino_store_state::command;
 use tonic::{Request, Status};
 
@@ -28,16 +28,18 @@ impl MailboxService {
     /// The command to propose: `kind` itself for the account's owner.
     pub(crate) async fn attributed(&self, kind: Kind) -> Result<Kind, Status> {
         let account = command::account(&kind).unwrap_or(0);
+        Ok(acls::attributed(kind, self.principals_in(account).await?))
+    }
+
+    /// The caller's principals in an account; `None` for its owner.
+    pub(crate) async fn principals_in(&self, account: u64) -> Result<Option<Vec<u64>>, Status> {
         let Some(actor) = self.actor.filter(|actor| *actor != account) else {
-            return Ok(kind);
+            return Ok(None);
         };
         let shares = self.everywhere.shared_with(actor).await?;
         let owner = shares.owners.iter().find(|owner| owner.id == account);
-        Ok(Kind::Delegated(DelegatedCommand {
-            account,
-            principals: owner.map(|it| it.principals.clone()).unwrap_or_default(),
-            urgent: command::is_urgent(&kind),
-            command: command::encode(kind),
-        }))
+        Ok(Some(
+            owner.map(|it| it.principals.clone()).unwrap_or_default(),
+        ))
     }
 }

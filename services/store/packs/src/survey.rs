@@ -7,7 +7,7 @@ use postino_proto::store::v1::Pack;
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Snapshot, Space};
 use postino_store_raft::{Group, applied_index};
-use postino_store_state::model::spool::{self, ShardRow};
+use postino_store_state::model::spool::{self, ShardExtension};
 use postino_store_state::model::{Rows, packs};
 use tonic::Status;
 
@@ -62,7 +62,7 @@ impl Survey {
                 adopted.insert(writer.clone());
             }
         }
-        let shard: Option<ShardRow> = view.row(Family::Spool, spool::shard(space))?;
+        let shard: Option<ShardExtension> = view.row(Family::Spool, spool::shard(space))?;
         Ok(Self {
             index: applied_index(view, space)?,
             last_pack: shard.map_or(0, |shard| shard.last_pack),

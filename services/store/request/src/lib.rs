@@ -5,6 +5,7 @@
 //! [`pages`] streams a response. Each service group adds its routes to a [`router::Router`].
 
 pub mod accounts;
+pub mod acls;
 pub mod body;
 pub mod convert;
 pub mod intake;

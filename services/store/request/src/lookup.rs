@@ -95,6 +95,7 @@ pub fn account_entry(
         held,
         name: profile.name,
         shared: profile.shared,
+        room: profile.room,
     }))
 }
 

@@ -24,6 +24,7 @@ pub fn find(rows: &impl Rows, space: Space, id: u64) -> Result<Option<PrincipalE
             is_group: false,
             shard: account.shard,
             shared: account.shared,
+            room: account.room,
         }));
     }
     Ok(groups::find(rows, space, id)?.map(|group| PrincipalEntry {

@@ -58,16 +58,23 @@ fn describe(
         principals,
         ..ShareOwner::default()
     };
-    for &principal in &owner.principals {
-        let link = share_links::find(rows, space, id, principal)?;
-        owner.hint_mod_seq = owner.hint_mod_seq.max(link.acl_mod_seq);
-        owner.send_as |= link.send_as;
-        owner.send_on_behalf |= link.send_on_behalf;
-    }
-    owner.account = (owner.hint_mod_seq != 0).then_some(Account {
+    let account = Some(Account {
         account: id,
         shard: entry.shard,
     });
+    for &principal in &owner.principals {
+        let link = share_links::find(rows, space, id, principal)?;
+        owner.hint_mod_seq = owner
+            .hint_mod_seq
+            .max(link.acl_mod_seq)
+            .max(link.collections_mod_seq);
+        if link.acl_mod_seq != 0 {
+            owner.account = account;
+        }
+        owner.send_as |= link.send_as;
+        owner.send_on_behalf |= link.send_on_behalf;
+    }
+    owner.collections = account.filter(|_| owner.hint_mod_seq != 0);
     Ok(Some(owner))
 }
 

@@ -46,7 +46,9 @@ impl Outbox for SpoolService {
                     return Err(Status::invalid_argument(why));
                 }
                 let known = progress::Known::read(snapshot, space, &id).map_err(broken)?;
-                messages.push(known.progress(request.account, &message.recipients));
+                let progress =
+                    known.follow((snapshot, space), &id, request.account, &message.recipients);
+                messages.push(progress.map_err(broken)?);
             }
             Ok(TrackMessagesResponse { messages })
         });

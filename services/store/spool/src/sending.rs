@@ -36,6 +36,12 @@ impl Counts {
         }
         let buckets = self.accounts.entry(request.account).or_default();
         let recipients = u64::from(request.recipients);
+        if request.refund {
+            if let Some((_, count)) = buckets.back_mut() {
+                *count = count.saturating_sub(recipients);
+            }
+            return true;
+        }
         let fits = |window, limit: u32| {
             let recent = buckets.iter().filter(|(began, _)| within(*began, window));
             limit == 0 || recent.map(|(_, count)| count).sum::<u64>() + recipients <= limit.into()
@@ -93,6 +99,7 @@ mod tests {
                 recipients,
                 per_hour: 10,
                 per_day: 15,
+                refund: false,
             };
             counts.admit(&request, start + Duration::from_secs(minutes * 60))
         };

@@ -504,6 +504,7 @@ fn letter_command(
     context.check_release(envelope.release_ms)?;
     let mut local = Vec::new();
     let mut any_local = false;
+    let destination = envelope.destinations(email.as_ref());
     for (recipient, target) in (0..).zip(&envelope.recipients) {
         // The queue delivers it then, and makes the DSN.
         let wants_success = target.notified().success;
@@ -520,7 +521,7 @@ fn letter_command(
             local.push(DeliverTarget {
                 recipient,
                 account: target.account,
-                destination: envelope.destination(recipient),
+                destination: destination(recipient),
             });
         }
     }

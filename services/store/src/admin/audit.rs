@@ -10,8 +10,10 @@ mod act;
 mod arguments;
 mod bulk;
 mod caller;
+mod collections;
 mod records;
 
+use postino_proto::admin::v1::account_collections_server::AccountCollections;
 use postino_proto::admin::v1::accounts_server::Accounts;
 use postino_proto::admin::v1::acme_server::Acme;
 use postino_proto::admin::v1::admin_server::Admin;
@@ -47,9 +49,10 @@ use postino_proto::admin::v1::{AdoptRequest, AdoptResponse};
 use postino_proto::cluster::v1::placement_server::Placement;
 use postino_proto::cluster::v1::*;
 use postino_proto::store::v1::{
-    AddSamplesResponse, BodyChunk, ChangeScriptsResponse, CompareRequest, CompareResponse,
-    EventPage, GetRecordResponse, GetScriptResponse, ListKeptResponse, PurgeKeptResponse,
-    ReadEventsRequest, RestoreKeptResponse, ScriptSet,
+    AddSamplesResponse, BodyChunk, ChangeCollectionsResponse, ChangeScriptsResponse,
+    CompareRequest, CompareResponse, EventPage, GetRecordResponse, GetScriptResponse,
+    ListCollectionsResponse, ListDeletedObjectsResponse, ListKeptResponse, PurgeKeptResponse,
+    ReadEventsRequest, ReadObjectsResponse, RestoreKeptResponse, ScriptSet,
 };
 use postino_store_request::pages::Pages;
 use tonic::{Request, Response, Status, Streaming};
@@ -352,6 +355,22 @@ audited! {
             purge_deleted_mail(PurgeDeletedMailRequest) -> PurgeKeptResponse;
         }
         others {}
+    }
+}
+
+audited! {
+    AccountCollections by directory {
+        acts {}
+        polls {
+            read_account_objects(ReadAccountObjectsRequest) -> ReadObjectsResponse;
+            list_recoverable_objects(ListRecoverableObjectsRequest) -> ListDeletedObjectsResponse;
+        }
+        pages {
+            change_account_collections(ChangeAccountCollectionsRequest) -> ChangeCollectionsResponse;
+        }
+        others {
+            list_account_collections(ListAccountCollectionsRequest) -> ListCollectionsResponse;
+        }
     }
 }
 

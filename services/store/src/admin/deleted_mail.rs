@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status};
 use super::service::DirectoryAdmin;
 
 impl DirectoryAdmin {
-    async fn active_account(&self, text: &str) -> Result<AccountEntry, Status> {
+    pub(super) async fn active_account(&self, text: &str) -> Result<AccountEntry, Status> {
         let folded = address(text)?;
         let address = format!("{}@{}", folded.local_part, folded.domain);
         match self
@@ -37,7 +37,7 @@ impl DirectoryAdmin {
     }
 }
 
-fn place(entry: &AccountEntry) -> Account {
+pub(super) fn place(entry: &AccountEntry) -> Account {
     Account {
         account: entry.account,
         shard: entry.shard,

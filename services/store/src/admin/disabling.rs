@@ -32,6 +32,7 @@ impl Accounts for DirectoryAdmin {
         let command = Kind::SetDisabled(SetDisabledCommand {
             account: owner.account.get(),
             disabled: request.disabled,
+            by_source: false,
         });
         // The account's shard first: a listing must not show as disabled what can still log in.
         let shards = &self.shards;

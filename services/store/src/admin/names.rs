@@ -111,7 +111,8 @@ impl Names for DirectoryAdmin {
         request: Request<AddNamedAccountRequest>,
     ) -> Result<Response<AddAccountResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, names_at.add_named_account);
-        let asked = match (request.shared, request.credential) {
+        let shared = request.shared || request.room;
+        let asked = match (shared, request.credential) {
             (false, given) => credential(given)?,
             (true, None) => Credential {
                 disabled: true,
@@ -123,7 +124,8 @@ impl Names for DirectoryAdmin {
         };
         let profile = AccountProfile {
             name: display_name(&request.name)?,
-            shared: request.shared,
+            shared,
+            room: request.room,
             ..AccountProfile::default()
         };
         self.create_account(&group, &request.address, asked, Some(profile))

@@ -1,5 +1,7 @@
 //! `Shares`: an administrator's view of ACLs and grants to send.
 
+mod collections;
+
 use std::collections::BTreeMap;
 
 use postino_client::Channel;
@@ -183,10 +185,14 @@ impl Shares for DirectoryAdmin {
         let (owner, principal) = self
             .share_parties(&group, request.owner, request.grantee)
             .await?;
+        let named = [&request.mailbox, &request.calendar, &request.address_book];
+        let collection = self
+            .named_collection(&owner, named.map(String::as_str))
+            .await?;
         let sends = request.send_as || request.send_on_behalf;
         let mistakes = [
             (
-                rights.is_empty() && !(sends && request.mailbox.is_empty()),
+                rights.is_empty() && !(sends && request.mailbox.is_empty() && collection.is_none()),
                 "the share has no rights",
             ),
             (
@@ -205,7 +211,10 @@ impl Shares for DirectoryAdmin {
         if let Some((_, why)) = mistakes.into_iter().find(|(applies, _)| *applies) {
             return Err(Status::invalid_argument(why));
         }
-        if !rights.is_empty() {
+        if let Some(collection) = collection {
+            self.share_collection(&owner, collection, principal, rights)
+                .await?;
+        } else if !rights.is_empty() {
             let change = acl_change(&owner, request.mailbox, principal, AclMode::Replace, rights);
             self.everywhere.set_acl(change).await?;
         }
@@ -233,14 +242,23 @@ impl Shares for DirectoryAdmin {
         if !request.mailbox.is_empty() {
             names.push(convert::mailbox_name(&request.mailbox)?);
         }
-        let all = names.is_empty() && !request.send_as && !request.send_on_behalf;
+        let named = [&request.mailbox, &request.calendar, &request.address_book];
+        let collection = self
+            .named_collection(&owner, named.map(String::as_str))
+            .await?;
+        let all =
+            names.is_empty() && collection.is_none() && !request.send_as && !request.send_on_behalf;
+        let unshared = (all || collection.is_some())
+            && self
+                .unshare_collections(&owner, collection, principal)
+                .await?;
         let (send_as, on_behalf) = (all || request.send_as, all || request.send_on_behalf);
         let mut shares = self.shares_of_owner(&owner, Some(principal)).await?;
         let sends = shares
             .iter()
             .any(|it| (send_as && it.send_as) || (on_behalf && it.send_on_behalf));
         shares.retain(|it| !it.rights.is_empty() && (all || names.contains(&it.mailbox)));
-        if shares.is_empty() && !sends {
+        if shares.is_empty() && !sends && !unshared {
             return Err(Status::not_found("there is no such share"));
         }
         let (mode, names) = match all && !shares.is_empty() {
@@ -274,6 +292,7 @@ impl Shares for DirectoryAdmin {
         if !request.domain.is_empty() {
             request.domain = lookup::existing_domain(&self.shards, &group, &request.domain).await?;
         }
+        let with_collections = request.collections;
         let page = self
             .shards
             .read(&group, move |rows, space| select(rows, space, &request))
@@ -285,6 +304,10 @@ impl Shares for DirectoryAdmin {
                 break;
             }
             shares.extend(self.shares_of_owner(owner, page.grantee).await?);
+            if with_collections {
+                let more = self.collection_shares(owner, page.grantee).await?;
+                shares.extend(more.into_iter().map(|(_, share)| share));
+            }
         }
         Ok(Response::new(ListSharesResponse { shares, next }))
     }

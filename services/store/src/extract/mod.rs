@@ -3,16 +3,18 @@
 //! [`SavedAccount::read`] collects the rows (`scan`). [`SavedAccount::contents`] then streams the messages
 //! in the order of their bodies, so that no more than a few bodies are in memory (`contents`).
 
+mod collections;
 mod contents;
 mod scan;
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use postino_proto::store::v1::{Credential, Forward, MessageRow, ScriptSet};
+use postino_proto::store::v1::{AccountProfile, Credential, Forward, MessageRow, ScriptSet};
 use postino_store_cluster::backup::{BackupError, Source};
 use postino_types::{EmailAddress, MailboxName, SpecialUse};
 
+pub use collections::SavedCollection;
 pub use contents::{Content, Contents};
 
 /// An account as a backup has it, without the contents of its messages.
@@ -23,6 +25,8 @@ pub struct SavedAccount {
     pub id: u64,
     /// Its address, as it was given.
     pub address: String,
+    /// Its display name, and whether it is a shared mailbox or a room.
+    pub profile: AccountProfile,
     /// Its password hash and its other logins.
     pub credential: Credential,
     /// Its quota in octets; 0: no limit.
@@ -39,6 +43,8 @@ pub struct SavedAccount {
     pub sources: BTreeMap<u64, Bytes>,
     /// The selected mailboxes, in the order of their names.
     pub mailboxes: Vec<SavedMailbox>,
+    /// Its calendars and address books; none if a mailbox was selected.
+    pub collections: Vec<SavedCollection>,
     layout: contents::Layout,
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use postino_proto::mail::v1::EmailContent;
-use postino_proto::store::v1::{AccountState, Pack, SpecialUse};
+use postino_proto::store::v1::{AccountProfile, AccountState, Pack, SpecialUse};
 use postino_store_cluster::backup::{BackupError, Source};
 use postino_store_db::{BodyId, DbError, Family, Space};
 use postino_store_request::body::{Octets, delivered};
@@ -12,10 +12,11 @@ use postino_store_state::model::directory::{self, AddressRow};
 use postino_store_state::model::email::{self, EmailRow};
 use postino_store_state::model::mailbox::MailboxRow;
 use postino_store_state::model::message::MessageRow;
-use postino_store_state::model::{RowKind, account, decode, last_u32, last_u64, packs};
+use postino_store_state::model::{RowType, account, decode, last_u32, last_u64, names, packs};
 use postino_types::{EmailAddress, MailboxName, ShardId};
 use prost::Message as _;
 
+use super::collections::Collector;
 use super::contents::{Email, Layout};
 use super::{SavedAccount, SavedMailbox, inconsistent};
 
@@ -32,7 +33,7 @@ pub(super) fn account(
     top: Option<&MailboxName>,
 ) -> Result<SavedAccount, BackupError> {
     let refused = |why: &str| BackupError::Refused(format!("{address}: {why}"));
-    let (name, entry) = look_up(source, address)?;
+    let (name, entry, profile) = look_up(source, address)?;
     let name = name.ok_or_else(|| refused("the backup has no such account"))?;
     if name.account == 0 {
         let targets = name.targets.join(", ");
@@ -54,6 +55,7 @@ pub(super) fn account(
                     address: entry.address,
                     disabled: entry.disabled,
                     forward: name.forward,
+                    profile,
                     ..saved
                 });
             }
@@ -94,25 +96,36 @@ fn visit(source: &Source, shard: u32, each: &mut Visit<'_>) -> Result<(), Backup
 }
 
 /// Copies the value: a slice would keep its whole page in memory.
-fn parsed<M: prost::Message + Default>(value: &[u8]) -> Result<M, DbError> {
+pub(super) fn parsed<M: prost::Message + Default>(value: &[u8]) -> Result<M, DbError> {
     decode(Bytes::copy_from_slice(value))
 }
 
 fn look_up(
     source: &Source,
     address: &EmailAddress,
-) -> Result<(Option<AddressRow>, Option<directory::AccountRow>), BackupError> {
+) -> Result<
+    (
+        Option<AddressRow>,
+        Option<directory::AccountRow>,
+        AccountProfile,
+    ),
+    BackupError,
+> {
     let skip = SPACE.key().as_slice().len();
     let wanted = directory::address(SPACE, address.domain().as_str(), &address.local().folded());
     let mut wanted = wanted.into_vec();
-    let (mut name, mut entry) = (None, None);
-    // Addresses come before accounts.
+    let (mut name, mut entry) = (None::<AddressRow>, None);
+    let mut profile = AccountProfile::default();
+    // Addresses come before accounts, and those before profiles.
     visit(source, 0, &mut |family, key, value| {
         if family != Family::Directory || key != &wanted[skip..] {
             return Ok(());
         }
-        if name.is_some() {
+        if entry.is_some() {
+            profile = parsed(value)?;
+        } else if let Some(name) = &name {
             entry = Some(parsed(value)?);
+            wanted = names::profile_key(SPACE, name.account).into_vec();
         } else {
             let row: AddressRow = parsed(value)?;
             wanted = directory::account(SPACE, row.account).into_vec();
@@ -120,7 +133,7 @@ fn look_up(
         }
         Ok(())
     })?;
-    Ok((name, entry))
+    Ok((name, entry, profile))
 }
 
 /// The rows of a mail shard come in this order: mailboxes, subscriptions, messages, emails, packed
@@ -138,6 +151,7 @@ struct Scan<'a> {
     wanted: BTreeSet<u64>,
     packs: BTreeSet<u64>,
     layout: Layout,
+    collections: Collector,
 }
 
 impl<'a> Scan<'a> {
@@ -175,14 +189,14 @@ impl<'a> Scan<'a> {
 
     fn own_row(&mut self, key: &[u8], value: &[u8]) -> Result<(), DbError> {
         let tail = key.get(9..).unwrap_or_default();
-        match (RowKind::of(Family::Mailbox, key), tail) {
-            (Some(RowKind::Account), _) => self.own = Some(parsed(value)?),
-            (Some(RowKind::Credential), _) => self.saved.credential = parsed(value)?,
-            (Some(RowKind::Mailbox), _) => self.mailbox(last_u64(key)?, parsed(value)?)?,
-            (Some(RowKind::Subscription), [name @ .., _]) => {
+        match (RowType::of(Family::Mailbox, key), tail) {
+            (Some(RowType::Account), _) => self.own = Some(parsed(value)?),
+            (Some(RowType::Credential), _) => self.saved.credential = parsed(value)?,
+            (Some(RowType::Mailbox), _) => self.mailbox(last_u64(key)?, parsed(value)?)?,
+            (Some(RowType::Subscription), [name @ .., _]) => {
                 self.subscribed.insert(name.to_vec());
             }
-            (Some(RowKind::Message), [mailbox @ .., _, _, _, _]) => {
+            (Some(RowType::Message), [mailbox @ .., _, _, _, _]) => {
                 // The messages of a deleted mailbox stay until the reaper comes.
                 if let Some((row, position)) = self.mailboxes.get(&last_u64(mailbox)?) {
                     let message = MessageRow::decode(value)?.shown(last_u32(key)?, row);
@@ -190,11 +204,12 @@ impl<'a> Scan<'a> {
                     self.saved.mailboxes[*position].messages.push(message);
                 }
             }
-            (Some(RowKind::Sieve), [1]) => self.saved.scripts = parsed(value)?,
-            (Some(RowKind::Sieve), [2, id @ ..]) => {
+            (Some(RowType::Sieve), [1]) => self.saved.scripts = parsed(value)?,
+            (Some(RowType::Sieve), [2, id @ ..]) => {
                 let source = Bytes::copy_from_slice(value.get(1..).unwrap_or_default());
                 self.saved.sources.insert(last_u64(id)?, source);
             }
+            (Some(kind), _) if self.top.is_none() => self.collections.row(kind, key, value)?,
             _ => {}
         }
         Ok(())
@@ -234,12 +249,14 @@ impl<'a> Scan<'a> {
         for mailbox in mailboxes {
             mailbox.subscribed = self.subscribed.contains(mailbox.name.as_str().as_bytes());
         }
+        let collections = self.collections.finish();
         let own = self.own.unwrap_or_default();
         self.layout.shard = shard;
         Ok(SavedAccount {
             quota_octets: own.quota_octets,
             quota_messages: own.quota_messages,
             layout: self.layout,
+            collections: collections.ok_or_else(|| inconsistent(shard, "an object has no data"))?,
             ..self.saved
         })
     }

@@ -28,7 +28,7 @@ use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::directory::{self, ControlRow};
 use postino_store_state::model::mailbox::{self, INBOX, MailboxRow};
 use postino_store_state::model::spool::{self, LeaseRow, ShardRow};
-use postino_store_state::model::{RowKind, aliases, decode, encode};
+use postino_store_state::model::{RowType, aliases, decode, encode};
 use postino_types::{QueueId, ShardId};
 use prost::Message;
 use tempfile::TempDir;
@@ -338,7 +338,7 @@ fn unchanged(
         ("spool", tag) => ![spool::LEASE, spool::UPLOAD, spool::CHUNK, spool::SHARD].contains(&tag),
         ("dedupe", tag) => ![spool::APPENDED, spool::APPENDED_AT].contains(&tag),
         ("mailbox", _) => ![account, mailbox].contains(&key[8]),
-        ("email", _) => RowKind::of(Family::Email, key) != Some(RowKind::PackPin),
+        ("email", _) => RowType::of(Family::Email, key) != Some(RowType::PackPin),
         ("bodies", _) => value != "left over",
         _ => true,
     });

@@ -3,6 +3,7 @@
 //! `proto/postino/store/v1/command.proto` lists them; `apply/` says what each one does.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{Command, CommandAnswer, DeliverTarget};
@@ -96,6 +97,11 @@ pub fn is_urgent(kind: &Kind) -> bool {
         Kind::PutGroup(command) => command.group != 0 && command.add.is_empty(),
         Kind::ChangeSenders(command) => command.correspondents.is_empty(),
         Kind::WriteDocuments(command) => command.writes.iter().all(|it| it.value.is_empty()),
+        Kind::ChangeCollections(command) => {
+            let mut changes = command.changes.iter().flat_map(|it| &it.change);
+            changes.all(|it| matches!(it, Change::Delete(_) | Change::Remove(_)))
+                && command.scheduling.iter().all(|it| it.messages.is_empty())
+        }
         Kind::PutRecord(command) => command.value.is_empty(),
         Kind::Delegated(command) => command.urgent,
         Kind::SetAcl(_) | Kind::SetShareHints(_) | Kind::SetSendGrant(_) => true,
@@ -200,6 +206,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::WriteDocuments(command) => Some(command.account),
         Kind::ChangeSenders(command) => Some(command.account),
         Kind::SetMetadata(command) => Some(command.account),
+        Kind::ChangeCollections(command) => Some(command.account),
         Kind::SetAcl(command) => Some(command.account),
         Kind::Delegated(command) => Some(command.account),
         Kind::ChangeScripts(command) => Some(command.account),

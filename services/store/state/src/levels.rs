@@ -25,7 +25,7 @@ use postino_store_db::{Db, DbError, Family, Space};
 use postino_types::ShardId;
 
 use crate::model::spool::{self, ShardRow};
-use crate::model::{RowKind, Rows, documents};
+use crate::model::{RowType, Rows, documents};
 
 /// The lowest level of a shard that this build can go on from.
 const LOWEST: u32 = 1;
@@ -97,6 +97,8 @@ pub const RECOVERY: u32 = 9;
 pub const SPAM: u32 = 9;
 /// The level that brings renames, groups, external identities and sharing.
 pub const ORGANISATIONS: u32 = 9;
+/// The level that brings calendars, address books and invitations.
+pub const CALENDARS: u32 = 9;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -219,11 +221,15 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::SetMetadata(_) => METADATA,
         Kind::ChangeScripts(_) => SIEVE,
         Kind::ChangeSenders(_) => SPAM,
+        Kind::ChangeCollections(_) => CALENDARS,
+        Kind::ImportRows(import) if kind_of(import).is_some_and(RowType::is_of_collections) => {
+            CALENDARS
+        }
         Kind::SetAcl(_) | Kind::Delegated(_) => ORGANISATIONS,
         Kind::SetShareHints(_) | Kind::SetSendGrant(_) => ORGANISATIONS,
-        Kind::ImportRows(import) if has_acl_rows(import) => ORGANISATIONS,
+        Kind::ImportRows(import) if kind_of(import) == Some(RowType::Acl) => ORGANISATIONS,
         Kind::LinkExternal(_) => ORGANISATIONS,
-        Kind::ImportRows(import) if has_sender_rows(import) => SPAM,
+        Kind::ImportRows(import) if kind_of(import) == Some(RowType::Senders) => SPAM,
         Kind::Accept(accept) if has_edits(&accept.local) => SIEVE_ADDITIONS,
         Kind::Deliver(deliver) if has_edits(&deliver.targets) => SIEVE_ADDITIONS,
         Kind::SnoozeEmails(_) | Kind::WakeEmails(_) => SNOOZE_AND_PUSH,
@@ -324,11 +330,14 @@ pub fn needed(kind: &Kind) -> u32 {
     }
 }
 
-/// A shard below the level would not keep these rows up to date. One command holds one kind of row.
+/// One command holds one kind of row.
+fn kind_of(import: &ImportRowsCommand) -> Option<RowType> {
+    RowType::of(Family::by_name(&import.family)?, &import.rows.first()?.key)
+}
+
+/// A shard below the level would not keep these rows up to date.
 fn has_catalog_rows(import: &ImportRowsCommand) -> bool {
-    let first = Family::by_name(&import.family).zip(import.rows.first());
-    let kind = first.and_then(|(family, row)| RowKind::of(family, &row.key));
-    kind.is_some_and(RowKind::is_catalog)
+    kind_of(import).is_some_and(RowType::is_catalog)
 }
 
 fn has_last_login(command: &postino_proto::store::v1::WriteDocumentsCommand) -> bool {
@@ -336,20 +345,8 @@ fn has_last_login(command: &postino_proto::store::v1::WriteDocumentsCommand) -> 
     command.writes.iter().any(|write| write.kind() == login)
 }
 
-fn has_acl_rows(import: &ImportRowsCommand) -> bool {
-    let first = Family::by_name(&import.family).zip(import.rows.first());
-    first.and_then(|(family, row)| RowKind::of(family, &row.key)) == Some(RowKind::Acl)
-}
-
-fn has_sender_rows(import: &ImportRowsCommand) -> bool {
-    let first = Family::by_name(&import.family).zip(import.rows.first());
-    first.and_then(|(family, row)| RowKind::of(family, &row.key)) == Some(RowKind::Senders)
-}
-
 fn has_kept_rows(import: &ImportRowsCommand) -> bool {
-    let first = Family::by_name(&import.family).zip(import.rows.first());
-    let kind = first.and_then(|(family, row)| RowKind::of(family, &row.key));
-    matches!(kind, Some(RowKind::Kept | RowKind::KeptState))
+    matches!(kind_of(import), Some(RowType::Kept | RowType::KeptState))
 }
 
 fn is_quota_warning(write: &DocumentWrite) -> bool {

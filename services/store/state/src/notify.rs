@@ -34,6 +34,8 @@ pub enum Change {
     Added,
     /// An unread email arrived or woke in INBOX.
     Inbox,
+    /// The pending scheduling messages have changed. It goes to [`Notifier::follow_itip`] only.
+    Itip,
 }
 
 /// The mod-sequence and Unix milliseconds of the latest change, by account and kind.
@@ -52,6 +54,7 @@ const MAX_TRACES: usize = 32;
 enum Topic {
     Account(ShardId, u64),
     Spool(ShardId),
+    Itip(ShardId),
 }
 
 /// The followers of this node.
@@ -66,6 +69,7 @@ pub struct Notifier {
 #[derive(Default)]
 struct Slot {
     waiting: Mutex<Waiting>,
+    itip: Mutex<BTreeSet<u64>>,
     arrived: Notify,
     /// Where arrivals are reported instead, and under which id.
     among: Option<(Arc<Arrivals>, u64)>,
@@ -140,6 +144,11 @@ impl Notifier {
         self.follow(Topic::Spool(shard), None)
     }
 
+    /// Follows the pending scheduling messages of a shard.
+    pub fn follow_itip(self: &Arc<Self>, shard: ShardId) -> Follower {
+        self.follow(Topic::Itip(shard), None)
+    }
+
     fn follow(self: &Arc<Self>, topic: Topic, among: Option<(Arc<Arrivals>, u64)>) -> Follower {
         let slot = Arc::new(Slot {
             among,
@@ -161,10 +170,15 @@ impl Notifier {
     }
 
     /// Tells the followers of a shard and its accounts what has changed.
-    pub(crate) fn tell(&self, shard: ShardId, news: News) {
+    pub(crate) fn tell(&self, shard: ShardId, mut news: News) {
         if news == News::default() {
             return;
         }
+        let mut itip = Vec::new();
+        news.changes.retain(|&(account, change), _| {
+            itip.extend((change == Change::Itip).then_some(account));
+            change != Change::Itip
+        });
         lock(&self.changes)
             .entry(shard)
             .or_default()
@@ -177,6 +191,12 @@ impl Notifier {
                 .flatten()
                 .filter_map(Weak::upgrade)
         };
+        if !itip.is_empty() {
+            for slot in followers(Topic::Itip(shard)) {
+                lock(&slot.itip).extend(&itip);
+                slot.arrived.notify_one();
+            }
+        }
         // First the traces, so that the change that wakes a follower does not come without them.
         for (account, trace) in news.filed {
             for slot in followers(Topic::Account(shard, account)) {
@@ -220,6 +240,11 @@ impl Follower {
     /// Waits until there is something to tell. Forgets nothing if the wait is given up.
     pub async fn arrived(&self) {
         self.slot.arrived.notified().await;
+    }
+
+    /// Takes the accounts whose pending scheduling messages have changed.
+    pub fn take_itip(&self) -> BTreeSet<u64> {
+        std::mem::take(&mut *lock(&self.slot.itip))
     }
 
     /// Takes what has not been told yet.

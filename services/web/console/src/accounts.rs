@@ -30,6 +30,9 @@ pub(crate) struct Account {
     /// It is a shared mailbox, and has no login. Left out if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     shared: bool,
+    /// It is a room. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    room: bool,
     state: AccountState,
     /// It cannot log in, and still receives mail.
     disabled: bool,
@@ -71,6 +74,9 @@ pub(crate) struct NewAccount {
     /// A shared mailbox, which has no login.
     #[serde(default)]
     shared: bool,
+    /// A room: a shared mailbox that accepts invitations by itself.
+    #[serde(default)]
+    room: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -115,6 +121,7 @@ pub(crate) async fn described(console: &Console, entry: AccountEntry) -> Account
         address: entry.address,
         name: entry.name,
         shared: entry.shared,
+        room: entry.room,
         disabled: entry.disabled,
         held: entry.held,
         shard: entry.shard,
@@ -149,7 +156,8 @@ pub(crate) async fn list_accounts(
 #[utoipa::path(post, path = "/api/admin/accounts", request_body = NewAccount,
     responses((status = 204, description = "Added")))]
 pub(crate) async fn add_account(Admin(admin): Admin, Json(body): Json<NewAccount>) -> Done {
-    if body.password.is_none() && !body.shared {
+    let shared = body.shared || body.room;
+    if body.password.is_none() && !shared {
         return Err(Problem::bad_request("The account needs a \"password\"."));
     }
     let request = NewPassword {
@@ -158,13 +166,14 @@ pub(crate) async fn add_account(Admin(admin): Admin, Json(body): Json<NewAccount
         revoke_app_passwords: false,
     };
     // Stores of the previous release know only the first call.
-    if body.name.is_empty() && !body.shared {
+    if body.name.is_empty() && !shared {
         admin.add_account(request).await?;
     } else {
         let request = NewNamedAccount {
             account: Some(request),
             name: body.name,
-            shared: body.shared,
+            shared,
+            room: body.room,
         };
         admin.add_named_account(request).await?;
     }

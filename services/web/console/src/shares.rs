@@ -118,6 +118,7 @@ pub(crate) async fn add_share(
         rights: body.rights.unwrap_or_default(),
         send_as: body.send_as,
         send_on_behalf: body.send_on_behalf,
+        ..AddShareRequest::default()
     };
     admin.add_share(request).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -139,6 +140,7 @@ pub(crate) async fn remove_share(
         account_rights: query.account_rights,
         send_as: query.send_as,
         send_on_behalf: query.send_on_behalf,
+        ..RemoveShareRequest::default()
     };
     admin.remove_share(request).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -112,7 +112,7 @@ async fn invoke(call: &mut Call, name: &str, mut arguments: Arguments) -> Outcom
     call.enter(&arguments.required::<String>("accountId")?)
         .await?;
     if call.shared.is_some() && !methods::is_shared(name) {
-        call.grants().await?;
+        call.check_reachable().await?;
         return Err(MethodError::new("accountNotSupportedByMethod"));
     }
     let result = method(call, arguments).await?;

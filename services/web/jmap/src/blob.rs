@@ -12,6 +12,7 @@ use postino_client::CallError;
 use postino_jmap::{MethodError, SetError, id};
 
 use crate::call::Call;
+use crate::contacts::{blobs, transfer};
 use crate::failure::{failed, of_object, refused};
 
 type Chunks = BoxStream<'static, Result<Bytes, CallError>>;
@@ -34,6 +35,12 @@ impl From<Bytes> for Content {
 
 /// A blob that the caller may read; `None` if there is none.
 pub(crate) async fn open(call: &Call, blob: &str) -> Result<Option<Content>, MethodError> {
+    if blob.starts_with(blobs::MEDIA.0) {
+        return blobs::open(call, blob).await;
+    }
+    if blob.starts_with(transfer::EXPORT) {
+        return transfer::export(call, blob).await;
+    }
     // Sieve scripts are never shared.
     if call.shared.is_some() || !blob.starts_with(id::SCRIPT.0) {
         return message::open(call, blob).await;

@@ -1,4 +1,4 @@
-//! The JMAP server (RFC 8620, 8621, 9425, 9661 and 9670).
+//! The JMAP server (RFC 8620, 8621, 9425, 9610, 9661 and 9670).
 //!
 //! `api` runs a request's method calls in order, and `methods` is the table of methods. Each data type
 //! has a module. The server keeps only caches, so any process can answer any request.
@@ -7,9 +7,12 @@ mod addresses;
 mod api;
 mod blob;
 mod budget;
+mod calendar;
 mod call;
+mod collections;
 mod concurrency;
 mod config;
+mod contacts;
 mod deleted;
 mod documents;
 mod email;

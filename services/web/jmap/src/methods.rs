@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 use postino_jmap::Arguments;
 use postino_jmap::capability::{
-    CORE, MAIL, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION, WEBMAIL,
+    CALENDAR, CONTACTS, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION, WEBMAIL,
 };
 
 use crate::call::{Call, Outcome};
@@ -87,6 +87,44 @@ methods! {
     "Delegation/get", WEBMAIL, crate::sharing::delegation::get;
     "Delegation/set", WEBMAIL, crate::sharing::delegation::set;
 
+    "AddressBook/get", CONTACTS, crate::contacts::book::get;
+    "AddressBook/changes", CONTACTS, crate::contacts::changes::of_books;
+    "AddressBook/set", CONTACTS, crate::contacts::book::set;
+    "ContactCard/get", CONTACTS, crate::contacts::get::get;
+    "ContactCard/changes", CONTACTS, crate::contacts::changes::of_cards;
+    "ContactCard/query", CONTACTS, crate::contacts::query::query;
+    "ContactCard/queryChanges", CONTACTS, crate::contacts::query::changes;
+    "ContactCard/set", CONTACTS, crate::contacts::set::set;
+    "ContactCard/copy", CONTACTS, crate::contacts::copy::copy;
+
+    "AddressBook/import", WEBMAIL, crate::contacts::transfer::import;
+    "Address/complete", WEBMAIL, crate::contacts::completion::complete;
+    "Colleague/query", WEBMAIL, crate::contacts::completion::colleagues;
+    "DeletedContact/list", WEBMAIL, crate::contacts::recovery::list;
+    "DeletedContact/restore", WEBMAIL, crate::contacts::recovery::restore;
+
+    "Agenda/list", CALENDAR, crate::calendar::agenda::list;
+    "Agenda/create", CALENDAR, crate::calendar::agenda::create;
+    "Agenda/update", CALENDAR, crate::calendar::agenda::update;
+    "Agenda/destroy", CALENDAR, crate::calendar::agenda::destroy;
+    "Agenda/grants", CALENDAR, crate::calendar::agenda::grants;
+    "Agenda/share", CALENDAR, crate::calendar::agenda::share;
+    "Agenda/import", CALENDAR, crate::calendar::files::import;
+    "Agenda/export", CALENDAR, crate::calendar::files::export;
+    "Agenda/freeBusy", CALENDAR, crate::calendar::people::free_busy;
+    "Agenda/rooms", CALENDAR, crate::calendar::people::rooms;
+    "AgendaEvent/list", CALENDAR, crate::calendar::listing::list;
+    "AgendaEvent/read", CALENDAR, crate::calendar::event::read;
+    "AgendaEvent/create", CALENDAR, crate::calendar::change::create;
+    "AgendaEvent/update", CALENDAR, crate::calendar::change::update;
+    "AgendaEvent/move", CALENDAR, crate::calendar::change::reschedule;
+    "AgendaEvent/destroy", CALENDAR, crate::calendar::change::destroy;
+    "AgendaEvent/answer", CALENDAR, crate::calendar::change::answer;
+    "AgendaEvent/deleted", CALENDAR, crate::calendar::recovery::deleted;
+    "AgendaEvent/recover", CALENDAR, crate::calendar::recovery::recover;
+    "AgendaInvitation/read", CALENDAR, crate::calendar::invitation::read;
+    "AgendaInvitation/apply", CALENDAR, crate::calendar::invitation::apply;
+
     "Quota/get", QUOTA, crate::quota::get;
     "Quota/changes", QUOTA, crate::quota::changes;
     "Quota/query", QUOTA, crate::quota::query;
@@ -109,6 +147,7 @@ pub(crate) fn is_shared(name: &str) -> bool {
             | ("Thread", "get" | "changes")
             | ("SearchSnippet", "get")
             | ("Blob", "copy")
+            | ("AddressBook" | "ContactCard", _)
     )
 }
 

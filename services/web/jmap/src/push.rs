@@ -79,7 +79,7 @@ impl Options {
     }
 }
 
-/// State strings by type. The one state of a shared account is under its id.
+/// State strings by type. Those of a shared account are under the keys of `shared::GROUPS`.
 type States = BTreeMap<String, String>;
 
 struct Stream {
@@ -179,9 +179,16 @@ impl Stream {
     async fn look(&mut self) -> Result<States, MethodError> {
         let mod_seq = self.mod_seq().await?;
         let mut changed = self.own_changes(mod_seq).await?;
-        if shared::TYPES.iter().any(|kind| self.options.wants(kind)) {
+        if shared::GROUPS
+            .iter()
+            .flat_map(|it| it.1)
+            .any(|kind| self.options.wants(kind))
+        {
             self.shared.follow(&self.call).await;
-            changed.extend(self.shared.take_changes(&mut self.told));
+            let mut found = self.shared.take_changes(&mut self.told);
+            let is_wanted = |types: &[&str]| types.iter().any(|kind| self.options.wants(kind));
+            found.retain(|key, _| shared::parse_key(key).is_some_and(|it| is_wanted(it.1)));
+            changed.extend(found);
         }
         Ok(changed)
     }
@@ -240,11 +247,10 @@ impl Stream {
         let account = id::ACCOUNT.format(self.call.account().account);
         let mut accounts = json!({});
         for (key, state) in changed {
-            if id::ACCOUNT.parse(key).is_some() {
-                let kinds = shared::TYPES
-                    .into_iter()
-                    .filter(|kind| self.options.wants(kind));
-                accounts[key] = kinds.map(|kind| (kind, state.as_str())).collect();
+            if let Some((owner, types)) = shared::parse_key(key) {
+                for kind in types.iter().filter(|kind| self.options.wants(kind)) {
+                    accounts[id::ACCOUNT.format(owner)][kind] = json!(state);
+                }
             } else {
                 accounts[&account][key] = json!(state);
             }

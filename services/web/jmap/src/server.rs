@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 
 use crate::addresses::AddressBooks;
 use crate::concurrency::Concurrency;
+use crate::contacts::index::CardIndexes;
 use crate::index::Indexes;
 use crate::{JmapConfig, Outside, api, blob, email, push, session, start};
 
@@ -46,6 +47,7 @@ pub(crate) struct Shared {
     pub(crate) outside: Option<Outside>,
     pub(crate) indexes: Indexes,
     pub(crate) address_books: AddressBooks,
+    pub(crate) cards: CardIndexes,
     pub(crate) views: Concurrency,
     pub(crate) requests: Concurrency,
     pub(crate) uploads: Concurrency,
@@ -91,6 +93,7 @@ pub fn router_with(
         copies: surroundings.copies,
         indexes: Indexes::new(usize::try_from(config.index_memory.get()).unwrap_or(usize::MAX)),
         address_books: AddressBooks::default(),
+        cards: CardIndexes::new(),
         views: Concurrency::new(email::view::CONCURRENT),
         requests: Concurrency::new(limits::CONCURRENT_REQUESTS),
         uploads: Concurrency::new(limits::CONCURRENT_UPLOADS),

@@ -6,7 +6,8 @@ use std::time::Duration;
 use axum::extract::State;
 use futures::future::join_all;
 use postino_jmap::capability::{
-    self, CORE, MAIL, MAIL_SHARE, OWNER, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION, WEBMAIL,
+    self, CALENDAR, CONTACTS, CORE, MAIL, MAIL_SHARE, OWNER, PRINCIPALS, QUOTA, SIEVE, SUBMISSION,
+    VACATION, WEBMAIL,
 };
 use postino_jmap::{Object, id, limits, query};
 use postino_proto::sharing::Rights;
@@ -18,8 +19,9 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::call::Call;
+use crate::contacts::is_book;
 use crate::server::Server;
-use crate::sharing::{is_unreachable, principal};
+use crate::sharing::{account_of, is_unreachable, principal};
 
 /// How long the session waits for the rights in shared accounts.
 const RIGHTS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,7 +37,10 @@ pub(crate) async fn serve(
 pub(crate) async fn describe(server: &Server, origin: &Origin, caller: &Caller) -> Value {
     let account = id::ACCOUNT.format(caller.account().account);
     let address = caller.address().to_string();
-    let primary = capability::ALL.iter().chain(capability::SHARING);
+    let primary = capability::ALL
+        .iter()
+        .chain(capability::SHARING)
+        .chain(capability::COLLECTIONS);
     let primary: Object = primary
         .map(|name| ((*name).to_owned(), json!(account)))
         .collect();
@@ -89,28 +94,48 @@ pub(crate) async fn shared_account(
     caller: &Caller,
     owner: &ShareOwner,
 ) -> Option<(String, Value)> {
-    let call = Call::on(server, caller, owner.account?);
-    let grants = match timeout(RIGHTS_TIMEOUT, call.grants()).await {
-        Ok(Err(error)) if is_unreachable(&error) => return None,
-        outcome => outcome.ok().and_then(Result::ok),
-    };
+    let call = Call::on(server, caller, account_of(owner)?);
+    let (grants, collections) = tokio::join!(
+        timeout(RIGHTS_TIMEOUT, call.grants()),
+        timeout(RIGHTS_TIMEOUT, call.collections())
+    );
+    let has_mail =
+        owner.account.is_some() && !matches!(&grants, Ok(Err(error)) if is_unreachable(error));
+    if !has_mail && matches!(&collections, Ok(Err(error)) if is_unreachable(error)) {
+        return None;
+    }
+    let grants = grants.ok().and_then(Result::ok);
+    let listing = collections.ok().and_then(Result::ok).map(|it| it.1);
     let mut own = account_capabilities(server, caller);
+    own[OWNER]["principalId"] = principal::format(owner.id).into();
+    let mut capabilities = json!({
+        CORE: {},
+        OWNER: own[OWNER],
+        WEBMAIL: {"displayName": owner.name, "isSharedMailbox": owner.shared},
+    });
     let may_create = grants
         .as_ref()
         .is_some_and(|it| it.account.contains(Rights::CREATE));
-    own[MAIL]["mayCreateTopLevelMailbox"] = may_create.into();
-    own[OWNER]["principalId"] = principal::format(owner.id).into();
+    if has_mail {
+        own[MAIL]["mayCreateTopLevelMailbox"] = may_create.into();
+        (capabilities[MAIL], capabilities[MAIL_SHARE]) = (own[MAIL].take(), json!({}));
+    }
+    if listing
+        .as_ref()
+        .map_or(grants.is_none(), |it| it.collections.iter().any(is_book))
+    {
+        own[CONTACTS]["mayCreateAddressBook"] = may_create.into();
+        capabilities[CONTACTS] = own[CONTACTS].take();
+    }
+    let mut rights = listing
+        .iter()
+        .flat_map(|it| &it.collections)
+        .map(|it| Rights::from_bits(it.rights));
     let account = json!({
         "name": owner.address,
         "isPersonal": false,
-        "isReadOnly": grants.is_some_and(|it| it.is_read_only()),
-        "accountCapabilities": {
-            CORE: {},
-            MAIL: own[MAIL],
-            MAIL_SHARE: {},
-            OWNER: own[OWNER],
-            WEBMAIL: {"displayName": owner.name, "isSharedMailbox": owner.shared},
-        },
+        "isReadOnly": grants.map_or(!has_mail, |it| it.is_read_only()) && rights.all(|it| Rights::READER.contains(it)),
+        "accountCapabilities": capabilities,
     });
     Some((id::ACCOUNT.format(owner.id), account))
 }
@@ -139,6 +164,8 @@ fn capabilities(server: &Server) -> Value {
         },
         MAIL: {},
         MAIL_SHARE: {},
+        CONTACTS: {},
+        CALENDAR: {},
         PRINCIPALS: {},
         SUBMISSION: {},
         VACATION: {},
@@ -162,6 +189,8 @@ fn account_capabilities(server: &Server, caller: &Caller) -> Value {
             "mayCreateTopLevelMailbox": true,
         },
         MAIL_SHARE: {},
+        CONTACTS: {"maxAddressBooksPerCard": 1, "mayCreateAddressBook": true},
+        CALENDAR: {},
         PRINCIPALS: {"currentUserPrincipalId": principal::format(user)},
         OWNER: {
             "accountIdForPrincipal": id::ACCOUNT.format(user),

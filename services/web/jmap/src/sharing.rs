@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use postino_client::StoreClient;
 use postino_jmap::{MethodError, SetError, id};
-use postino_proto::store::v1::{Account, SharedWith};
+use postino_proto::store::v1::{Account, ShareOwner, SharedWith};
 use postino_web_login::{Caller, Problem};
 
 use crate::call::Call;
@@ -37,7 +37,16 @@ pub(crate) fn no_right() -> SetError {
     forbidden("You do not have the right to make this change.")
 }
 
-/// Whether the account does not exist, or shows the caller no mailbox.
+pub(crate) fn not_found() -> MethodError {
+    MethodError::new(NOT_FOUND)
+}
+
+/// The owner's account, if it may share mail, calendars or address books with the caller.
+pub(crate) fn account_of(owner: &ShareOwner) -> Option<Account> {
+    owner.account.or(owner.collections)
+}
+
+/// Whether the account does not exist, or shows the caller nothing of the kind that was asked for.
 pub(crate) fn is_unreachable(error: &MethodError) -> bool {
     error.kind == NOT_FOUND
 }
@@ -70,13 +79,9 @@ impl Call {
         if number != Some(self.caller.account().account) {
             let found = owners(&self.server, &self.caller).await?;
             let owner = found.owners.iter().find(|it| Some(it.id) == number);
-            let account = owner.and_then(|it| it.account);
-            self.shared = Self::on(
-                &self.server,
-                &self.caller,
-                account.ok_or_else(|| MethodError::new(NOT_FOUND))?,
-            )
-            .shared;
+            let account = owner.and_then(account_of);
+            self.shared =
+                Self::on(&self.server, &self.caller, account.ok_or_else(not_found)?).shared;
         }
         Ok(())
     }
@@ -90,7 +95,7 @@ impl Call {
         }
     }
 
-    /// A call on the account with this JMAP id, in which the caller can see a mailbox.
+    /// A call on the account with this JMAP id, in which the caller can see something.
     pub(crate) async fn open(
         server: &Server,
         caller: &Caller,
@@ -99,7 +104,7 @@ impl Call {
         let mut call = Self::new(server.clone(), caller.clone());
         call.enter(account).await?;
         if call.shared.is_some() {
-            call.grants().await?;
+            call.check_reachable().await?;
         }
         Ok(call)
     }
@@ -117,10 +122,18 @@ impl Call {
         }
     }
 
+    /// Fails unless the shared account shows the caller a mailbox, a calendar or an address book.
+    pub(crate) async fn check_reachable(&self) -> Result<(), MethodError> {
+        match self.grants().await {
+            Err(error) if is_unreachable(&error) => self.collections().await.map(drop),
+            outcome => outcome.map(drop),
+        }
+    }
+
     /// The caller's current rights in the shared account.
     pub(crate) async fn grants(&self) -> Result<Grants, MethodError> {
         let (user, owner) = (self.caller.account().account, self.account().account);
         let rights = self.server.store().rights_in(user, owner, 0).await;
-        Grants::new(&rights.map_err(failed)?).ok_or_else(|| MethodError::new(NOT_FOUND))
+        Grants::new(&rights.map_err(failed)?).ok_or_else(not_found)
     }
 }

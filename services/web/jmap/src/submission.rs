@@ -11,7 +11,7 @@ mod envelope;
 mod record;
 mod send;
 pub(crate) mod set;
-mod status;
+pub(crate) mod status;
 
 use std::cmp::Ordering;
 

@@ -124,6 +124,24 @@ impl Caller {
         Self::by_password(logins, encoded, arrival).await
     }
 
+    /// Accepts the credentials that open mail, but only in the Authorization header. The route must stop
+    /// cross-site requests itself, since DAV clients built on a browser engine look like those.
+    #[postino_boxed::boxed]
+    pub async fn by_authorization(parts: &Parts, logins: Logins) -> Result<Self, Problem> {
+        if let Some(encoded) = authorization(&parts.headers, "Basic") {
+            return Self::by_password(logins, encoded, Arrival::of(parts)?).await;
+        }
+        authorization(&parts.headers, "Bearer").ok_or_else(unauthenticated)?;
+        Self::of(parts, logins).await?.for_mail()
+    }
+
+    fn for_mail(self) -> Result<Self, Problem> {
+        match self.method {
+            Method::AdminToken => Err(Problem::forbidden("An admin token does not open mail.")),
+            _ => Ok(self),
+        }
+    }
+
     async fn by_token(logins: Logins, token: Secret, arrival: &Arrival) -> Result<Self, Problem> {
         let holder = logins.holder(&token).await?.ok_or_else(unauthenticated)?;
         let address = holder.address.parse::<EmailAddress>();
@@ -220,9 +238,7 @@ where
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
         match Self::of(parts, Logins::from_ref(state)).await {
-            Ok(caller) if caller.method == Method::AdminToken => {
-                Err(Problem::forbidden("An admin token does not open mail."))
-            }
+            Ok(caller) => caller.for_mail(),
             Err(problem)
                 if problem.status() == StatusCode::UNAUTHORIZED
                     && !cross_site::is_browser(&parts.headers) =>

@@ -126,6 +126,12 @@ async fn no_path_bypasses_it(cluster: &Cluster) -> Result<()> {
     let fields = full("X-Original-To: open%\r\nDelivered-To: bob%\r\n");
     assert!(String::from_utf8_lossy(&copies[0]).contains(&fields));
 
+    // An inner group with the default policy gets what its outer group accepts.
+    run(cluster, "group add desk% staff% --senders anyone").await?;
+    send(cluster, OUTSIDER, "desk%").await?;
+    gain(cluster, known, "bob").await?;
+    run(cluster, "group remove desk%").await?;
+
     // An account keeps the message that the group refuses.
     run(cluster, "account forward set u2% staff% --no-copy").await?;
     send(cluster, OUTSIDER, "u2%").await?;

@@ -1,6 +1,7 @@
 //! Shared mailboxes on three stores with mutual TLS. The owner and the delegate are on different shards, and
 //! use different access processes.
 
+mod outage;
 mod sessions;
 mod transfers;
 
@@ -17,16 +18,19 @@ const MESSAGE: &[u8] = b"Subject: budget\r\n\r\nfigures\r\n";
 struct Site(Cluster);
 
 impl Site {
-    async fn start() -> Result<Self> {
+    async fn start(replicas: usize) -> Result<Self> {
         let cluster = Cluster::builder()
+            .without_quota_warnings()
+            .set("store.placement.replicas", replicas)
             .tls()
             .set("store.shards", 2)
             .start()
             .await?;
         cluster.add("access", 2).await?;
         let is_new = |shard: &Value| shard["level"].as_u64() >= Some(HIGHEST);
-        let is_ready =
-            |status: &Value| is_settled(status, 3, 3) && list(status, "shards").iter().all(is_new);
+        let is_ready = |status: &Value| {
+            is_settled(status, 3, replicas) && list(status, "shards").iter().all(is_new)
+        };
         until_status(&cluster, "store-1", "the stores settle", is_ready).await?;
         let site = Self(cluster);
         let accounts: Vec<Value> = serde_json::from_str(&site.done("account list --json").await?)?;
@@ -91,7 +95,7 @@ async fn expect(imap: &mut Imap, command: &str, part: &str) -> Result<String> {
 
 #[tokio::test]
 async fn mailboxes_are_shared_across_shards_and_processes() -> Result<()> {
-    let site = Site::start().await?;
+    let site = Site::start(3).await?;
     lists_show_only_shared_mailboxes(&site).await?;
     metadata_and_quota_follow_the_rights(&site).await?;
     delegates_manage_mailboxes(&site).await?;
@@ -101,6 +105,7 @@ async fn mailboxes_are_shared_across_shards_and_processes() -> Result<()> {
     sessions::leaving_a_group_ends_access(&site).await?;
     transfers::messages_cross_accounts(&site).await?;
     transfers::a_failed_transfer_changes_nothing(&site).await?;
+    subscriptions_follow_a_renamed_owner(&site).await?;
     agree(&site.0, "store-1").await?;
     site.0.down().await
 }
@@ -199,5 +204,22 @@ async fn personal_mailboxes_keep_their_names(site: &Site) -> Result<()> {
     expect(bob, &listed, "(MESSAGES 2)").await?;
     bob.ok("RENAME \"Other Users\" Old").await?;
     assert_eq!(bob.count(&clash).await?, 1);
+    Ok(())
+}
+
+async fn subscriptions_follow_a_renamed_owner(site: &Site) -> Result<()> {
+    let (bob, kept) = (&mut site.bob().await?, site.share("Kept", "lr").await?);
+    bob.ok(&format!("SUBSCRIBE {kept}")).await?;
+    for (command, owner) in [
+        (
+            "account rename alice@example.org al@example.org",
+            "al@example.org",
+        ),
+        ("domain rename example.org example.com", "al@example.com"),
+    ] {
+        site.done(command).await?;
+        let expected = format!("* LSUB () \"/\" \"Other Users/{owner}/Kept\"\nOK done");
+        assert_eq!(expect(bob, "LSUB \"\" *Kept", "OK").await?, expected);
+    }
     Ok(())
 }

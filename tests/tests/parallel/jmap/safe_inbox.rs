@@ -14,7 +14,7 @@ const RESTORE: &str = "DeletedEmail/restore";
 
 #[tokio::test]
 async fn users_restore_deleted_mail_and_keep_sender_rules() -> Result<()> {
-    let (cluster, mut alice, other) = start(Cluster::builder()).await?;
+    let (cluster, mut alice, other) = start(Cluster::builder().without_quota_warnings()).await?;
     let bob = Jmap::connect(other.server, basic(BOB, PASSWORD)).await?;
     let emails = delete_three(&mut alice).await?;
     assert_invisible(&alice, &emails).await?;

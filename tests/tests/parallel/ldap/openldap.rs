@@ -139,7 +139,15 @@ async fn changes(site: &Site, slapd: &Slapd) -> Result<()> {
     site.send("carol").await?;
     site.has_mail("oz", 2).await?;
     site.send("sales").await?;
-    site.has_mail("alice", 1).await
+    site.has_mail("alice", 1).await?;
+
+    // A former address goes to the user to whom the directory gives it.
+    slapd
+        .change(&[set("u5", "mail", &["carol@example.org"])])
+        .await?;
+    assert_eq!(site.sync().await?, json!({"rename": 1}));
+    site.send("carol").await?;
+    site.has_mail("carol", 1).await
 }
 
 async fn disabling(site: &Site, slapd: &Slapd) -> Result<()> {
@@ -171,6 +179,15 @@ async fn disabling(site: &Site, slapd: &Slapd) -> Result<()> {
     assert_eq!(site.sync().await?, json!({"enable": 1}));
     site.login("dave", SECRET).await?;
     site.no_login("dave", &app_password, WRONG).await?;
+
+    // An operator's `account disable` outlasts the directory's.
+    slapd.change(&[set("u4", LOCK, &["000001010000Z"])]).await?;
+    assert_eq!(site.sync().await?, json!({"disable": 1}));
+    site.done("account disable u4@example.org").await?;
+    slapd.change(&[set("u4", LOCK, &[])]).await?;
+    assert!(site.sync().await?["enable"].is_null());
+    site.no_login("u4", SECRET, WRONG).await?;
+    site.done("account enable u4@example.org").await?;
 
     // Another person of the same name does not get the mailbox.
     slapd.change(&[delete("dave"), person("dave")]).await?;

@@ -175,6 +175,11 @@ async fn user(cluster: &Cluster, client: &Client) -> Result<String> {
         "{listed}"
     );
 
+    result(cluster, "account disable cara@example.org").await?;
+    let enable = json!([{ "op": "replace", "value": { "active": true } }]);
+    assert_eq!(client.patch(&path, enable, 200).await?["active"], false);
+    result(cluster, "account enable cara@example.org").await?;
+
     // Concurrent changes lose nothing.
     let names = ["title", "nickName", "locale", "userType"];
     try_join_all(names.map(|name| {
@@ -326,7 +331,7 @@ async fn group(
             .await?,
         [id]
     );
-    own.delete(&path, 204).await?;
     own.send("POST Groups", new, 201).await?;
+    own.delete(&path, 204).await?;
     Ok(())
 }

@@ -127,7 +127,10 @@ async fn outlook_and_apple_mail_find_their_settings() -> Result<()> {
     assert_eq!(get(&format!("{locator}/v1.0/a@other.test")).await?.0, 404);
 
     let script = "import plistlib, sys, uuid\n\
-        profile = plistlib.loads(sys.argv[1].encode()); [mail] = profile['PayloadContent']\n\
+        profile = plistlib.loads(sys.argv[1].encode()); [mail, *dav] = profile['PayloadContent']\n\
+        hosts = [it[key + 'DAVHostName'] for it, key in zip(dav, ('Cal', 'Card'))]\n\
+        assert hosts == ['mail.example.org'] * 2\n\
+        assert dav[0].get('CalDAVUsername') == dav[1].get('CardDAVUsername') == mail.get('EmailAddress')\n\
         assert uuid.UUID(profile['PayloadUUID']) != uuid.UUID(mail['PayloadUUID'])\n\
         keys = 'Username', 'HostName', 'PortNumber', 'UseSSL'\n\
         print(*(mail.get(way + 'MailServer' + key) for way in ('Incoming', 'Outgoing') for key in keys))";
@@ -177,9 +180,19 @@ async fn the_txt_record_changes_with_the_policy() -> Result<()> {
     let jmap = [&print[..], &["--json", "--jmap-hostname", "web.test"]].concat();
     let with_jmap: Vec<Value> = serde_json::from_str(&postino.done(&jmap).await?)?;
     let added = with_jmap.iter().filter(|one| !records.contains(one));
-    let service =
-        json!({ "name": "_jmap._tcp.example.org", "type": "SRV", "value": "0 1 443 web.test." });
-    assert_eq!(added.collect::<Vec<_>>(), [&service]);
+    let (host, path) = (("SRV", "0 1 443 web.test."), ("TXT", "path=/dav/"));
+    let services = [
+        ("jmap", host),
+        ("caldavs", host),
+        ("caldavs", path),
+        ("carddavs", host),
+        ("carddavs", path),
+    ];
+    let services = services.map(|(name, (kind, value))| {
+        let name = format!("_{name}._tcp.example.org");
+        json!({ "name": name, "type": kind, "value": value })
+    });
+    assert_eq!(added.cloned().collect::<Vec<_>>(), services);
     let zone = postino.done(&print).await?;
     let lines = zone.lines().filter(|line| line.contains(" IN "));
     // An address record serves as well as a CNAME.

@@ -12,6 +12,7 @@ use postino_types::SEPARATOR;
 use super::status;
 use crate::imap::failure::{Done, Failure, Outcome};
 use crate::imap::session::Session;
+use crate::imap::sharing::subscriptions::follow_renames;
 use crate::imap::sharing::{listing, namespace};
 use crate::imap::tree::{self, Node, ancestors};
 use crate::store_error::StoreError;
@@ -41,6 +42,9 @@ pub(in crate::imap) async fn run(session: &mut Session, list: List) -> Outcome {
     let subscriptions = list.kind == ListKind::Lsub || list.subscriptions != Subscriptions::Ignored;
     let user = session.store()?;
     let mut mailboxes = user.list_mailboxes(subscriptions).await?;
+    if let Err(error) = follow_renames(&user, &mut mailboxes).await {
+        tracing::debug!(%error, "subscriptions were not checked for renamed owners");
+    }
     let shared = listing::matching(&user, &shared_patterns(&list, &mailboxes)).await?;
     listing::merge(&mut mailboxes, shared.values());
     let found = match list.kind {

@@ -1,6 +1,7 @@
 //! Follows the accounts that share mailboxes with a NOTIFY session.
 
 use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -16,10 +17,15 @@ use crate::imap::sharing::{RECHECK, listing};
 use crate::store_error::StoreError;
 use crate::watch::{AccountWatch, Heard, Watches};
 
+/// A read from a shard without quorum blocks the session until its timeout, so it is repeated rarely.
+const RETRY: Duration = Duration::from_secs(30);
+
 /// The shared mailboxes as last read. The default follows nothing.
 #[derive(Default)]
 pub(super) struct Owners {
     followed: BTreeMap<u64, Followed>,
+    /// When to try again each owner whose shard did not answer, and under 0 the directory.
+    unavailable: HashMap<u64, Instant>,
     /// When to ask the directory for the owners again.
     recheck: Option<Instant>,
     /// Whether anything was read since [`Self::merge`].
@@ -42,13 +48,40 @@ impl Owners {
             return std::future::pending().await;
         };
         let mut changes = FuturesUnordered::new();
-        for followed in self.followed.values() {
+        for (_, followed) in self
+            .followed
+            .iter()
+            .filter(|(id, _)| self.is_available(**id))
+        {
             let (mut watch, heard) = (followed.watch.clone(), followed.heard);
             changes.push(async move { watch.beyond(heard).await });
         }
         tokio::select! {
             Some(()) = changes.next() => {}
             () = sleep_until(recheck) => {}
+        }
+    }
+
+    fn is_available(&self, owner: u64) -> bool {
+        !self.unavailable.contains_key(&0) && !self.unavailable.contains_key(&owner)
+    }
+
+    /// An outage elsewhere must not end the notifications about the user's own mailboxes.
+    async fn if_available<T>(
+        &mut self,
+        owner: u64,
+        read: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<Option<T>, StoreError> {
+        if !self.is_available(owner) {
+            return Ok(None);
+        }
+        match read.await {
+            Err(StoreError::Unavailable(error)) => {
+                tracing::debug!(%error, "notifications about shared mailboxes are delayed");
+                self.unavailable.insert(owner, Instant::now() + RETRY);
+                Ok(None)
+            }
+            read => read.map(Some),
         }
     }
 
@@ -67,7 +100,11 @@ impl Owners {
         if is_personal || (is_early && self.followed.is_empty()) {
             return Ok(self.is_changed);
         }
-        let owners = user.owners(|_| true).await?;
+        self.unavailable.retain(|_, retry| Instant::now() < *retry);
+        let Some(owners) = self.if_available(0, user.owners(|_| true)).await? else {
+            self.recheck = Some(Instant::now() + RECHECK);
+            return Ok(self.is_changed);
+        };
         let before = self.followed.len();
         self.followed
             .retain(|id, _| owners.binary_search_by_key(id, |it| it.id).is_ok());
@@ -75,9 +112,11 @@ impl Owners {
         for owner in owners {
             let known = self.followed.get(&owner.id);
             if !known.is_some_and(|it| it.owner == owner && it.heard == it.watch.heard()) {
-                let followed = Followed::read(user, watches, request, owner).await?;
-                self.followed.insert(followed.owner.id, followed);
-                self.is_changed = true;
+                let (id, read) = (owner.id, Followed::read(user, watches, request, owner));
+                if let Some(followed) = self.if_available(id, read).await? {
+                    self.followed.insert(id, followed);
+                    self.is_changed = true;
+                }
             }
         }
         self.recheck = Some(Instant::now() + RECHECK);

@@ -14,6 +14,12 @@ pub(in crate::imap) fn root(owner: &ShareOwner) -> String {
     format!("{top}{SEPARATOR}{}", owner.address.replace(SEPARATOR, ":"))
 }
 
+/// The owner's address in a root.
+pub(in crate::imap) fn address(root: &str) -> String {
+    let (_, address) = root.split_once(SEPARATOR).unwrap_or_default();
+    address.replace(':', &SEPARATOR.to_string())
+}
+
 /// Splits a name into a root and the rest. `None` if it can only be a personal name.
 pub(in crate::imap) fn split(name: &str) -> Option<(&str, &str)> {
     let (top, below) = name.split_once(SEPARATOR)?;

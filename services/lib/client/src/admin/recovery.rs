@@ -20,7 +20,8 @@ macro_rules! calls_of {
             $(#[$doc])*
             pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
                 let max = self.channels.max_message();
-                self.call(Repeat::$repeat, async |channel| {
+                // Without `move`, rustc cannot prove that the future is `Send`.
+                self.call(Repeat::$repeat, async move |channel| {
                     let mut stub = $stub::new(channel).max_decoding_message_size(max);
                     Ok(stub.$name(request.clone()).await?.into_inner())
                 })
@@ -29,6 +30,7 @@ macro_rules! calls_of {
         )*
     };
 }
+pub(super) use calls_of;
 
 impl AdminClient {
     calls_of! { DeletedMailClient:

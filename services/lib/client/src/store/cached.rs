@@ -4,6 +4,7 @@
 //! other cached answers. An idle process makes no calls. `known` keeps the answers, and `outage` reads a
 //! replica while shard 0 has no quorum.
 
+mod colleagues;
 mod known;
 mod outage;
 mod principals;
@@ -28,6 +29,7 @@ use tonic::Status;
 use super::{Limits, StoreClient, StoreClientConfig, timed};
 use crate::retry::Repeat;
 use crate::{CallError, Channel};
+pub use colleagues::Colleagues;
 use known::{Answer, Cached, Known};
 use outage::Outage;
 pub use settings::DirectoryConfig;
@@ -45,6 +47,7 @@ const LOW_LEVEL: Duration = Duration::from_millis(250);
 
 pub(super) struct State {
     known: Known,
+    colleagues: colleagues::Listings,
     outage: Outage,
     /// Held by the lookup that renews the lease.
     renewal: tokio::sync::Mutex<()>,
@@ -55,6 +58,7 @@ impl State {
     pub(super) fn new(client: &StoreClientConfig, directory: &DirectoryConfig) -> Self {
         Self {
             known: Known::new(client.directory_entries, client.directory_ttl.get()),
+            colleagues: colleagues::Listings::default(),
             outage: Outage::new(directory),
             renewal: tokio::sync::Mutex::default(),
             old_stores_until: Mutex::default(),

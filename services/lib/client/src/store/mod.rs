@@ -6,6 +6,7 @@ mod blobs;
 mod cached;
 mod call;
 mod catalog;
+mod collections;
 pub(crate) mod console;
 mod details;
 mod directory;
@@ -56,7 +57,7 @@ use crate::retry::{Backoff, Verdict, judge};
 use crate::topology::View;
 use crate::{CallError, Channel, Channels};
 
-pub use cached::DirectoryConfig;
+pub use cached::{Colleagues, DirectoryConfig};
 use homes::Homes;
 pub(crate) use homes::{MOVES, Place};
 pub use reads::FetchPages;

@@ -95,7 +95,7 @@ impl Difference {
         let (lost, active) = (self.lost, self.active);
         let (verb, noun, is_empty) = match self.kind {
             ExternalKind::User => ("disable", "accounts", self.found == 0),
-            ExternalKind::Group => ("remove", "groups", false),
+            ExternalKind::Group => ("remove", "groups", self.found == 0 && lost > 1),
         };
         let is_many = lost > ALWAYS_ALLOWED || is_empty;
         (is_many && lost * 100 > active * u64::from(percent)).then(|| {
@@ -110,6 +110,20 @@ impl Difference {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_sync_stops_if_several_groups_vanish_and_none_is_left() {
+        for (active, lost, stops) in [(1, 1, false), (2, 2, true), (3, 2, false)] {
+            let difference = Difference {
+                kind: ExternalKind::Group,
+                found: active - lost,
+                active,
+                lost,
+                ..Difference::default()
+            };
+            assert_eq!(difference.excess(10).is_some(), stops, "{lost} of {active}");
+        }
+    }
 
     #[test]
     fn a_sync_stops_if_it_loses_many_users_or_finds_none() {

@@ -3,7 +3,7 @@
 //! A boundary depends only on the row before it, so a changed row changes only its own chunk.
 
 use postino_store_db::Family;
-use postino_store_state::model::{RowKind, directory};
+use postino_store_state::model::{RowType, directory};
 
 /// The average size of a chunk's rows.
 const AVERAGE: u64 = 1 << 20;
@@ -17,8 +17,8 @@ pub(super) fn is_volatile(family: Family, key: &[u8]) -> bool {
     match family {
         Family::Directory => key == [directory::CONTROL],
         Family::Spool | Family::Email => matches!(
-            RowKind::of(family, key),
-            Some(RowKind::Shard | RowKind::Lease | RowKind::PackPin)
+            RowType::of(family, key),
+            Some(RowType::Shard | RowType::Lease | RowType::PackPin)
         ),
         _ => false,
     }

@@ -12,9 +12,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use postino_proto::store::v1::PackedBody;
 use postino_store_db::{BodyId, DbError, Family};
-use postino_store_state::model::email::EmailRow;
-use postino_store_state::model::spool::{BodyPart, LetterRow};
-use postino_store_state::model::{RowKind, decode, last_u64};
+use postino_store_state::model::spool::BodyPart;
+use postino_store_state::model::{RowType, decode, last_u64};
 
 use super::rows::Page;
 
@@ -92,16 +91,16 @@ impl References {
         if family == Family::Bodies {
             return self.body(place(key).map_err(broken)?, value.len() as u64);
         }
-        match RowKind::of(family, key) {
-            Some(RowKind::PackedBody) => {
+        match RowType::of(family, key) {
+            Some(RowType::PackedBody) => {
                 let body = decode(value.clone()).map_err(broken)?;
                 self.packed(place(key).map_err(broken)?, body)?;
             }
-            Some(RowKind::Pack) => {
+            Some(RowType::Pack) => {
                 self.packs.remove(&last_u64(key).map_err(broken)?);
             }
             Some(kind) => {
-                for part in parts(kind, value).map_err(broken)? {
+                for part in kind.body_parts(value).map_err(broken)? {
                     self.note(&part);
                 }
             }
@@ -216,63 +215,6 @@ fn missing((index, number): Place) -> String {
 /// The place in the key of a body.
 pub(super) fn place(key: &[u8]) -> Result<Place, DbError> {
     BodyId::of_key(key).map(|id| (id.index, id.number))
-}
-
-/// What a row refers to.
-fn parts(kind: RowKind, value: &Bytes) -> Result<Vec<BodyPart>, DbError> {
-    Ok(match kind {
-        RowKind::Letter => decode::<LetterRow>(value.clone())?.body,
-        RowKind::Chunk => vec![decode(value.clone())?],
-        RowKind::Email => decode::<EmailRow>(value.clone())?.body,
-        RowKind::Credential
-        | RowKind::Name
-        | RowKind::Subscription
-        | RowKind::Mailbox
-        | RowKind::Filed
-        | RowKind::Appended
-        | RowKind::AppendedAt
-        | RowKind::Message
-        | RowKind::Deleted
-        | RowKind::Run
-        | RowKind::Changed
-        | RowKind::Expunged
-        | RowKind::Account
-        | RowKind::EmailRefs
-        | RowKind::BodyRefs
-        | RowKind::BodyPieces
-        | RowKind::Ahead
-        | RowKind::Recipient
-        | RowKind::Due
-        | RowKind::Mark
-        | RowKind::Progress
-        | RowKind::Lease
-        | RowKind::Upload
-        | RowKind::Suspensions
-        | RowKind::Shard
-        | RowKind::Doomed
-        | RowKind::Alarm
-        | RowKind::Document
-        | RowKind::DocumentState
-        | RowKind::Entry
-        | RowKind::Link
-        | RowKind::Removals
-        | RowKind::Metadata
-        | RowKind::Sieve
-        | RowKind::Blob
-        | RowKind::BlobChunk
-        | RowKind::PackedBody
-        | RowKind::Pack
-        | RowKind::PackPin
-        | RowKind::AdoptedPacks
-        | RowKind::Kept
-        | RowKind::KeptState
-        | RowKind::KeptByAge
-        | RowKind::KeptBySize
-        | RowKind::ExpiryClock
-        | RowKind::Senders
-        | RowKind::Acl
-        | RowKind::Story => Vec::new(),
-    })
 }
 
 #[cfg(test)]

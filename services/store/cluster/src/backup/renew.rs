@@ -9,6 +9,7 @@
 //! | marks of appends             | left out: they name UIDVALIDITYs of before                     |
 //! | mailboxes                    | new UIDVALIDITYs, since UIDs were given since that are not here|
 //! | accounts, document states    | JMAP states jump ahead, and earlier ones are no longer valid   |
+//! | calendars, address books     | the same for their versions, which are also sync tokens        |
 //! | the shard                    | no hold; nothing leaves for other servers until released; ids  |
 //! |                              | of emails go on far behind those that were given since         |
 //!
@@ -22,6 +23,7 @@ use postino_proto::store::v1::DocumentState;
 use postino_store_db::{DbError, Family};
 use postino_store_state::levels;
 use postino_store_state::model::account::{self, AccountRow};
+use postino_store_state::model::collections::{self, CollectionRow, Counters};
 use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::spool::{self, BodyPart, LeaseRow, ShardRow};
 use postino_store_state::model::{decode, directory, documents, encode, last_u64, layout, packs};
@@ -34,7 +36,7 @@ use super::references::place;
 const AHEAD: u32 = 3600;
 
 /// Ids of emails that the old cluster may have given since the backup. Mail programs keep what they have
-/// read under an id for ever.
+/// read under an id for ever. `Home::counters` counts the restores by this value.
 const EMAILS: u64 = 1 << 32;
 
 /// States that the old cluster may have issued to one account since the backup. If one were issued
@@ -49,6 +51,8 @@ pub(crate) struct Renewal {
     dropped: HashSet<(u64, u32)>,
     /// The account whose rows come, and the next UIDVALIDITY in it.
     account: (u64, u32),
+    /// The new version of that account's collections.
+    version: u64,
 }
 
 impl Renewal {
@@ -59,6 +63,7 @@ impl Renewal {
             now_s: u32::try_from(now_ms / 1000).unwrap_or(u32::MAX),
             dropped: HashSet::new(),
             account: (0, 0),
+            version: 0,
         }
     }
 
@@ -91,7 +96,10 @@ impl Renewal {
                 };
                 Ok(Some(encode(&lease)))
             }
-            (Family::Spool, Some(&spool::SHARD)) => Ok(Some(encode(&self.renewed(decode(value)?)))),
+            (Family::Spool, Some(&spool::SHARD)) => {
+                let (row, extension) = spool::decode_shard(value)?;
+                Ok(Some(spool::encode_shard(&self.renewed(row), &extension)))
+            }
             (Family::Mailbox, _) => self.mailbox(key, value).map(Some),
             (Family::Bodies, _) if self.dropped.contains(&place(key)?) => Ok(None),
             _ => Ok(Some(value)),
@@ -135,6 +143,16 @@ impl Renewal {
                 row.floor = row.state;
                 Ok(encode(&row))
             }
+            Some(&collections::COUNTERS) => {
+                let row = decode::<Counters>(value)?.restored(1);
+                self.version = row.version;
+                Ok(encode(&row))
+            }
+            Some(&collections::COLLECTION) => {
+                let mut row: CollectionRow = decode(value)?;
+                (row.version, row.floor) = (self.version, self.version);
+                Ok(encode(&row))
+            }
             Some(&mailbox::MAILBOX) => {
                 let mut row: MailboxRow = decode(value)?;
                 if self.account.0 != id {
@@ -165,5 +183,17 @@ mod tests {
         };
         assert!(is_kept(packs::PACK) && is_kept(packs::PACKED));
         assert!(!is_kept(packs::ADOPTED));
+    }
+
+    #[test]
+    fn a_restored_shard_reuses_no_pack_id() {
+        let mut extension = spool::ShardExtension::default();
+        (extension.last_pack, extension.packed_upto) = (9, 10);
+        let row = spool::encode_shard(&ShardRow::default(), &extension);
+        let row = Renewal::new(ShardId::new(1), 0).row(Family::Spool, &[spool::SHARD], row);
+        assert_eq!(
+            spool::decode_shard(row.unwrap().unwrap()).unwrap().1,
+            extension
+        );
     }
 }

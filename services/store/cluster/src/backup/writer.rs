@@ -12,7 +12,7 @@ use postino_proto::raft::v1::{SnapshotEnd, SnapshotRows};
 use postino_proto::store::v1::Pack;
 use postino_store_db::Family;
 use postino_store_raft::Tally;
-use postino_store_state::model::{RowKind, decode};
+use postino_store_state::model::{RowType, decode};
 use tonic::Status;
 
 use super::chunks::{Chunks, Progress};
@@ -65,7 +65,7 @@ impl Reading {
     fn note(&mut self, family: Family, row: &Row) -> Result<(), String> {
         self.tally.count(family, &row.key, &row.value);
         self.references.row(family, &row.key, &row.value)?;
-        if family == Family::Email && RowKind::of(family, &row.key) == Some(RowKind::Pack) {
+        if family == Family::Email && RowType::of(family, &row.key) == Some(RowType::Pack) {
             let pack: Pack = decode(row.value.clone()).map_err(|error| error.to_string())?;
             self.has_packs = true;
             self.bucket_bytes += if pack.live_bodies > 0 { pack.size } else { 0 };

@@ -4,7 +4,9 @@ use bytes::Bytes;
 use postino_proto::store::v1::{ImportedRow, RowsPlace};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_state::model::message::{self, MessageRow};
-use postino_store_state::model::{Flow, Range, RowKind, Rows, mailbox, recovery, spool};
+use postino_store_state::model::{
+    Flow, Range, RowType, Rows, mailbox, recovery, scheduling, spool,
+};
 
 /// Rows that are looked at for one page, and octets after which it is full.
 const LOOKED_AT: usize = 20_000;
@@ -27,6 +29,8 @@ pub(super) fn emails(rows: &impl Rows, space: Space, id: u64) -> Result<Vec<u64>
         emails.push(row.email);
         Flow::Continue(())
     })?;
+    let pending = scheduling::oldest(rows, space, id, usize::MAX)?;
+    emails.extend(pending.iter().map(|(_, row)| row.email));
     emails.sort_unstable();
     emails.dedup();
     Ok(emails)
@@ -42,11 +46,11 @@ pub(super) fn ranges(
     space: Space,
     id: u64,
 ) -> Result<Vec<(Family, Range)>, DbError> {
-    let mut ranges: Vec<_> = RowKind::moving_first(space, id).collect();
+    let mut ranges: Vec<_> = RowType::moving_first(space, id).collect();
     for (mailbox, _) in mailbox::all(rows, space, id)? {
-        ranges.extend(RowKind::of_mailbox(space, id, mailbox));
+        ranges.extend(RowType::of_mailbox(space, id, mailbox));
     }
-    ranges.extend(RowKind::of_catalog(space, id));
+    ranges.extend(RowType::of_catalog(space, id));
     let ranges = ranges.into_iter();
     Ok(ranges.map(|(kind, range)| (kind.family(), range)).collect())
 }
@@ -144,8 +148,8 @@ mod tests {
 
     #[test]
     fn the_first_ranges_end_with_the_mailboxes() {
-        let mut kinds = RowKind::moving_first(Space::new(ShardId::new(1), 1), ID);
-        let place = kinds.position(|(kind, _)| kind == RowKind::Mailbox);
+        let mut kinds = RowType::moving_first(Space::new(ShardId::new(1), 1), ID);
+        let place = kinds.position(|(kind, _)| kind == RowType::Mailbox);
         assert_eq!(place, Some(FIRST as usize - 1));
     }
 

@@ -46,6 +46,17 @@ fn check_may_log_in(stored: &Stored) -> Result<(), Status> {
     }
 }
 
+/// An address claim alone must not get past a second factor, or take over a local administrator.
+fn check_may_link(stored: &Stored) -> Result<(), Status> {
+    let is_local_admin = stored.grant.is_some() && !stored.credential.is_external();
+    if is_local_admin || stored.logins.totp.is_some() {
+        let address = &stored.entry.address;
+        let why = format!("{address} has TOTP or is a local administrator; see postino sso allow");
+        return Err(Status::not_found(why));
+    }
+    check_may_log_in(stored)
+}
+
 impl IdentityService {
     /// The account that is linked to the user's issuer and subject. Only the first login goes by the
     /// address, so a later holder of that address does not get the mail.
@@ -66,16 +77,33 @@ impl IdentityService {
         match get(Key::Address(address.clone())).await?.entry {
             None if user.create_account => {}
             None => return Err(Status::not_found(format!("there is no account {address}"))),
-            Some(entry) if !entry.linked => check_may_log_in(&self.stored(entry.principal).await?)?,
+            Some(entry) if !entry.linked => check_may_link(&self.stored(entry.principal).await?)?,
             Some(entry) if entry.external_id == id => return Ok(entry.principal),
             Some(entry) if entry.external_id.starts_with(&issuer) => {
                 let why = format!("{address} is linked to another user; see postino sso unlink");
                 return Err(Status::not_found(why));
             }
-            // The domain has changed its provider.
+            // The domain has changed its provider, or an operator has allowed the link.
             Some(entry) => self.unlink(address, entry.principal).await?,
         }
-        self.link(user, id).await
+        let account = self.link(user, id).await?;
+        tracing::info!(
+            account,
+            issuer = user.issuer,
+            "account linked to a provider"
+        );
+        Ok(account)
+    }
+
+    /// Gives an unlinked account a link of no issuer, which its next login replaces.
+    pub(crate) async fn allow_link(&self, address: &str, account: u64) -> Result<(), Status> {
+        let user = ProviderUser {
+            address: address.to_owned(),
+            ..ProviderUser::default()
+        };
+        self.link(&user, format!("allowed {account}"))
+            .await
+            .map(drop)
     }
 
     async fn link(&self, user: &ProviderUser, external_id: String) -> Result<u64, Status> {
@@ -99,11 +127,6 @@ impl IdentityService {
                 user.address, outcome.error
             )));
         }
-        tracing::info!(
-            account = outcome.principal,
-            issuer = user.issuer,
-            "account linked to a provider"
-        );
         addition_in_force().await;
         Ok(outcome.principal)
     }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use postino_proto::store::v1::{
-    GetRightsRequest, GetRightsResponse, MailboxAcl, MailboxRights, MailboxState, NamedAclEntry,
+    GetRightsRequest, GetRightsResponse, MailboxAcl, MailboxRights, MailboxState,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
 use postino_store_request::accounts::standing;
+use postino_store_request::acls::unnamed;
 use postino_store_state::model::acls::{self, AclRow, OF_ACCOUNT};
 use postino_store_state::model::{Rows, mailbox};
 use tonic::Status;
@@ -82,20 +83,15 @@ pub(super) fn acls(
     only: u64,
 ) -> Result<Vec<MailboxAcl>, Status> {
     standing(rows, space, owner)?;
-    let entry = |(principal, rights)| NamedAclEntry {
-        principal,
-        rights,
-        ..NamedAclEntry::default()
-    };
     let mut found = Vec::new();
     for (id, acl) in stored(rows, space, owner, only).map_err(broken)? {
         let row = mailbox::find(rows, space, owner, id).map_err(broken)?;
         if row.is_some() || id == OF_ACCOUNT {
-            found.push(MailboxAcl {
-                mailbox: id,
-                name: row.map(|row| row.name).unwrap_or_default(),
-                entries: acl.entries.into_iter().map(entry).collect(),
-            });
+            found.push(unnamed(
+                id,
+                row.map(|row| row.name).unwrap_or_default(),
+                acl,
+            ));
         }
     }
     Ok(found)

@@ -3,6 +3,8 @@
 //! A remote recipient that the sender named shows its own state and reply. A hosted address shows only
 //! whether a mailbox has the message: not its members, its forwarding or their replies.
 
+mod itip;
+
 use std::collections::HashMap;
 
 use postino_proto::mail::v1::Envelope;

@@ -22,7 +22,8 @@ impl Session {
             address: account.address,
             credential: None,
             name: request.name,
-            shared: request.shared,
+            shared: request.shared || request.room,
+            room: request.room,
         };
         let password = Secret::new(account.password);
         let work = async {

@@ -44,6 +44,7 @@ impl Session {
                 grantee: String::new(),
                 domain: listed.only_domain(),
                 after,
+                collections: false,
             };
             let page = Shares::list_shares(&self.context.directory, local(request));
             let page = page.await?.into_inner();

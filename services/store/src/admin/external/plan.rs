@@ -9,7 +9,7 @@ use postino_proto::store::v1::{
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
 use postino_store_request::names::{self, Folded};
-use postino_store_state::model::{Rows, directory, grants};
+use postino_store_state::model::{self, Rows, aliases, directory, grants};
 use tonic::Status;
 
 use super::scope::{Stored, View, folded, is_alias_of};
@@ -28,6 +28,8 @@ pub(super) struct Plan {
     pub(super) outcome: ExternalOutcome,
     /// The directory takes the place of the account's password.
     pub(super) drops_password: bool,
+    /// Former addresses of other principals, which the source has given to this one.
+    pub(super) reassigned: Vec<String>,
 }
 
 impl Plan {
@@ -86,7 +88,7 @@ impl<R: Rows> Planner<'_, R> {
                     return Err(self.outside());
                 }
                 wanted.display_name = names::display_name(&wanted.display_name)?;
-                self.claim(&address, &plan.stored.entry)?;
+                self.claim(&address, &mut plan)?;
                 wanted.address = address.address;
                 plan.outcome.push_changes(Change::Created);
             }
@@ -94,15 +96,21 @@ impl<R: Rows> Planner<'_, R> {
         }
         self.aliases(&mut plan, &mut wanted);
         let old = &plan.stored.entry;
-        // LDAP repeats its entries at each sync, which must not undo an operator's `account disable`.
-        let may_enable = old.disabled_at_source || self.view.scope.source != ExternalSource::Ldap;
         match (old.disabled, wanted.disabled) {
             (false, true) => plan.outcome.push_changes(Change::Disabled),
-            (true, false) if may_enable => plan.outcome.push_changes(Change::Enabled),
+            (true, false) if self.may_enable(old)? => plan.outcome.push_changes(Change::Enabled),
             _ => {}
         }
         plan.wanted = Some(wanted);
         Ok(plan)
+    }
+
+    /// No source undoes an operator's `account disable`. LDAP repeats its entries at each sync, so it must
+    /// not undo SCIM's either.
+    fn may_enable(&self, old: &ExternalEntry) -> Result<bool, Status> {
+        let profile = model::names::profile(self.view.rows, self.view.space, old.principal);
+        let is_change = old.disabled_at_source || self.view.scope.source != ExternalSource::Ldap;
+        Ok(is_change && profile.map_err(broken)?.disabled_by_source)
     }
 
     fn check(&mut self, wanted: &ExternalEntry) -> Result<(), Status> {
@@ -161,7 +169,7 @@ impl<R: Rows> Planner<'_, R> {
         let address = std::mem::replace(&mut wanted.address, old.address.clone());
         if folded(&address) != folded(&old.address) {
             let parsed = names::account_address(&address);
-            match parsed.and_then(|new| self.claim(&new, &old).map(|()| new.address)) {
+            match parsed.and_then(|new| self.claim(&new, plan).map(|()| new.address)) {
                 Ok(address) => {
                     wanted.address = address;
                     plan.outcome.push_changes(Change::Renamed);
@@ -183,23 +191,24 @@ impl<R: Rows> Planner<'_, R> {
     fn aliases(&mut self, plan: &mut Plan, wanted: &mut ExternalEntry) {
         let mut aliases = BTreeSet::from_iter(wanted.aliases.drain(..).map(|it| folded(&it)));
         aliases.remove(&folded(&wanted.address));
-        let (old, warnings) = (&plan.stored.entry, &mut plan.outcome.warnings);
+        let mut warnings = Vec::new();
         if aliases.len() > ALIASES {
             warnings.push(format!("only the first {ALIASES} aliases are used"));
         }
         for alias in aliases.into_iter().take(ALIASES) {
-            match names::address(&alias).and_then(|address| self.claim(&address, old)) {
+            match names::address(&alias).and_then(|address| self.claim(&address, plan)) {
                 Ok(()) => wanted.aliases.push(alias),
                 Err(status) => warnings.push(format!("alias {alias}: {}", status.message())),
             }
         }
-        if wanted.aliases != old.aliases {
+        plan.outcome.warnings = warnings;
+        if wanted.aliases != plan.stored.entry.aliases {
             plan.outcome.push_changes(Change::Aliases);
         }
     }
 
-    /// Reserves an address that is free, or already leads to `owner` alone.
-    fn claim(&mut self, address: &Folded, owner: &ExternalEntry) -> Result<(), Status> {
+    /// Reserves an address that is free, was left by a rename, or already leads to the plan's principal alone.
+    fn claim(&mut self, address: &Folded, plan: &mut Plan) -> Result<(), Status> {
         if !self.view.scope.reaches(address) {
             return Err(self.outside());
         }
@@ -207,6 +216,17 @@ impl<R: Rows> Planner<'_, R> {
         let domain = self.view.rows.get(Family::Directory, key);
         if domain.map_err(broken)?.is_none() {
             return Err(Status::failed_precondition("the domain is not hosted here"));
+        }
+        let owner = &plan.stored.entry;
+        if self.is_reassignable(address)? {
+            if !self.addresses.insert(folded(&address.address)) {
+                return Err(taken("another entry of the source"));
+            }
+            let row = self.view.address(address)?;
+            if !row.is_some_and(|row| is_alias_of(&row, &owner.address)) {
+                plan.reassigned.push(address.address.clone());
+            }
+            return Ok(());
         }
         match self.view.address(address)? {
             Some(row) if is_alias_of(&row, &owner.address) => Ok(()),
@@ -216,6 +236,13 @@ impl<R: Rows> Planner<'_, R> {
             None if self.addresses.insert(folded(&address.address)) => Ok(()),
             None => Err(taken("another entry of the source")),
         }
+    }
+
+    /// A login is no decision about who owns an address.
+    fn is_reassignable(&self, address: &Folded) -> Result<bool, Status> {
+        let name = (address.domain.as_str(), address.local_part.as_str());
+        let former = aliases::former_owner(self.view.rows, self.view.space, name);
+        Ok(former.map_err(broken)?.is_some() && self.view.scope.source != ExternalSource::Oidc)
     }
 
     fn outside(&self) -> Status {

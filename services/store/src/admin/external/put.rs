@@ -40,6 +40,9 @@ impl ExternalService {
                 group,
                 scope,
             };
+            for alias in plans.iter().flat_map(|plan| &plan.reassigned) {
+                writer.remove_alias(alias).await?;
+            }
             writer.create(&mut plans).await?;
             let results = join_all(plans.iter().map(|plan| writer.update(plan))).await;
             for (plan, result) in plans.iter_mut().zip(results) {
@@ -139,7 +142,6 @@ impl Writer<'_> {
         } else if is_renamed {
             self.remove_alias(&wanted.address).await?;
             self.put_group(old.principal, wanted).await?;
-            self.set_alias(&old.address, &wanted.address).await?;
         } else if plan.has(Change::Name) {
             self.put_group(old.principal, wanted).await?;
         }
@@ -185,7 +187,11 @@ impl Writer<'_> {
         if !disabled && !plan.has(Change::Enabled) {
             return Ok(());
         }
-        let command = Kind::SetDisabled(SetDisabledCommand { account, disabled });
+        let command = Kind::SetDisabled(SetDisabledCommand {
+            account,
+            disabled,
+            by_source: true,
+        });
         shards.propose_anywhere(shard, command.clone()).await?;
         if disabled {
             // `SetDisabled` only suspends the app passwords of an account with a local password.

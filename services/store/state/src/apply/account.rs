@@ -15,7 +15,7 @@ use super::{hold, mailbox, recovery};
 use crate::levels;
 use crate::model::account::{self, AccountRow};
 use crate::model::mailbox as rows;
-use crate::model::{RowKind, Rows, last_u64};
+use crate::model::{RowType, Rows, last_u64};
 
 /// The mailboxes of a new account beside INBOX, all subscribed.
 const MAILBOXES: [(&str, SpecialUse); 4] = [
@@ -119,7 +119,7 @@ pub(super) fn clear(
     for (key, _) in commit.rows.page(Family::Mailbox, &range, usize::MAX)? {
         mailbox::doom(commit, id, &mut row, last_u64(&key)?)?;
     }
-    for (kind, range) in RowKind::of_account(space, id) {
+    for (kind, range) in RowType::of_account(space, id) {
         for (key, _) in commit.rows.page(kind.family(), &range, usize::MAX)? {
             commit.rows.delete_raw(kind.family(), key);
         }

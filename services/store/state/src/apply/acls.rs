@@ -8,6 +8,7 @@ use postino_proto::store::v1::{AclMode, RefusalKind, SetAclCommand, SetAclRespon
 use postino_store_db::{DbError, Family};
 use postino_types::MailboxName;
 
+use super::collections;
 use super::commit::{Commit, Outcome, refuse};
 use crate::model::acls::{self, AclRow, OF_ACCOUNT};
 use crate::model::mailbox;
@@ -17,6 +18,7 @@ pub(super) fn set(commit: &mut Commit<'_>, command: &SetAclCommand) -> Outcome {
     let (space, owner) = (commit.space(), command.account);
     let mut account = commit.account(owner)?;
     let target = match (command.mailbox, command.name.as_str()) {
+        _ if command.collection != 0 => collections::acl_of(commit, owner, command.collection)?,
         (0, "") => OF_ACCOUNT,
         (0, name) => commit.mailbox_named(owner, name)?.0,
         (id, _) => commit.mailbox(owner, id).map(|_| id)?,
@@ -37,22 +39,21 @@ pub(super) fn set(commit: &mut Commit<'_>, command: &SetAclCommand) -> Outcome {
     }
     let mut concerned: BTreeSet<u64> = command.changes.iter().map(|it| it.principal).collect();
     concerned.extend(old.entries.keys().filter(|_| command.replace));
-    let is_kept = |principal: &u64| new.entries.contains_key(principal);
-    let others = match concerned.iter().all(is_kept) {
-        true => Default::default(),
-        false => acls::all(&commit.rows, space, owner)?,
+    let all = acls::all(&commit.rows, space, owner)?;
+    let (of_collections, of_mail): (Vec<_>, Vec<_>) =
+        all.iter().partition(|(id, _)| acls::is_of_collection(**id));
+    let names = |acls: &[(&u64, &AclRow)], principal: &u64| {
+        acls.iter()
+            .any(|(_, acl)| acl.entries.contains_key(principal))
     };
-    let (present, absent) = concerned.into_iter().partition(|principal| {
-        is_kept(principal)
-            || others
-                .values()
-                .any(|acl| acl.entries.contains_key(principal))
-    });
+    let (present, absent) = concerned.iter().partition(|it| names(&of_mail, it));
+    concerned.retain(|it| names(&of_collections, it));
     Ok(Answer::Acl(SetAclResponse {
         previous_mod_seq,
         mod_seq: account.highest_mod_seq,
         present,
         absent,
+        with_collections: concerned.into_iter().collect(),
     }))
 }
 
@@ -90,7 +91,7 @@ fn edited(old: &AclRow, command: &SetAclCommand) -> Outcome<AclRow> {
     Ok(acl)
 }
 
-/// Applies `RevokeAll` to the mailboxes, and returns those that have changed.
+/// Applies `RevokeAll` to the mailboxes and collections, and returns those that have changed.
 fn revoke_all(
     commit: &mut Commit<'_>,
     command: &SetAclCommand,
@@ -127,10 +128,11 @@ fn announce(
     let mut whole = acls::find(&commit.rows, commit.space(), owner, OF_ACCOUNT)?;
     whole.mod_seq = mod_seq;
     put(commit, owner, OF_ACCOUNT, &whole);
+    collections::announce_acls(commit, owner, changed)?;
     if changed.contains(&OF_ACCOUNT) {
         return super::mailbox::mark_all_edited(commit, owner, mod_seq);
     }
-    for &id in changed {
+    for &id in changed.iter().filter(|id| !acls::is_of_collection(**id)) {
         let mut row = commit.mailbox(owner, id)?;
         row.edited_mod_seq = mod_seq;
         commit.put_mailbox(owner, id, &row);

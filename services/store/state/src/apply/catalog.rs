@@ -21,7 +21,7 @@ use crate::model::catalog::{
 use crate::model::mailbox::MailboxRow;
 use crate::model::message::{self, MessageRow};
 use crate::model::recovery::KeptRow;
-use crate::model::{RowKind, Rows, decode, email, fixed, last_u64, mailbox, spool};
+use crate::model::{RowType, Rows, decode, email, fixed, last_u64, mailbox, spool};
 use crate::notify::Change;
 
 /// Locations that an entry holds itself. A change of this value, or the next, needs a feature level.
@@ -447,7 +447,7 @@ pub(super) fn backfill(commit: &mut Commit<'_>, command: &BackfillCatalogCommand
 /// Leaves the catalog and metadata of an account that is gone to the reaper.
 pub(super) fn doom(commit: &mut Commit<'_>, account: u64) -> Result<(), DbError> {
     let space = commit.space();
-    for (kind, range) in RowKind::of_catalog(space, account) {
+    for (kind, range) in RowType::of_catalog(space, account) {
         if commit.rows.head(kind.family(), &range)?.is_some() {
             let key = spool::doomed(space, account, WHOLE_ACCOUNT);
             commit.put(Family::Spool, key, &spool::DoomedRow::default());

@@ -15,7 +15,7 @@ use crate::levels;
 use crate::model::account::{self, AccountRow, Standing};
 use crate::model::email::BodyPart;
 use crate::model::mailbox::{self, MailboxRow};
-use crate::model::spool::{self, ShardRow};
+use crate::model::spool::{self, ShardExtension, ShardRow};
 use crate::model::{Rows, encode};
 use crate::notify::{Change, News};
 
@@ -62,6 +62,7 @@ fn moved(to: ShardId) -> Rejection {
 pub(crate) struct Commit<'a> {
     pub(super) rows: Overlay<'a>,
     pub(super) shard: ShardRow,
+    pub(super) extension: ShardExtension,
     /// Index and term of the entry that is being applied.
     pub(super) index: u64,
     pub(super) term: u64,
@@ -97,10 +98,15 @@ pub(super) struct CommandBody {
 impl<'a> Commit<'a> {
     pub(super) fn start(db: &'a Db, space: Space) -> Result<Self, DbError> {
         let rows = Overlay::new(db, space);
-        let shard = rows.row(Family::Spool, spool::shard(space))?;
+        let row = rows.get(Family::Spool, spool::shard(space))?;
+        let (shard, extension) = row
+            .map(spool::decode_shard)
+            .transpose()?
+            .unwrap_or_default();
         Ok(Self {
             rows,
-            shard: shard.unwrap_or_default(),
+            shard,
+            extension,
             index: 0,
             term: 0,
             stamp_ms: 0,
@@ -180,7 +186,8 @@ impl<'a> Commit<'a> {
         let space = self.space();
         let shard = spool::shard(space);
         if self.index > 0 {
-            self.rows.put(Family::Spool, shard, encode(&self.shard));
+            let row = spool::encode_shard(&self.shard, &self.extension);
+            self.rows.put(Family::Spool, shard, row);
         }
         self.rows.write_into(batch);
         for (index, number) in self.gone {

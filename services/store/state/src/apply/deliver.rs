@@ -16,13 +16,14 @@ use prost::Message;
 use super::commit::{Commit, Outcome, Rejection, refuse};
 use super::edited::Edits;
 use super::filing::Opened;
-use super::filter;
 use super::sent_copy::{Saver, SentCopy};
 use super::spool::{queue_id, submit};
+use super::{filter, scheduling};
 use crate::levels;
 use crate::model::email::BodyPart;
 use crate::model::mailbox::{self, INBOX};
 use crate::model::message::{MessageRow, SEEN};
+use crate::model::scheduling::PendingRow;
 use crate::model::{Rows, fixed, sieve, spool};
 
 /// What becomes of a letter for one recipient.
@@ -54,6 +55,8 @@ pub(super) struct Filing<'a> {
     /// Email rows written, each with one reference to the body.
     emails: usize,
     filed: Vec<u32>,
+    /// The email of the current recipient's copy, if that makes a scheduling message pending.
+    itip: Option<u64>,
 }
 
 impl<'a> Filing<'a> {
@@ -68,6 +71,7 @@ impl<'a> Filing<'a> {
             sharing: 0,
             emails: 0,
             filed: Vec::new(),
+            itip: None,
         }
     }
 
@@ -110,6 +114,7 @@ impl<'a> Filing<'a> {
         } else {
             return Ok(Fate::Stale);
         };
+        self.keep_pending(commit, id, target)?;
         let key = spool::filed(commit.space(), id, target.recipient);
         let account = target.account.to_be_bytes();
         let mark = match commit.shard.level() >= levels::ACCOUNT_MOVES {
@@ -119,6 +124,32 @@ impl<'a> Filing<'a> {
         commit.rows.put(Family::Dedupe, key, mark);
         self.filed.push(target.recipient);
         Ok(Fate::Settled(DeliverStatus::Filed))
+    }
+
+    /// Keeps a scheduling message for the worker, even if the user deletes it at once.
+    fn keep_pending(
+        &mut self,
+        commit: &mut Commit<'_>,
+        id: &QueueId,
+        target: &DeliverTarget,
+    ) -> Result<(), DbError> {
+        let (Some(email), Some(destination)) = (self.itip.take(), &target.destination) else {
+            return Ok(());
+        };
+        let row = PendingRow {
+            email,
+            queue_id: id.to_string(),
+            source: destination.itip.clone(),
+            trace: self.trace.clone(),
+            delivered_ms: commit.stamp_ms(),
+        };
+        if scheduling::add(commit, target.account, &row)? {
+            match self.email == Some(email) {
+                true => self.sharing += 1,
+                false => commit.share_email(email, 1)?,
+            }
+        }
+        Ok(())
     }
 
     /// Delivers without a plan. Returns the encoded report, which is empty without a spam verdict.
@@ -134,6 +165,7 @@ impl<'a> Filing<'a> {
         };
         commit.insert(&mut opened, &message)?;
         commit.close(&opened);
+        self.itip = scheduling::is_wanted(commit, target, &opened).then_some(message.email);
         let spam = spam_verdict(commit, target);
         if spam.is_empty() {
             return Ok(Vec::new());
@@ -231,6 +263,9 @@ impl<'a> Filing<'a> {
                 (None, None) => self.message_for(commit, target)?,
             };
             filter::store(commit, &mut opened, &copy, &message)?;
+            if scheduling::is_wanted(commit, target, &opened) {
+                self.itip.get_or_insert(message.email);
+            }
             emails.insert(form, message);
             report.mailboxes.push(opened.mailbox.name);
         }

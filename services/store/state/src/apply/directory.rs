@@ -24,6 +24,7 @@ use postino_proto::store::v1::{
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
+use super::names::former;
 use crate::model::directory::{self, AccountRow, AddressRow, ControlRow, DomainRow, NodeRow};
 use crate::model::{Rows, account_status, fixed, groups};
 
@@ -177,6 +178,7 @@ pub(super) fn insert(
     address: &AddressRow,
     row: &AccountRow,
 ) -> Outcome<()> {
+    former::drop_others(commit, &row.address, address.account)?;
     let space = commit.space();
     let key = directory::address(space, &row.domain, &row.local_part);
     commit.put(Family::Directory, key, address);
@@ -353,6 +355,9 @@ pub(super) fn record_disabled(commit: &mut Commit<'_>, command: &SetDisabledComm
         return Err(refuse(RefusalKind::NotFound, "there is no such account"));
     };
     row.disabled = command.disabled;
+    super::names::change_profile(commit, command.account, |profile| {
+        profile.disabled_by_source = command.disabled && command.by_source;
+    })?;
     let key = directory::account(commit.space(), command.account);
     commit.put(Family::Directory, key, &row);
     Ok(Answer::Done(Done {}))
@@ -379,6 +384,7 @@ pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
         Some(old) => super::aliases::unindex(commit, name, &old.targets),
         None => commit.count_address(&command.domain, |count| count + 1)?,
     }
+    former::take_owner(commit, name)?;
     super::aliases::index(commit, name, &command.targets, &command.address);
     let row = AddressRow {
         account: 0,
@@ -397,6 +403,7 @@ pub(super) fn remove_alias(commit: &mut Commit<'_>, command: &RemoveAliasCommand
         return Err(refuse(RefusalKind::NotFound, "there is no such alias"));
     };
     let name = (command.domain.as_str(), command.local_part.as_str());
+    former::take_owner(commit, name)?;
     super::aliases::unindex(commit, name, &alias.targets);
     let key = directory::address(commit.space(), &command.domain, &command.local_part);
     commit.rows.delete(Family::Directory, key);

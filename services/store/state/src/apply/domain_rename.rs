@@ -222,6 +222,9 @@ fn move_address(
         };
         return names::readdress(commit, names::active(commit, id)?, &new);
     }
+    if let Some(owner) = names::former::take_owner(commit, (from, local_part))? {
+        names::former::set_owner(commit, (to, local_part), owner);
+    }
     aliases::unindex(commit, (from, local_part), &row.targets);
     aliases::index(commit, (to, local_part), &row.targets, &row.address);
     commit.rows.delete(

@@ -8,6 +8,7 @@ use postino_proto::store::v1::{
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
+use super::names::former;
 use crate::model::directory::{self, AddressRow};
 use crate::model::{Rows, fixed, groups};
 
@@ -84,8 +85,11 @@ fn set_address(
         }
         None => {
             commit.count_address(&to.domain, |count| count + 1)?;
+            former::drop_others(commit, &to.address, group.id)?;
             if !group.address.is_empty() {
                 release_address(commit, group)?;
+                let name = (group.domain.as_str(), group.local_part.as_str());
+                former::leave(commit, group.id, name, &group.address, &to.address)?;
             }
         }
     }
@@ -170,6 +174,7 @@ pub(super) fn delete(commit: &mut Commit<'_>, id: u64) -> Outcome<()> {
         .delete(Family::Directory, groups::key(space, id));
     super::external::forget(commit, id)?;
     super::share_links::forget(commit, id)?;
+    former::drop_others(commit, &group.address, 0)?;
     release_address(commit, &group)
 }
 

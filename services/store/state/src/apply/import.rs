@@ -28,6 +28,7 @@ use crate::model::email::{self, EmailRow};
 use crate::model::mailbox;
 use crate::model::message::{self, MessageRow};
 use crate::model::recovery::{self, KeptRow};
+use crate::model::scheduling::{self, PendingRow};
 use crate::model::spool;
 use crate::model::{Rows, decode, fixed, last_u64};
 
@@ -152,6 +153,10 @@ fn account_row(
     if is_kept && commit.rows.get(family, key.clone())?.is_none() {
         refer(commit, decode::<KeptRow>(row.value.clone())?.email)?;
     }
+    let is_pending = (family, tag) == (Family::Mailbox, Some(scheduling::PENDING));
+    if is_pending && commit.rows.get(family, key.clone())?.is_none() {
+        refer(commit, decode::<PendingRow>(row.value.clone())?.email)?;
+    }
     commit.rows.put(family, key, row.value);
     Ok(is_new)
 }
@@ -206,6 +211,7 @@ pub(super) fn finish(commit: &mut Commit<'_>, command: &FinishImportCommand) -> 
         commit.put_account(id, &row);
         super::snooze::set_alarm(commit, id)?;
         super::recovery::arrive(commit, id)?;
+        super::scheduling::arrive(commit, id)?;
     }
     let more = let_go(commit, id, command.limit)?;
     Ok(Answer::Imported(ImportAnswer {

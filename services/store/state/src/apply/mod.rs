@@ -16,6 +16,7 @@ mod blobs;
 mod body;
 mod bulk_audit;
 mod catalog;
+mod collections;
 mod commit;
 mod control;
 mod copy;
@@ -55,6 +56,7 @@ mod restore;
 mod runs;
 mod samples;
 mod schedule;
+mod scheduling;
 mod scripts;
 mod senders;
 mod sent_copy;
@@ -214,6 +216,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::EndSchedule(command) => schedule::end(commit, &command),
         Kind::WriteBlob(command) => blobs::write(commit, command),
         Kind::WriteDocuments(command) => documents::write(commit, command),
+        Kind::ChangeCollections(command) => collections::change(commit, command),
         Kind::ChangeSenders(command) => senders::change(commit, command),
         Kind::AcquireLease(command) => lease::acquire(commit, command),
         Kind::ReleaseLease(command) => lease::release(commit, &command),

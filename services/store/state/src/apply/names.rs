@@ -1,9 +1,11 @@
 //! Display names and renames of accounts.
 
+pub(super) mod former;
+
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AccountProfile, AccountState, Done, RefusalKind, RemoveAliasCommand, RenameAccountCommand,
-    SetAccountNameCommand, SetAliasCommand,
+    SetAccountNameCommand,
 };
 use postino_store_db::Family;
 
@@ -11,9 +13,6 @@ use super::commit::{Commit, Outcome, refuse};
 use super::{account_status, aliases, directory as entries};
 use crate::model::directory::{self, AccountRow, AddressRow};
 use crate::model::{self, Rows, last_u64, names};
-
-/// The most aliases that one rename rewrites. The others reach the account through its old address.
-const RETARGETED: usize = 1000;
 
 pub(super) fn change_profile(
     commit: &mut Commit<'_>,
@@ -67,27 +66,19 @@ pub(super) fn rename_account(commit: &mut Commit<'_>, command: &RenameAccountCom
         return Ok(Answer::Done(Done {}));
     }
     vacate(commit, &old, command)?;
+    former::drop_others(commit, &command.address, command.account)?;
     commit.count_address(&command.domain, |count| count + 1)?;
     commit.count_address(&old.domain, |count| count.saturating_sub(1))?;
     readdress(commit, old.clone(), command)?;
-    let mut leading =
-        model::aliases::names(&commit.rows, commit.space(), &old.address, RETARGETED)?;
-    leading.push((old.domain.clone(), String::new()));
-    for (domain, local_part) in &leading {
-        retarget(commit, (domain, local_part), |target| {
-            target
-                .eq_ignore_ascii_case(&old.address)
-                .then(|| command.address.clone())
-        })?;
-    }
-    let alias = SetAliasCommand {
-        domain: old.domain,
-        local_part: old.local_part,
-        address: old.address,
-        targets: vec![command.address.clone()],
-        if_targets: Vec::new(),
-    };
-    entries::set_alias(commit, alias)
+    let name = (old.domain.as_str(), old.local_part.as_str());
+    former::leave(
+        commit,
+        command.account,
+        name,
+        &old.address,
+        &command.address,
+    )?;
+    Ok(Answer::Done(Done {}))
 }
 
 /// Removes the alias at the new address if it leads only to the account, and refuses anything else there.

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 use postino_store_db::{Db, DbError, Direction, Family, Key, Space, WriteBatch};
 
-use crate::model::{Flow, Range, RowKind, Rows, Visitor};
+use crate::model::{Flow, Range, RowType, Rows, Visitor};
 
 /// Fewer rows than this are not read ahead.
 const FEW: usize = 4;
@@ -57,7 +57,7 @@ impl<'a> Overlay<'a> {
         debug_assert!(
             family == Family::Directory || {
                 let tail = &key.as_slice()[self.space.key().as_slice().len()..];
-                RowKind::of(family, tail).is_some()
+                RowType::of(family, tail).is_some()
             },
             "this kind of row is missing in model/kinds.rs: {family:?}, {key:?}"
         );

@@ -29,9 +29,9 @@ pub(super) fn begin(commit: &mut Commit<'_>, command: BeginPackCommand) -> Outco
     let Some(object) = command.pack else {
         return Err(refuse(RefusalKind::Invalid, "the pack is missing"));
     };
-    commit.shard.last_pack += 1;
+    commit.extension.last_pack += 1;
     let pack = Pack {
-        id: commit.shard.last_pack,
+        id: commit.extension.last_pack,
         shard: commit.space().shard().get(),
         cluster: object.cluster,
         key: object.key,
@@ -65,7 +65,7 @@ pub(super) fn commit(commit: &mut Commit<'_>, command: &CommitPackCommand) -> Ou
         };
         let id = BodyId::new(body.index, body.number);
         commit.put(Family::Email, packs::packed(space, id), &place);
-        commit.shard.packed_upto = commit.shard.packed_upto.max(id.index);
+        commit.extension.packed_upto = commit.extension.packed_upto.max(id.index);
         pack.live_bodies += 1;
         pack.live_bytes += u64::from(place.size);
     }
@@ -161,7 +161,7 @@ impl Commit<'_> {
         let space = self.space();
         for place in 0..self.freed.len() {
             let id = BodyId::new(self.freed[place].0, self.freed[place].1);
-            if id.index > self.shard.packed_upto {
+            if id.index > self.extension.packed_upto {
                 continue;
             }
             if let Some(place) = packs::find_packed(&self.rows, space, id)? {

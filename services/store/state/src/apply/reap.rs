@@ -10,10 +10,11 @@ use super::{catalog, upload};
 use crate::levels;
 use crate::model::message::MessageRow;
 use crate::model::recovery::KeptRow;
+use crate::model::scheduling::PendingRow;
 use crate::model::spool::{self, DoomedRow, UploadRow};
-use crate::model::{Flow, Range, RowKind, Rows, decode, last_u32, last_u64};
+use crate::model::{Flow, Range, RowType, Rows, decode, last_u32, last_u64};
 
-/// The kinds of rows in [`RowKind::of_catalog`] at feature level 8. A mailbox has fewer.
+/// The kinds of rows in [`RowType::of_catalog`] at feature level 8. A mailbox has fewer.
 const LEVEL_8_KINDS: usize = 9;
 
 /// One page of reaping.
@@ -26,6 +27,7 @@ pub(super) fn reap(commit: &mut Commit<'_>, command: &ReapCommand) -> Outcome {
         filed(commit, command.filed_before_ms, limit)?,
         appended(commit, command.appended_before_ms, limit)?,
         doomed(commit, limit)?,
+        super::scheduling::expire(commit, command.filed_before_ms, limit)?,
     ];
     Ok(Answer::Reaped(ReapAnswer {
         more: more.contains(&true),
@@ -136,8 +138,8 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
     };
     let (account, id) = (last_u64(&doomed[..doomed.len() - 8])?, last_u64(&doomed)?);
     let mut kinds: Vec<_> = match id {
-        catalog::WHOLE_ACCOUNT => RowKind::of_catalog(space, account).collect(),
-        id => RowKind::of_mailbox(space, account, id).collect(),
+        catalog::WHOLE_ACCOUNT => RowType::of_catalog(space, account).collect(),
+        id => RowType::of_mailbox(space, account, id).collect(),
     };
     if !commit.has_recovery() {
         // `DoomedRow` has a place for each kind, and must equal that of a replica with an older build.
@@ -151,6 +153,12 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
         let family = kind.family();
         let (prefix, gone) = (range.start.clone(), &mut progress.gone[place]);
         let rest = range.after(Key::new().bytes(&prefix).bytes(gone));
+        // These rows have up to 2 MiB each.
+        let limit = if kind == RowType::ObjectData {
+            limit.min(64)
+        } else {
+            limit
+        };
         let rows = commit.rows.page(family, &rest, limit)?;
         more |= rows.len() == limit;
         if let Some((last, _)) = rows.last() {
@@ -158,7 +166,7 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
         }
         for (key, row) in rows {
             // An email goes with its last message.
-            if kind == RowKind::Message {
+            if kind == RowType::Message {
                 let message = MessageRow::decode(&row)?;
                 commit.catalog_remove(account, id, last_u32(&key)?, message.email);
                 match &progress.mailbox {
@@ -168,8 +176,10 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
                     }
                     None => commit.drop_email(message.email)?,
                 }
-            } else if kind == RowKind::Kept {
+            } else if kind == RowType::Kept {
                 commit.drop_email(decode::<KeptRow>(row)?.email)?;
+            } else if kind == RowType::PendingItip {
+                commit.drop_email(decode::<PendingRow>(row)?.email)?;
             }
             commit.rows.delete_raw(family, key);
         }

@@ -10,6 +10,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_db::{DbError, Family};
 
+use super::collections;
 use super::commit::{Commit, Outcome, refuse};
 use super::filing::Opened;
 use crate::levels;
@@ -147,7 +148,7 @@ impl Commit<'_> {
         self.drop_emails(&emails)
     }
 
-    fn put_kept_state(&mut self, account: u64, old: &KeptState, new: &KeptState) {
+    pub(super) fn put_kept_state(&mut self, account: u64, old: &KeptState, new: &KeptState) {
         self.put(
             Family::Mailbox,
             recovery::state_key(self.space(), account),
@@ -174,7 +175,7 @@ impl Commit<'_> {
         &mut self,
         account: u64,
         limit: u64,
-        is_due: impl Fn(&KeptRow, u64) -> bool,
+        is_due: impl Fn(u64, u64) -> bool,
     ) -> Result<PurgeKeptResponse, DbError> {
         let state = self.kept_state(account)?;
         let (mut rows, mut left) = (Vec::new(), state.size);
@@ -182,7 +183,7 @@ impl Commit<'_> {
             &self.rows,
             &state.range(self.space(), account),
             |id, row| {
-                if rows.len() as u64 >= limit || !is_due(&row, left) {
+                if rows.len() as u64 >= limit || !is_due(row.deleted_ms, left) {
                     return Flow::Break(());
                 }
                 left = left.saturating_sub(row.size);
@@ -220,18 +221,21 @@ pub(super) fn check_not_held(commit: &Commit<'_>, account: u64) -> Outcome<()> {
 pub(super) fn purge(commit: &mut Commit<'_>, command: &PurgeKeptCommand) -> Outcome {
     commit.account(command.account)?;
     check_not_held(commit, command.account)?;
-    let purged = commit.erase_oldest(command.account, command.limit.into(), |_, _| true)?;
+    let mut purged = commit.erase_oldest(command.account, command.limit.into(), |_, _| true)?;
+    collections::erase_oldest(commit, command.account, command.limit.into(), |_, _| true)?;
+    purged.more = commit.kept_state(command.account)?.extremes().is_some();
     Ok(Answer::PurgedKept(purged))
 }
 
 pub(super) fn expire(commit: &mut Commit<'_>, command: &ExpireKeptCommand) -> Outcome {
     let (space, mut limit) = (commit.space(), u64::from(command.limit));
-    let is_due = |row: &KeptRow, size| {
-        row.deleted_ms < command.before_ms || (command.size_limit > 0 && size > command.size_limit)
+    let is_due = |deleted_ms, size| {
+        deleted_ms < command.before_ms || (command.size_limit > 0 && size > command.size_limit)
     };
     for &account in &command.accounts {
         if recovery::is_settled(&commit.rows, space, account)? && !commit.is_held(account)? {
             limit -= commit.erase_oldest(account, limit, is_due)?.messages;
+            limit -= collections::erase_oldest(commit, account, limit, is_due)?;
         }
     }
     let clock = fixed(&[&command.clock_ms.to_be_bytes()]);

@@ -13,16 +13,19 @@ use crate::model::{directory, fixed, groups};
 /// harmless, and a needed one is never removed.
 pub(super) fn set_hints(commit: &mut Commit<'_>, command: &SetShareHintsCommand) -> Outcome {
     require(commit, command.owner)?;
-    for &principal in &command.present {
-        change(commit, command.owner, principal, |link| {
-            link.acl_mod_seq = link.acl_mod_seq.max(command.mod_seq);
-        })?;
-    }
-    for &principal in &command.absent {
-        change(commit, command.owner, principal, |link| {
-            if link.acl_mod_seq <= command.mod_seq {
-                link.acl_mod_seq = 0;
+    for principal in command.present.iter().chain(&command.absent) {
+        let update = |hint: &mut u64, named: &[u64]| {
+            if *hint <= command.mod_seq {
+                *hint = if named.contains(principal) {
+                    command.mod_seq
+                } else {
+                    0
+                };
             }
+        };
+        change(commit, command.owner, *principal, |link| {
+            update(&mut link.acl_mod_seq, &command.present);
+            update(&mut link.collections_mod_seq, &command.with_collections);
         })?;
     }
     Ok(Answer::Done(Done {}))
@@ -83,7 +86,11 @@ fn change(
         commit.rows.delete(Family::Directory, key.clone());
     }
     edit(&mut link);
-    if link.acl_mod_seq == 0 && !link.send_as && !link.send_on_behalf {
+    if link.acl_mod_seq == 0
+        && link.collections_mod_seq == 0
+        && !link.send_as
+        && !link.send_on_behalf
+    {
         return Ok(());
     }
     link.audience = match directory::find_account(&commit.rows, space, owner)? {

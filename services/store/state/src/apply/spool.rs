@@ -64,7 +64,7 @@ pub(super) fn resolve_accept(commit: &mut Commit<'_>, command: &ResolveAcceptCom
 }
 
 /// The mark of a letter, which may have gone by age while the letter is still here.
-fn mark_of(commit: &Commit<'_>, id: &QueueId) -> Outcome<Option<MarkRow>> {
+pub(super) fn mark_of(commit: &Commit<'_>, id: &QueueId) -> Outcome<Option<MarkRow>> {
     let space = commit.space();
     let mark: Option<MarkRow> = commit.rows.row(Family::Spool, spool::mark(space, id))?;
     if mark.is_some() {

@@ -938,6 +938,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
             Kind::SetDisabled(proto::SetDisabledCommand {
                 account: 2,
                 disabled: true,
+                by_source: false,
             }),
             "01da040408021001",
         ),
@@ -1182,8 +1183,9 @@ fn golden() -> Vec<(Kind, &'static str)> {
                     rights: 3,
                 }],
                 replace: true,
+                collection: 4,
             }),
-            "01 a21511 0801 1002 1a016e 2206 0807 1801 2003 2801",
+            "01 a21514 0801 1002 1a016e 2206 0807 1801 2003 2801 f01504",
         ),
         (
             Kind::Delegated(proto::DelegatedCommand {
@@ -1200,8 +1202,23 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 mod_seq: 2,
                 present: vec![7],
                 absent: vec![8],
+                with_collections: vec![8],
             }),
-            "01 b2150a 0801 1002 1a0107 220108",
+            "01 b2150e 0801 1002 1a0107 220108 f2150108",
+        ),
+        (
+            Kind::ChangeCollections(proto::ChangeCollectionsCommand {
+                account: 1,
+                principals: vec![7],
+                request_id: "r".into(),
+                changes: vec![proto::CollectionChange {
+                    change: Some(Change::Remove(4)),
+                }],
+                if_version: Some(0),
+                scheduling: Some(proto::SchedulingPlan::default()),
+                recoverable_since_ms: 5,
+            }),
+            "01 f21512 0801 120107 1a0172 22021804 2800 3200 3805",
         ),
         (
             Kind::SetSendGrant(proto::SetSendGrantCommand {

@@ -12,6 +12,18 @@ pub(crate) const ACL: u8 = 112;
 /// The mailbox id of the ACL that applies to every mailbox of the account.
 pub const OF_ACCOUNT: u64 = 0;
 
+/// Sets the ids of collections apart from those of mailboxes.
+const COLLECTION: u64 = 1 << 63;
+
+/// The mailbox id of a calendar's or address book's ACL. No mailbox has it.
+pub const fn of_collection(id: u64) -> u64 {
+    id | COLLECTION
+}
+
+pub(crate) const fn is_of_collection(id: u64) -> bool {
+    id & COLLECTION != 0
+}
+
 /// One ACL. A mailbox without entries has no row.
 #[derive(Clone, PartialEq, prost::Message)]
 #[non_exhaustive]

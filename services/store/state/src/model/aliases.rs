@@ -4,14 +4,16 @@
 //! |-------------------------------------------|------------------------------------------------------|
 //! | Directory 202, target, domain, local part | the alias as it was given                            |
 //! | Directory 203                             | where the backfill goes on; nothing once it is done  |
+//! | Directory 82, domain, local part          | the account or group whose rename left this alias    |
 //!
 //! A target is an address in lower case. The target of a domain alias is a domain, and its local part is
 //! empty. Catch-alls have no rows.
 
 use postino_store_db::{DbError, Family, Key, Space};
 
-use super::{Range, Rows};
+use super::{Range, Rows, last_u64};
 
+const FORMER: u8 = 82;
 const TARGET: u8 = 202;
 const BACKFILL: u8 = 203;
 
@@ -25,6 +27,21 @@ pub(crate) fn alias(space: Space, target: &str, (domain, local_part): (&str, &st
 
 pub(crate) fn backfill(space: Space) -> Key {
     space.key().u8(BACKFILL)
+}
+
+pub(crate) fn former(space: Space, (domain, local_part): (&str, &str)) -> Key {
+    space.key().u8(FORMER).text(domain).text(local_part)
+}
+
+/// The account or group whose rename left this alias, unless the alias has been set since. `name` is a
+/// domain and a folded local part.
+pub fn former_owner(
+    rows: &impl Rows,
+    space: Space,
+    name: (&str, &str),
+) -> Result<Option<u64>, DbError> {
+    let row = rows.get(Family::Directory, former(space, name))?;
+    row.map(|row| last_u64(&row)).transpose()
 }
 
 /// Whether the index has every alias.

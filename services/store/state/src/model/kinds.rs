@@ -4,6 +4,9 @@
 //! matches on it exhaustively. In builds with debug assertions, apply panics on a row that is not
 //! listed. So a new kind of row fails its first test until it has a line here.
 
+mod bodies;
+pub(super) mod released;
+
 use postino_store_db::{Family, Space};
 
 use super::{
@@ -33,11 +36,12 @@ macro_rules! row_kinds {
     ($($kind:ident: $family:ident, $tag:path, $scope:ident;)*) => {
         /// A kind of row. The modules of `model` give each one's key and value.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub enum RowKind {
+        #[non_exhaustive]
+        pub enum RowType {
             $(#[doc = concat!("Rows with the tag `", stringify!($tag), "`.")] $kind,)*
         }
 
-        impl RowKind {
+        impl RowType {
             /// All kinds, in the order of the table.
             pub const ALL: &[Self] = &[$(Self::$kind,)*];
 
@@ -105,9 +109,19 @@ row_kinds! {
     ExpiryClock: Spool, super::recovery::CLOCK, Shard;
     Senders: Mailbox, super::senders::SENDERS, Catalog;
     Acl: Mailbox, super::acls::ACL, Catalog;
+    CollectionCounters: Mailbox, super::collections::COUNTERS, Catalog;
+    Collection: Mailbox, super::collections::COLLECTION, Catalog;
+    CollectionProperties: Mailbox, super::collections::PROPERTIES, Catalog;
+    Object: Mailbox, super::collections::OBJECT, Catalog;
+    ObjectData: Mailbox, super::collections::DATA, Catalog;
+    ObjectIndex: Mailbox, super::collections::INDEX, Catalog;
+    ObjectDeletion: Mailbox, super::collections::DELETION, Catalog;
+    PendingItip: Mailbox, super::scheduling::PENDING, Catalog;
+    ItipState: Mailbox, super::scheduling::STATE, Catalog;
+    ItipByAge: Spool, super::scheduling::BY_AGE, Shard;
 }
 
-impl RowKind {
+impl RowType {
     /// The kind of the row with this key, given without shard and generation. `None` for rows of the
     /// directory, and for unknown ones.
     pub fn of(family: Family, key: &[u8]) -> Option<Self> {
@@ -146,6 +160,11 @@ impl RowKind {
     /// Whether these rows are in [`Self::of_catalog`].
     pub(crate) fn is_catalog(self) -> bool {
         self.line().2 == Scope::Catalog
+    }
+
+    /// Whether these rows belong to calendars, address books or their invitations.
+    pub(crate) fn is_of_collections(self) -> bool {
+        (super::collections::COUNTERS..=super::scheduling::STATE).contains(&self.line().1)
     }
 
     /// The ranges that hold a mailbox's contents.
@@ -193,18 +212,18 @@ mod tests {
 
     #[test]
     fn each_kind_has_its_own_tag_in_a_family_that_is_backed_up() {
-        for &kind in RowKind::ALL {
+        for &kind in RowType::ALL {
             let (family, tag, _) = kind.line();
-            assert_eq!(RowKind::of(family, &[tag; 9]), Some(kind));
+            assert_eq!(RowType::of(family, &[tag; 9]), Some(kind));
             assert!(Family::STATE.contains(&family), "{kind:?}");
         }
     }
 
     #[test]
     fn the_order_of_ranges_is_golden() {
-        let moved = RowKind::moving_first(SPACE, 7).chain(RowKind::of_mailbox(SPACE, 7, 2));
+        let moved = RowType::moving_first(SPACE, 7).chain(RowType::of_mailbox(SPACE, 7, 2));
         let moved: Vec<_> = moved
-            .chain(RowKind::of_catalog(SPACE, 7))
+            .chain(RowType::of_catalog(SPACE, 7))
             .map(|(kind, range)| (kind.family().name(), range.start[8..].to_vec()))
             .collect();
         let account = |tag| [&7_u64.to_be_bytes()[..], &[tag]].concat();
@@ -235,6 +254,15 @@ mod tests {
             ("mailbox", account(45)),
             ("mailbox", account(40)),
             ("mailbox", account(112)),
+            ("mailbox", account(120)),
+            ("mailbox", account(121)),
+            ("mailbox", account(122)),
+            ("mailbox", account(123)),
+            ("mailbox", account(124)),
+            ("mailbox", account(125)),
+            ("mailbox", account(126)),
+            ("mailbox", account(135)),
+            ("mailbox", account(136)),
         ];
         assert_eq!(moved, golden);
     }

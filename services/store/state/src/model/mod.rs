@@ -23,6 +23,8 @@
 //! | `snooze`    | Spool               | when each account's next snoozed email wakes            |
 //! | `blobs`     | Mailbox             | files that JMAP clients have uploaded                   |
 //! | `recovery`  | Mailbox, Spool      | deleted and held messages, and when they expire         |
+//! | `collections` | Mailbox           | calendars and address books, with their deleted objects |
+//! | `scheduling` | Mailbox, Spool     | incoming invitations that wait to be processed          |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
 //! | `grants`    | Directory           | administrators' grants                                  |
@@ -40,6 +42,7 @@ pub mod acls;
 pub mod aliases;
 pub mod blobs;
 pub mod catalog;
+pub mod collections;
 pub mod directory;
 pub mod documents;
 pub mod email;
@@ -59,6 +62,7 @@ pub mod recovery;
 mod rows;
 pub(crate) mod runs;
 pub mod samples;
+pub mod scheduling;
 pub mod senders;
 pub mod share_links;
 pub mod sieve;
@@ -67,7 +71,8 @@ pub mod spool;
 pub mod tracking;
 pub mod uidl;
 
-pub use kinds::RowKind;
+pub use kinds::RowType;
+pub use kinds::released::RowKind;
 pub(crate) use rows::Visitor;
 pub use rows::{Flow, Range, Rows, decode, encode, fixed};
 

@@ -17,7 +17,7 @@ use super::{Flow, Range, Rows, decode, last_u64};
 const PROFILE: u8 = 80;
 const RENAME: u8 = 81;
 
-pub(crate) fn profile_key(space: Space, account: u64) -> Key {
+pub fn profile_key(space: Space, account: u64) -> Key {
     space.key().u8(PROFILE).u64(account)
 }
 

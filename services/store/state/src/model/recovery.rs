@@ -8,12 +8,13 @@
 //! | Spool 65, log2 of size, account  | nothing                                       |
 //! | Spool 66                         | the expiry clock, Unix milliseconds           |
 //!
-//! The two indexes list the accounts that keep messages and are not held. Most deletions change neither.
+//! The two indexes list the accounts that keep anything and are not held. Most deletions change neither.
 
 use bytes::Bytes;
 use postino_proto::store::v1::KeptReason;
 use postino_store_db::{DbError, Family, Key, Space};
 
+use super::collections::KeptObjects;
 use super::{Flow, Range, Rows, account, decode, last_u64, spool};
 
 pub(crate) const KEPT: u8 = 44;
@@ -70,13 +71,29 @@ pub struct KeptState {
     /// When the first kept message was deleted.
     #[prost(uint64, tag = "6")]
     pub oldest_ms: u64,
+    /// The deleted objects of calendars and address books. The size limit applies to them separately.
+    #[prost(message, optional, tag = "7")]
+    pub objects: Option<KeptObjects>,
 }
 
 impl KeptState {
     /// The account's keys in the two indexes, if its messages can expire.
     pub(crate) fn index_keys(&self, space: Space, account: u64) -> Option<[Key; 2]> {
-        let keys = || [by_age(space, self.oldest_ms), by_size(space, self.size)];
-        (self.messages > 0 && !self.held).then(|| keys().map(|key| key.u64(account)))
+        let (oldest_ms, size) = self.extremes().filter(|_| !self.held)?;
+        Some([by_age(space, oldest_ms), by_size(space, size)].map(|key| key.u64(account)))
+    }
+
+    /// The earlier first deletion and the larger size, of messages and objects; `None` if nothing is kept.
+    pub(crate) fn extremes(&self) -> Option<(u64, u64)> {
+        let objects = self.objects.unwrap_or_default();
+        let times = [
+            (self.messages > 0).then_some(self.oldest_ms),
+            objects.oldest_ms,
+        ];
+        Some((
+            times.into_iter().flatten().min()?,
+            self.size.max(objects.size),
+        ))
     }
 
     /// The rows of the account's kept messages.
@@ -173,7 +190,9 @@ pub fn due(
             }
             let id = last_u64(key)?;
             let state = state(rows, space, id)?;
-            let is_due = state.oldest_ms < before_ms || state.size > size_limit;
+            let is_due = state
+                .extremes()
+                .is_some_and(|(oldest_ms, size)| oldest_ms < before_ms || size > size_limit);
             if is_due && is_settled(rows, space, id)? {
                 accounts.push(id);
             }

@@ -29,6 +29,9 @@ pub struct LinkRow {
     /// The same, with a Sender field that names the user.
     #[prost(bool, tag = "4")]
     pub send_on_behalf: bool,
+    /// As `acl_mod_seq`, for the ACLs of calendars and address books, which that leaves out.
+    #[prost(uint64, tag = "5")]
+    pub collections_mod_seq: u64,
 }
 
 /// The audience of "anyone" in a domain. No principal has such an id, but two domains may share one.

@@ -10,7 +10,7 @@
 //! | Spool 6                                | [`LeaseRow`]                              |
 //! | Spool 7, upload-id                     | [`UploadRow`]                             |
 //! | Spool 8, upload-id, number             | [`BodyPart`]                              |
-//! | Spool 9                                | [`ShardRow`]                              |
+//! | Spool 9                                | [`ShardRow`] and [`ShardExtension`]       |
 //! | Spool 10, account, mailbox             | [`DoomedRow`]: a removed mailbox          |
 //! | Spool 11, queue-id, number             | [`StoryRow`]                              |
 //! | Spool 50                               | `SuspensionList`                          |
@@ -25,8 +25,9 @@ use bytes::Bytes;
 use postino_proto::store::v1::{AttemptEnd, RecipientState, SuspensionList};
 use postino_store_db::{DbError, Family, Key, Space};
 use postino_types::QueueId;
+use prost::Message as _;
 
-use super::{Range, Rows, decode};
+use super::{Range, Rows, decode, fixed};
 
 pub use super::email::BodyPart;
 
@@ -128,7 +129,7 @@ pub struct UploadRow {
     pub last_ms: u64,
 }
 
-/// The shard as a whole.
+/// The shard as a whole. Write it with [`encode_shard`].
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct ShardRow {
     /// The latest time of an entry, Unix milliseconds.
@@ -160,11 +161,29 @@ pub struct ShardRow {
     /// No account below this one has a removed mailbox that is to be emptied.
     #[prost(uint64, tag = "10")]
     pub doomed_floor: u64,
+}
+
+/// More fields of the stored [`ShardRow`], whose released struct cannot gain any.
+/// Both decode from the same bytes, so their tags must differ.
+#[derive(Clone, PartialEq, prost::Message)]
+#[non_exhaustive]
+pub struct ShardExtension {
+    /// The highest pack id so far.
     #[prost(uint64, tag = "11")]
     pub last_pack: u64,
     /// No body of a later log entry is in a pack.
     #[prost(uint64, tag = "12")]
     pub packed_upto: u64,
+}
+
+/// Encodes both parts of the shard's row.
+pub fn encode_shard(row: &ShardRow, extension: &ShardExtension) -> Bytes {
+    fixed(&[&row.encode_to_vec(), &extension.encode_to_vec()])
+}
+
+/// Reads what [`encode_shard`] wrote.
+pub fn decode_shard(row: Bytes) -> Result<(ShardRow, ShardExtension), DbError> {
+    Ok((decode(row.clone())?, decode(row)?))
 }
 
 /// How far a removed mailbox is emptied.

@@ -231,11 +231,18 @@ fn rows_of_the_spool_are_golden() {
         }),
         remote_held: true,
         doomed_floor: 8,
+    };
+    let extension = spool::ShardExtension {
         last_pack: 9,
         packed_upto: 10,
     };
-    check(
-        shard,
+    let row = spool::encode_shard(&shard, &extension);
+    assert_eq!(
+        spool::decode_shard(row.clone()).unwrap(),
+        (shard, extension)
+    );
+    assert_eq!(
+        &row[..],
         b"\x01\x08\x01\x10\x02\x18\x03\x20\x04\x28\x05\x30\x06\x38\x07\
           \x42\x07\x0a\x01c\x10\x02\x18\x01\x48\x01\x50\x08\x58\x09\x60\x0a",
     );

@@ -35,7 +35,9 @@ impl Share {
             (true, _) => acl::of(call, parent).await?,
             (false, _) => acl::of(call, edit.mailbox).await?,
         };
-        acl::changes(call, &old, members).await.map(Self)
+        acl::changes(call, &acl::MAILBOX, &old, members)
+            .await
+            .map(Self)
     }
 
     pub(super) async fn write(

@@ -10,12 +10,16 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::{RETRY, States};
+use super::{RETRY, States, states};
 use crate::call::Call;
-use crate::sharing::is_unreachable;
+use crate::sharing::{account_of, is_unreachable};
 
-/// The types that are reported. They have one state.
-pub(super) const TYPES: [&str; 3] = ["Email", "Thread", "Mailbox"];
+/// The types that are reported, in groups with one state. Its key is the account's id and the suffix.
+pub(super) const GROUPS: [(&str, &[&str]); 3] = [
+    ("", &["Email", "Thread", "Mailbox"]),
+    (".c", states::CONTACTS),
+    (".a", states::CALENDARS),
+];
 /// The last state of an account that is no longer shared.
 const REVOKED: &str = "revoked";
 /// The most accounts that one stream follows. The id of an event holds all their states.
@@ -23,8 +27,15 @@ const MAX_ACCOUNTS: usize = 64;
 /// How long a stream waits for the directory, and for the first states. Later ones count as changes.
 const WAIT: Duration = Duration::from_secs(2);
 
-/// The latest states by account id; `None` for an account that shows no mailbox.
+/// The latest states by key; `None` where the account shows nothing of the kind.
 type Latest = BTreeMap<String, Option<String>>;
+
+/// The account and the types of a key; `None` for a type of the own account.
+pub(super) fn parse_key(key: &str) -> Option<(u64, &'static [&'static str])> {
+    GROUPS
+        .into_iter()
+        .find_map(|(suffix, types)| Some((ACCOUNT.parse(key.strip_suffix(suffix)?)?, types)))
+}
 
 pub(super) struct SharedAccounts {
     /// `None` until the directory has answered.
@@ -58,7 +69,7 @@ impl SharedAccounts {
         let owners = found
             .owners
             .iter()
-            .filter(|it| it.account.is_some())
+            .filter(|it| account_of(it).is_some())
             .take(MAX_ACCOUNTS);
         let owners: Vec<_> = owners.cloned().collect();
         if self.owners.as_ref() == Some(&owners) {
@@ -66,7 +77,7 @@ impl SharedAccounts {
         }
         let (sender, latest) = watch::channel(Latest::new());
         (self.tasks, self.latest) = (JoinSet::new(), latest);
-        for account in owners.iter().filter_map(|it| it.account) {
+        for account in owners.iter().filter_map(account_of) {
             let (call, sender) = (
                 Call::on(&call.server, &call.caller, account),
                 sender.clone(),
@@ -79,11 +90,16 @@ impl SharedAccounts {
                     }
                 }));
         }
-        let _ = timeout(WAIT, self.latest.wait_for(|it| it.len() == owners.len())).await;
+        let _ = timeout(
+            WAIT,
+            self.latest
+                .wait_for(|it| it.len() == owners.len() * GROUPS.len()),
+        )
+        .await;
         self.owners = Some(owners);
     }
 
-    /// Updates the states that the client has, and returns those that have changed, by account id.
+    /// Updates the states that the client has, and returns those that have changed, by key.
     pub(super) fn take_changes(&mut self, told: &mut States) -> States {
         let mut changed = States::new();
         let Some(owners) = &self.owners else {
@@ -92,7 +108,7 @@ impl SharedAccounts {
         let owners: BTreeSet<u64> = owners.iter().map(|it| it.id).collect();
         let latest = self.latest.borrow_and_update();
         told.retain(|id, _| {
-            let is_revoked = ACCOUNT.parse(id).is_some_and(|it| !owners.contains(&it))
+            let is_revoked = parse_key(id).is_some_and(|it| !owners.contains(&it.0))
                 || latest.get(id) == Some(&None);
             changed.extend(is_revoked.then(|| (id.clone(), REVOKED.to_owned())));
             !is_revoked
@@ -125,7 +141,18 @@ async fn report(call: &Call, latest: &watch::Sender<Latest>) {
             Err(error) if !is_unreachable(&error) => return,
             state => state.ok(),
         };
+        let [contacts, calendars] = match call.collections().await {
+            Ok((_, listing)) => states::of_collections(&listing),
+            Err(error) if is_unreachable(&error) => [None, None],
+            Err(_) => return,
+        };
         let id = ACCOUNT.format(call.account().account);
-        latest.send_if_modified(|it| it.insert(id, state.clone()) != Some(state));
+        latest.send_if_modified(|it| {
+            let mut has_changed = false;
+            for ((suffix, _), state) in GROUPS.into_iter().zip([state, contacts, calendars]) {
+                has_changed |= it.insert(format!("{id}{suffix}"), state.clone()) != Some(state);
+            }
+            has_changed
+        });
     }
 }

@@ -4,17 +4,37 @@ use std::time::Duration;
 
 use postino_client::StoreClient;
 use postino_jmap::MethodError;
-use postino_proto::store::v1::Account;
 use postino_proto::store::v1::DocumentKind::{Identity, Preferences, Submission};
+use postino_proto::store::v1::{
+    Account, CollectionKind, ListCollectionsRequest, ListCollectionsResponse,
+};
 
 use super::States;
 use crate::call::Call;
+use crate::contacts::state::State;
+use crate::failure::{empty_before_upgrade, failed};
 use crate::sieve::set::Scripts;
 
 /// How often states are read that can change without a new mod-sequence.
 pub(super) const POLL: Duration = Duration::from_secs(30);
 /// The type whose state changes only when an email is added (RFC 8621 section 1.5).
 pub(super) const DELIVERY: &str = "EmailDelivery";
+
+/// The types of address books, which have one state.
+pub(super) const CONTACTS: &[&str] = &["AddressBook", "ContactCard"];
+/// The type of calendars and their events.
+pub(super) const CALENDARS: &[&str] = &["Agenda"];
+
+/// The states of [`CONTACTS`] and [`CALENDARS`], where the listing has such a collection.
+pub(super) fn of_collections(listing: &ListCollectionsResponse) -> [Option<String>; 2] {
+    [CollectionKind::AddressBook, CollectionKind::Calendar].map(|kind| {
+        let is_listed = listing.collections.iter().any(|it| it.kind() == kind);
+        is_listed.then(|| match kind {
+            CollectionKind::AddressBook => State::of(&listing.collections).to_string(),
+            _ => listing.version.to_string(),
+        })
+    })
+}
 
 /// The states of the wanted types except [`DELIVERY`], at this mod-sequence of the account or later.
 pub(super) async fn read(
@@ -37,6 +57,24 @@ pub(super) async fn read(
         let read = crate::documents::states_of(store, account, [Identity, Submission, Preferences])
             .await?;
         states.extend(types.into_iter().zip(read));
+    }
+    if CONTACTS.iter().chain(CALENDARS).any(|kind| wants(kind)) {
+        let request = ListCollectionsRequest {
+            account: Some(account),
+            principals: Vec::new(),
+        };
+        let listing =
+            empty_before_upgrade(store.list_collections(request).await).map_err(failed)?;
+        for (types, state) in [CONTACTS, CALENDARS]
+            .into_iter()
+            .zip(of_collections(&listing))
+        {
+            states.extend(
+                types
+                    .iter()
+                    .filter_map(|kind| Some((*kind, state.clone()?))),
+            );
+        }
     }
     let wanted = states.into_iter().filter(|(kind, _)| wants(kind));
     Ok(wanted

@@ -45,10 +45,28 @@ pub(crate) async fn of(call: &Call, mailbox: u64) -> Result<Acl, SetError> {
     Ok(all.remove(&mailbox).unwrap_or_default())
 }
 
+/// The JSON form of a data type's rights.
+pub(crate) struct Notation {
+    pub(crate) to_json: fn(Rights) -> Value,
+    /// Takes the property's name, the value and the old rights.
+    pub(crate) parse: fn(&str, &Value, Rights) -> Result<Rights, SetError>,
+}
+
+pub(crate) const MAILBOX: Notation = Notation {
+    to_json: rights::to_json,
+    parse: rights::parse,
+};
+
+impl Notation {
+    pub(crate) fn describe(&self, acl: &Acl) -> Value {
+        acl.iter()
+            .map(|(id, granted)| (principal::format(*id), (self.to_json)(*granted)))
+            .collect()
+    }
+}
+
 pub(crate) fn to_json(acl: &Acl) -> Value {
-    acl.iter()
-        .map(|(id, granted)| (principal::format(*id), rights::to_json(*granted)))
-        .collect()
+    MAILBOX.describe(acl)
 }
 
 /// Takes the members that concern `shareWith` out of an object or a patch.
@@ -60,8 +78,13 @@ pub(crate) fn take(object: &mut Object) -> Object {
 }
 
 /// The entries that a patch changes. A removed one has no rights.
-pub(crate) async fn changes(call: &Call, old: &Acl, changes: &Object) -> Result<Acl, SetError> {
-    let mut object = Object::from_iter([(PROPERTY.to_owned(), to_json(old))]);
+pub(crate) async fn changes(
+    call: &Call,
+    notation: &Notation,
+    old: &Acl,
+    changes: &Object,
+) -> Result<Acl, SetError> {
+    let mut object = Object::from_iter([(PROPERTY.to_owned(), notation.describe(old))]);
     patch::apply(&mut object, changes)?;
     let new = object.remove(PROPERTY).unwrap_or_else(|| json!({}));
     let Some(new) = new.as_object().filter(|it| it.len() <= MAX_ENTRIES) else {
@@ -73,7 +96,7 @@ pub(crate) async fn changes(call: &Call, old: &Acl, changes: &Object) -> Result<
     let mut changed: Acl = old.keys().map(|id| (*id, Rights::NONE)).collect();
     for (id, value) in new {
         let id = principal::parse(id).ok_or_else(unknown)?;
-        changed.insert(id, rights::parse(PROPERTY, value, before(&id))?);
+        changed.insert(id, (notation.parse)(PROPERTY, value, before(&id))?);
     }
     changed.retain(|id, granted| before(id) != *granted);
     let added: Vec<u64> = changed
@@ -87,21 +110,25 @@ pub(crate) async fn changes(call: &Call, old: &Acl, changes: &Object) -> Result<
     }
 }
 
+pub(crate) fn to_changes(entries: &Acl) -> Vec<AclChange> {
+    let change = |(principal, granted): (&u64, &Rights)| AclChange {
+        principal: *principal,
+        rights: granted.bits(),
+        ..AclChange::default()
+    };
+    entries.iter().map(change).collect()
+}
+
 /// Sets these entries of an ACL. The others stay.
 pub(crate) async fn write(
     call: &Call,
     mailbox: u64,
     entries: &Acl,
 ) -> Result<SetAclResponse, SetError> {
-    let change = |(principal, granted): (&u64, &Rights)| AclChange {
-        principal: *principal,
-        rights: granted.bits(),
-        ..AclChange::default()
-    };
     let request = SetAclRequest {
         account: Some(call.account()),
         mailbox,
-        changes: entries.iter().map(change).collect(),
+        changes: to_changes(entries),
         ..SetAclRequest::default()
     };
     call.store().set_acl(request).await.map_err(refused)

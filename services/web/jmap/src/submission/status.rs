@@ -154,6 +154,13 @@ impl Record {
     }
 }
 
+/// The `state` and `smtpReply` of a recipient of any message; `None` if the state is not known.
+pub(crate) fn outcome(progress: &RecipientProgress) -> Option<serde_json::Value> {
+    let Delivery { state, reply, .. } = delivery(progress);
+    let reply = Some(reply).filter(|it| !it.is_empty());
+    (state != State::Unknown).then(|| serde_json::json!({"state": state, "smtpReply": reply}))
+}
+
 fn delivery(progress: &RecipientProgress) -> Delivery {
     Delivery {
         state: match progress.state() {

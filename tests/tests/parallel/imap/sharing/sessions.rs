@@ -8,7 +8,7 @@ use postino_tests::{ALICE, BOB};
 use super::{SUPPORT, Site, append, expect};
 
 /// Reads up to a line with this text, and returns all lines.
-async fn hear(imap: &mut Imap, part: &str) -> Result<String> {
+pub(super) async fn hear(imap: &mut Imap, part: &str) -> Result<String> {
     let mut heard = String::new();
     while !heard.contains(part) {
         let line = imap.line().await;

@@ -244,6 +244,8 @@ async fn administrators_and_an_outage(site: &Site) -> Result<()> {
     );
     assert_eq!(bob.get(SESSION).await?.json()["adminWithheld"], true);
     assert!(bob.token(PASSWORD, "admin").await.is_err());
+    assert_eq!(site.refusal(BOB, json!({})).await?, "no-account");
+    site.run(&format!("sso allow {BOB}")).await?;
     assert_eq!(site.sign_on(BOB).await?.status(CONSOLE).await?, 200);
     site.run("sso require --off").await?;
     assert_eq!(bob.status(CONSOLE).await?, 200);
@@ -262,6 +264,12 @@ async fn administrators_and_an_outage(site: &Site) -> Result<()> {
         .tagged;
     assert!(deferred.starts_with("NO [UNAVAILABLE]"), "{deferred}");
     site.provider.state().is_down = false;
+
+    // TOTP alone protects an unlinked account too.
+    site.run(&format!("admin grant {ALICE} --global")).await?;
+    site.run(&format!("admin revoke {BOB}")).await?;
+    site.run(&format!("sso unlink {BOB}")).await?;
+    assert_eq!(site.refusal(BOB, json!({})).await?, "no-account");
     Ok(())
 }
 

@@ -148,6 +148,13 @@ impl Known {
         lock(&self.changes).version
     }
 
+    /// A value that rises whenever this process hears that a slot may have changed.
+    pub(super) fn last_change(&self, slot: u32) -> (u64, u64) {
+        let changes = lock(&self.changes);
+        let changed = changes.slots.get(&slot).copied().unwrap_or(0);
+        (changes.history, changed.max(changes.floor))
+    }
+
     /// Whether a replica at this version lacks a change of the answer that this process has heard of.
     pub(super) fn is_behind(&self, question: &About, version: u64) -> bool {
         let changes = lock(&self.changes);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use postino_proto::store::v1::directory_question::About;
 use postino_proto::store::v1::group_reads_client::GroupReadsClient;
 use postino_proto::store::v1::{
-    PrincipalEntry, ReadMembersRequest, ReadMembersResponse, SearchPrincipalsRequest,
-    SearchPrincipalsResponse,
+    ListPrincipalsRequest, ListPrincipalsResponse, PrincipalEntry, ReadMembersRequest,
+    ReadMembersResponse, SearchPrincipalsRequest, SearchPrincipalsResponse,
 };
 use postino_types::ShardId;
 
@@ -46,6 +46,9 @@ impl StoreClient {
 unary! { GroupReadsClient, quick:
     /// A page of a group's direct members. Not cached.
     read_members(ReadMembersRequest) -> ReadMembersResponse, Always,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
+    /// A page of a domain's accounts and groups. Not cached.
+    list_principals(ListPrincipalsRequest) -> ListPrincipalsResponse, Always,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// The accounts and groups of a domain whose local part has a prefix. Not cached.
     search_principals(SearchPrincipalsRequest) -> SearchPrincipalsResponse, Always,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::model::catalog::{self, LINK_SIZE, LinkRow, Location, RemovalsRow};
-use crate::model::{RowKind, decode, metadata};
+use crate::model::{RowType, decode, metadata};
 
 const RAISE: Kind = Kind::RaiseLevel(RaiseLevelCommand { level: 8 });
 
@@ -276,7 +276,7 @@ fn a_copy_gets_its_own_save_date() {
 #[test]
 fn a_move_waits_for_the_reaper_and_for_the_level_of_its_target() {
     let mut bench = unlimited();
-    let (_, entries) = RowKind::of_catalog(bench.space, 3).next().unwrap();
+    let (_, entries) = RowType::of_catalog(bench.space, 3).next().unwrap();
     let import = Kind::ImportRows(ImportRowsCommand {
         family: "mailbox".into(),
         rows: vec![ImportedRow {

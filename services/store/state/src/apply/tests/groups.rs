@@ -29,7 +29,7 @@ fn groups_in_a_cycle_are_renamed_and_deleted_without_leftovers() {
         (put(0, "one", &outside), 1, 1),
         (put(0, "two", &[member(1, "")]), 2, 1),
         (put(1, "new", &[member(1, ""), member(2, "")]), 1, 2),
-        (put(0, "one", &[]), 3, 0),
+        (put(0, "three", &[]), 3, 0),
     ] {
         let changed = GroupChanged {
             group,
@@ -45,6 +45,10 @@ fn groups_in_a_cycle_are_renamed_and_deleted_without_leftovers() {
         );
     }
     let space = bench.space;
+    assert_eq!(
+        crate::model::aliases::of(&bench.db, space, "new@a", 9).unwrap(),
+        ["one@a"]
+    );
     assert_eq!(groups::containing(&bench.db, space, 2).unwrap(), [1, 2]);
     let remove = || Kind::RemoveDomain(RemoveDomainCommand { domain: "a".into() });
     assert_eq!(bench.refused(remove()), RefusalKind::FailedPrecondition);
@@ -54,7 +58,7 @@ fn groups_in_a_cycle_are_renamed_and_deleted_without_leftovers() {
     for group in 1..=3 {
         bench.done(Kind::DeleteGroup(DeleteGroupCommand { group }));
     }
-    for tag in [2, 88, 89, 90] {
+    for tag in [2, 82, 88, 89, 90] {
         assert_eq!(bench.count(Family::Directory, space.key().u8(tag)), 0);
     }
     bench.done(remove());

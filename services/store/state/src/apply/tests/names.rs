@@ -89,6 +89,53 @@ fn renames_leave_no_chain_of_aliases_and_no_status() {
 }
 
 #[test]
+fn a_former_address_returns_with_its_account_and_reaches_no_successor() {
+    let renamed = Kind::RenameAccount(RenameAccountCommand {
+        account: 2,
+        domain: "e".into(),
+        local_part: "x".into(),
+        address: "x@e".into(),
+    });
+    let group = Kind::PutGroup(PutGroupCommand {
+        domain: "e".into(),
+        local_part: "x".into(),
+        address: "x@e".into(),
+        ..PutGroupCommand::default()
+    });
+    for successor in [create("x", "e"), renamed, group] {
+        let mut bench = control();
+        bench.done(rename("role"));
+        bench.done(rename("x"));
+        bench.done(Kind::SetAlias(SetAliasCommand {
+            domain: "d".into(),
+            local_part: "role".into(),
+            address: "role@d".into(),
+            targets: vec!["x@d".into()],
+            if_targets: Vec::new(),
+        }));
+        for limit in [0, 9, 9, 9] {
+            bench.done(rename_domain("d", "e", limit));
+        }
+        change(&mut bench, 1, StatusChange::Finish);
+        for step in [
+            StatusChange::Remove,
+            StatusChange::Restore,
+            StatusChange::Remove,
+        ] {
+            change(&mut bench, 1, step);
+            change(&mut bench, 1, StatusChange::Finish);
+        }
+        let leads = |bench: &Bench| {
+            let all = aliases::of(&bench.db, bench.space, "x@e", 9).unwrap();
+            ["a@e", "role@e"].map(|alias| all.iter().any(|it| it == alias))
+        };
+        assert_eq!(leads(&bench), [true, true]);
+        bench.done(successor);
+        assert_eq!(leads(&bench), [false, true]);
+    }
+}
+
+#[test]
 fn every_page_of_a_domain_rename_leaves_all_addresses_in_reach() {
     let mut bench = control();
     let space = bench.space;
@@ -146,15 +193,21 @@ fn the_rows_are_golden() {
         b"\x50\0\0\0\0\0\0\0\x07"
     );
     assert_eq!(&names::rename_key(space, "d").as_slice()[8..], b"\x51d\0");
+    assert_eq!(
+        &aliases::former(space, ("d", "a")).as_slice()[8..],
+        b"\x52d\0a\0"
+    );
     let profile = AccountProfile {
         name: "n".into(),
         shared: true,
         status_version: 3,
         joined: 4,
+        disabled_by_source: true,
+        ..AccountProfile::default()
     };
     assert_eq!(
         &encode(&profile)[..],
-        b"\x01\x0a\x01n\x10\x01\x18\x03\x20\x04"
+        b"\x01\x0a\x01n\x10\x01\x18\x03\x20\x04\x28\x01"
     );
     let rename = DomainRename {
         from: "d".into(),

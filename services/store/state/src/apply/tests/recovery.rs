@@ -5,7 +5,7 @@ mod golden;
 use super::*;
 use crate::apply::Commit;
 use crate::model::recovery::{self, KeptRow};
-use crate::model::{Flow, RowKind, encode};
+use crate::model::{Flow, RowType, encode};
 
 const DAY: u64 = 86_400_000;
 const RAISE: Kind = Kind::RaiseLevel(RaiseLevelCommand {
@@ -47,7 +47,7 @@ fn transfer(bench: &mut Bench, mode: TransferMode, uids: UidRange, target: &str)
     }));
 }
 
-fn reap(bench: &mut Bench) {
+pub(super) fn reap(bench: &mut Bench) {
     let page = ReapCommand {
         limit: 1,
         ..ReapCommand::default()
@@ -69,7 +69,7 @@ fn restore(bench: &mut Bench, ids: &[u64], target: &str) -> RestoreKeptResponse 
 }
 
 /// Returns whether the indexes named account 1.
-fn expire(bench: &mut Bench, before_ms: u64, size_limit: u64) -> bool {
+pub(super) fn expire(bench: &mut Bench, before_ms: u64, size_limit: u64) -> bool {
     let due = recovery::due(&bench.db, bench.space, before_ms, size_limit, 9).unwrap();
     let clock_ms = bench.now_ms;
     bench.done(Kind::ExpireKept(ExpireKeptCommand {
@@ -82,7 +82,7 @@ fn expire(bench: &mut Bench, before_ms: u64, size_limit: u64) -> bool {
     due.contains(&1)
 }
 
-fn set_hold(bench: &Bench, held: bool) {
+pub(super) fn set_hold(bench: &Bench, held: bool) {
     let mut commit = Commit::start(&bench.db, bench.space).unwrap();
     crate::apply::recovery::set_hold(&mut commit, 1, held).unwrap();
     let mut batch = bench.db.batch();
@@ -296,8 +296,8 @@ fn kept_mail_moves_with_its_account() {
         email,
         ..ImportEmailCommand::default()
     }));
-    let ranges = RowKind::of_catalog(from.space, 1);
-    for (kind, range) in ranges.filter(|it| matches!(it.0, RowKind::Kept | RowKind::KeptState)) {
+    let ranges = RowType::of_catalog(from.space, 1);
+    for (kind, range) in ranges.filter(|it| matches!(it.0, RowType::Kept | RowType::KeptState)) {
         let (key, value) = from.db.head(kind.family(), &range).unwrap().unwrap();
         let rows = vec![ImportedRow {
             key: key[8..].to_vec().into(),

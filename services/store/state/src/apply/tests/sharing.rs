@@ -270,6 +270,7 @@ fn a_late_removal_keeps_a_newer_hint() {
             mod_seq,
             present: vec![present],
             absent: vec![absent],
+            with_collections: Vec::new(),
         }));
         let found = share_links::owners(
             &bench.db,
@@ -292,10 +293,14 @@ fn rows_are_golden() {
     let link = LinkRow {
         audience: 7,
         acl_mod_seq: 5,
+        collections_mod_seq: 6,
         send_as: true,
         send_on_behalf: true,
     };
-    assert_eq!(encode(&link)[..], [1, 8, 7, 0x10, 5, 0x18, 1, 0x20, 1]);
+    assert_eq!(
+        encode(&link)[..],
+        [1, 8, 7, 0x10, 5, 0x18, 1, 0x20, 1, 0x28, 6]
+    );
     let space = Space::new(SHARD, 1);
     for (key, golden) in [
         (acls::key(space, 1, 2), space.key().u64(1).u8(112).u64(2)),

@@ -66,6 +66,7 @@ fn a_new_password_and_disabling_end_tokens_and_keep_totp() {
         Kind::SetDisabled(SetDisabledCommand {
             account: 1,
             disabled,
+            by_source: false,
         })
     };
     for (change, tokens) in [(password, 0), (disabled(true), 0), (disabled(false), 1)] {

@@ -28,6 +28,7 @@ fn rows_and_keys_are_golden() {
         first_id: 4,
         last_id: 5,
         oldest_ms: 6,
+        objects: None,
     };
     assert_eq!(
         encode(&state),

@@ -1,0 +1,43 @@
+//! All subcommands of `postino migrate`. The released [`MigrateAction`] cannot get variants.
+
+use clap::{Args, Subcommand};
+
+use super::{MigrateAction, dav};
+use crate::AdminError;
+use crate::target::Target;
+
+/// The arguments of `postino migrate`.
+#[derive(Debug, Args)]
+pub struct MigrateCommand {
+    #[command(subcommand)]
+    source: Source,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, Subcommand)]
+enum Source {
+    #[command(flatten)]
+    Mail(MigrateAction),
+    /// Copy calendars and address books from a CalDAV or CardDAV server. Repeat it to pick up changes.
+    ///
+    /// The accounts must exist in Postino. The source is only read, and no invitations are sent. Exits with 1
+    /// if an item was left behind.
+    Dav(Box<dav::DavArgs>),
+}
+
+impl MigrateCommand {
+    /// Whether the command prints JSON.
+    pub fn is_json(&self) -> bool {
+        self.target.json
+    }
+
+    /// Runs the migration. Fails, after the report, if anything was left behind.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self) -> Result<(), AdminError> {
+        match self.source {
+            Source::Mail(action) => super::run(action, self.target).await,
+            Source::Dav(arguments) => dav::run(*arguments, self.target).await,
+        }
+    }
+}

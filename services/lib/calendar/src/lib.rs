@@ -1,0 +1,42 @@
+//! iCalendar objects, time zones and recurrence, without I/O.
+//!
+//! An object is a tree of [`Component`]s that keeps every property, known or not. vCards use the same
+//! tree. Instants are Unix seconds. A `floating` argument is the zone for dates and for times that
+//! name no zone.
+
+mod alarm;
+mod busy;
+mod content;
+pub mod edit;
+mod error;
+mod expand;
+mod expander;
+mod export;
+mod instance;
+mod privacy;
+mod recurrence;
+mod rule;
+mod series;
+mod summary;
+mod time;
+mod timing;
+mod zone;
+
+#[cfg(test)]
+mod tests;
+
+pub use alarm::MAX_REMINDERS;
+pub use busy::{Busy, BusyKind, busy_periods, free_busy, merge_busy};
+pub use content::{
+    Component, Parameter, Property, decode_text, escape, parse, parse_each, split_raw, unescape,
+};
+pub use error::{Error, MAX_OCCURRENCES};
+pub use expand::{expand, limit_recurrence_set};
+pub use expander::Expander;
+pub use export::{Export, join, split};
+pub use instance::{exclude, instance, truncate};
+pub use privacy::{is_private, times_only};
+pub use series::{Occurrence, Series, is_range, occurrences};
+pub use summary::{Summary, summarize};
+pub use time::{Duration, Period, Time, format_utc, parse_utc};
+pub use zone::{Zone, Zones, add_time_zones};

@@ -1,0 +1,184 @@
+//! Time zones.
+
+mod generate;
+mod rules;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use chrono::{Datelike, NaiveDateTime, Offset, TimeZone};
+use chrono_tz::Tz;
+
+pub use generate::add_time_zones;
+use rules::Transitions;
+
+use crate::error::Budget;
+use crate::time::{DAY, civil, wall};
+use crate::{Component, Duration, Error, Period, Time};
+
+/// chrono-tz has transitions up to this year.
+const LAST_YEAR: i32 = 2099;
+/// The starts of 1900 and of the year after `LAST_YEAR`.
+const TABULATED: Period = Period::new(-2_208_988_800, 4_102_444_800);
+
+/// The mapping between instants and local times in one place.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Zone(Source);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Source {
+    Iana(Tz),
+    Defined(Arc<Transitions>),
+}
+
+impl Zone {
+    /// UTC.
+    pub const UTC: Self = Self(Source::Iana(Tz::UTC));
+
+    /// The zone with this IANA or Windows name.
+    pub fn named(name: &str) -> Option<Self> {
+        match name.parse().ok()? {
+            calcard::common::timezone::Tz::Tz(zone) => Some(Self(Source::Iana(zone))),
+            _ => None,
+        }
+    }
+
+    /// The zone of an iCalendar text with one `VTIMEZONE` (RFC 4791 section 5.2.2).
+    pub fn from_calendar(text: &str) -> Option<Self> {
+        let calendar = Component::parse(text.as_bytes()).ok()?;
+        let definition = calendar.children("VTIMEZONE").next()?;
+        Self::defined(&definition.text("TZID")?, definition, &Budget::default()).ok()
+    }
+
+    /// As [`Self::named`], without guesses for names such as "EST" or "(UTC+05:30) Custom".
+    pub(crate) fn exact(name: &str) -> Option<Self> {
+        let official = name.contains('/') || name.ends_with(" Standard Time") || name == "UTC";
+        Self::named(name).filter(|_| official && !name.starts_with('('))
+    }
+
+    /// IANA and Windows names take precedence over a definition, which may be outdated.
+    fn defined(name: &str, definition: &Component, budget: &Budget) -> Result<Self, Error> {
+        if let Some(zone) = Self::exact(name) {
+            return Ok(zone);
+        }
+        Transitions::read(definition, budget)
+            .map(|transitions| Self(Source::Defined(Arc::new(transitions))))
+            .or_else(|error| Self::named(name).ok_or(error))
+    }
+
+    /// The IANA name, unless the zone comes from an object's own rules.
+    pub fn name(&self) -> Option<&'static str> {
+        match self.0 {
+            Source::Iana(zone) => Some(zone.name()),
+            Source::Defined(_) => None,
+        }
+    }
+
+    /// The instant of a local time. A repeated time is its first instance, and a skipped time has the
+    /// offset from before the gap (RFC 5545 section 3.3.5).
+    pub fn instant(&self, local: NaiveDateTime) -> i64 {
+        self.resolve(wall(local))
+    }
+
+    /// The local time at an instant.
+    pub fn local(&self, instant: i64) -> NaiveDateTime {
+        civil(self.wall(instant))
+    }
+
+    pub(crate) fn wall(&self, instant: i64) -> i64 {
+        instant.saturating_add(self.offset(instant))
+    }
+
+    /// As [`Self::instant`], for a wall time.
+    pub(crate) fn resolve(&self, wall: i64) -> i64 {
+        let (before, after) = (self.offset(wall - DAY), self.offset(wall + DAY));
+        let fits = |offset| self.offset(wall - offset) == offset;
+        wall - if before == after || fits(before) || !fits(after) {
+            before
+        } else {
+            after
+        }
+    }
+
+    /// The instant that is `duration` after a wall time (RFC 5545 section 3.3.6).
+    pub(crate) fn after(&self, wall: i64, duration: Duration) -> i64 {
+        self.resolve(wall + duration.days * DAY) + duration.seconds
+    }
+
+    /// Wall times before this period resolve to earlier instants, and those after it to later ones.
+    pub(crate) fn walls_around(&self, instant: i64) -> Period {
+        let (before, after) = (self.offset(instant - DAY), self.offset(instant + DAY));
+        Period::new(instant + before.min(after), instant + before.max(after) + 1)
+    }
+
+    /// Seconds east of UTC.
+    fn offset(&self, instant: i64) -> i64 {
+        let utc = tabulated(civil(instant));
+        match &self.0 {
+            Source::Iana(zone) => zone
+                .offset_from_utc_datetime(&utc)
+                .fix()
+                .local_minus_utc()
+                .into(),
+            Source::Defined(transitions) => transitions.offset(wall(utc)),
+        }
+    }
+}
+
+/// Maps a time after the last table entry to an earlier year with the same calendar.
+fn tabulated(time: NaiveDateTime) -> NaiveDateTime {
+    if time.year() <= LAST_YEAR {
+        return time;
+    }
+    let mut candidates = (LAST_YEAR - 27..=LAST_YEAR)
+        .rev()
+        .filter_map(|year| time.with_year(year));
+    candidates
+        .find(|candidate| candidate.weekday() == time.weekday())
+        .unwrap_or(time)
+}
+
+/// The zones of one calendar object. A `TZID` that is neither known nor defined is floating.
+#[derive(Clone, Debug)]
+pub struct Zones {
+    defined: HashMap<String, Result<Zone, Error>>,
+    floating: Zone,
+}
+
+impl Zones {
+    /// Reads the calendar's `VTIMEZONE` components.
+    pub fn new(calendar: &Component, floating: &Zone) -> Self {
+        let budget = Budget::default();
+        let defined = calendar.children("VTIMEZONE").filter_map(|definition| {
+            let name = definition.text("TZID")?;
+            let zone = Zone::defined(&name, definition, &budget);
+            Some((name, zone))
+        });
+        Self {
+            defined: defined.collect(),
+            floating: floating.clone(),
+        }
+    }
+
+    /// The zone in which a time is written.
+    pub fn zone(&self, time: &Time) -> Zone {
+        self.checked(time).unwrap_or_else(|_| self.floating.clone())
+    }
+
+    /// The instant of a time, or the start of a date.
+    pub fn instant(&self, time: &Time) -> i64 {
+        self.zone(time).resolve(time.wall())
+    }
+
+    /// As [`Self::zone`], but fails if the zone's definition is invalid.
+    pub(crate) fn checked(&self, time: &Time) -> Result<Zone, Error> {
+        match time {
+            Time::Utc(_) => Ok(Zone::UTC),
+            Time::Date(_) | Time::Floating(_) => Ok(self.floating.clone()),
+            Time::Zoned(_, name) => match self.defined.get(name) {
+                Some(zone) => zone.clone(),
+                None => Ok(Zone::named(name).unwrap_or_else(|| self.floating.clone())),
+            },
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! What a column holds, by its heading. Headings are compared in lower case, by their letters and digits.
+
+use std::collections::HashSet;
+
+/// Property, component, label and headings. The main ones are also in German, Italian and French.
+#[rustfmt::skip]
+const FIXED: &[(&str, usize, &str, &str)] = &[
+    ("FN", 0, "", "name fullname displayname"),
+    ("N", 0, "", "lastname familyname surname nachname cognome nom"),
+    ("N", 1, "", "firstname givenname vorname nome prénom"),
+    ("N", 2, "", "middlename additionalname weiterevornamen secondonome deuxièmeprénom"),
+    ("N", 3, "", "nameprefix title anrede titolo titre"),
+    ("N", 4, "", "namesuffix suffix suffixe"),
+    ("NICKNAME", 0, "", "nickname"),
+    ("SORT-STRING", 0, "", "fileas"),
+    ("X-PHONETIC-FIRST-NAME", 0, "", "phoneticfirstname givennameyomi givenyomi"),
+    ("X-PHONETIC-MIDDLE-NAME", 0, "", "phoneticmiddlename additionalnameyomi"),
+    ("X-PHONETIC-LAST-NAME", 0, "", "phoneticlastname familynameyomi surnameyomi"),
+    ("ORG", 0, "", "company organization organisation organizationname firma società société"),
+    ("ORG", 1, "", "department organizationdepartment abteilung reparto service"),
+    ("TITLE", 0, "", "jobtitle organizationtitle position posizione"),
+    ("ROLE", 0, "", "profession occupation beruf professione"),
+    ("BDAY", 0, "", "birthday geburtstag compleanno anniversaire"),
+    ("X-ABDATE", 0, "Anniversary", "anniversary jahrestag anniversario"),
+    ("X-ABRELATEDNAMES", 0, "Spouse", "spouse"),
+    ("X-ABRELATEDNAMES", 0, "Manager", "managersname"),
+    ("X-ABRELATEDNAMES", 0, "Assistant", "assistantsname"),
+    ("NOTE", 0, "", "notes note notizen"),
+    ("PHOTO", 0, "", "photo"),
+    ("CATEGORIES", 0, "", "labels groupmembership"),
+    ("CATEGORIES", 1, "", "categories kategorien categorie catégories"),
+    ("URL", 0, "", "webpage website webseite paginaweb pageweb"),
+    ("URL", 0, "Home", "personalwebpage"),
+    ("EMAIL", 0, "", "email emailaddress primaryemail secondaryemail emailadresse indirizzopostaelettronica adressedemessagerie"),
+    ("TEL", 0, "", "phone phonenumber telephone otherphone weiterestelefon altrotelefono"),
+    ("TEL", 0, "*", "primaryphone haupttelefon telefonoprincipale"),
+    ("TEL", 0, "Mobile", "mobile mobilephone mobilenumber cellphone mobiltelefon cellulare télmobile"),
+    ("TEL", 0, "Home", "homephone telefonprivat abitazione téléphonedomicile"),
+    ("TEL", 0, "Work", "businessphone workphone companymainphone telefongeschäftlich ufficio téléphonebureau"),
+    ("TEL", 0, "Home Fax", "homefax faxprivat faxab"),
+    ("TEL", 0, "Work Fax", "businessfax faxgeschäftlich faxuff"),
+    ("TEL", 0, "Fax", "fax faxnumber otherfax"),
+    ("TEL", 0, "Pager", "pager pagernumber"),
+    ("TEL", 0, "Car", "carphone"),
+    ("TEL", 0, "Assistant", "assistantsphone"),
+];
+
+/// Outlook fills these in for every contact.
+const IGNORED: &str = "priority private sensitivity initials organizationtype priorität privat vertraulichkeit \
+    initialen emailtyp priorità privato riservatezza iniziali tipopostaelettronica priorité privé";
+const DISPLAYED: &str = "emaildisplayname emailangezeigtername nomevisualizzatopostaelettronica";
+
+/// Google's numbered columns, such as "Phone 2 - Value".
+const NUMBERED: [(&str, &str); 7] = [
+    ("email", "EMAIL"),
+    ("phone", "TEL"),
+    ("address", "ADR"),
+    ("website", "URL"),
+    ("event", "X-ABDATE"),
+    ("relation", "X-ABRELATEDNAMES"),
+    ("customfield", "NOTE"),
+];
+
+/// The components of ADR (RFC 2426 section 3.2.1).
+const ADDRESS: [&str; 7] = [
+    "pobox addresspobox postfach",
+    "extendedaddress",
+    "street straße via rue",
+    "city ort città ville",
+    "region state provincia",
+    "postalcode zipcode zip postleitzahl cap codepostal",
+    "country countryregion landregion land paese paysrégion pays",
+];
+const PLACES: [(&str, &str); 3] = [
+    ("Home", "home privat ab domicile"),
+    ("Work", "business work geschäftlich uff bureau"),
+    ("Other", "other"),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    /// A component of the value.
+    Value(usize),
+    Label,
+    /// The value as people read it, in case its components are missing.
+    Formatted,
+    Ignored,
+    Unknown,
+}
+
+pub(super) struct Column {
+    pub(super) heading: String,
+    pub(super) property: &'static str,
+    /// The columns of one property with the same number and label make one value.
+    pub(super) number: usize,
+    pub(super) label: &'static str,
+    pub(super) part: Part,
+}
+
+impl Column {
+    pub(super) fn of(heading: &str) -> Self {
+        let word = String::from_iter(heading.to_lowercase().matches(char::is_alphabetic));
+        let number = String::from_iter(heading.matches(char::is_numeric)).parse::<u16>();
+        let found = fixed(&word)
+            .or_else(|| numbered(&word))
+            .or_else(|| postal(&word));
+        let (property, label, part) = found.unwrap_or(("", "", Part::Unknown));
+        let number = match property {
+            // "Home Street 2" is a second line.
+            "ADR" if !word.starts_with("address") => 1,
+            "NOTE" => number.unwrap_or(0),
+            _ => number.unwrap_or(1),
+        };
+        Self {
+            heading: heading.to_owned(),
+            property,
+            number: number.into(),
+            label,
+            part,
+        }
+    }
+
+    /// Whether a value here is enough for a contact.
+    pub(super) fn identifies(&self) -> bool {
+        matches!(
+            self.property,
+            "FN" | "N" | "NICKNAME" | "ORG" | "EMAIL" | "TEL"
+        ) && self.part != Part::Label
+    }
+
+    /// Makes two values of two columns with the same meaning, such as "Phone" and "Other Phone".
+    pub(super) fn separate_repeated(columns: &mut [Self]) {
+        let mut seen = HashSet::new();
+        for (position, it) in columns.iter_mut().enumerate() {
+            if it.part == Part::Value(0)
+                && matches!(it.property, "EMAIL" | "TEL" | "URL")
+                && !seen.insert((it.property, it.number, it.label))
+            {
+                it.number = usize::from(u16::MAX) + position;
+            }
+        }
+    }
+}
+
+/// Property, label and part.
+type Meaning = (&'static str, &'static str, Part);
+
+fn has(words: &str, word: &str) -> bool {
+    words.split(' ').any(|it| it == word)
+}
+
+fn fixed(word: &str) -> Option<Meaning> {
+    match FIXED.iter().find(|it| has(it.3, word)) {
+        Some(&(property, index, label, _)) => Some((property, label, Part::Value(index))),
+        None if has(DISPLAYED, word) => Some(("EMAIL", "", Part::Formatted)),
+        None => has(IGNORED, word).then_some(("", "", Part::Ignored)),
+    }
+}
+
+fn numbered(word: &str) -> Option<Meaning> {
+    NUMBERED.into_iter().find_map(|(start, property)| {
+        let part = match word.strip_prefix(start)? {
+            "label" | "type" => Part::Label,
+            "value" => Part::Value(0),
+            rest if property == "ADR" => address_part(rest)?,
+            _ => return None,
+        };
+        Some((property, "", part))
+    })
+}
+
+/// Outlook's columns, such as "Business City".
+fn postal(word: &str) -> Option<Meaning> {
+    let places = PLACES
+        .into_iter()
+        .flat_map(|(label, words)| words.split(' ').map(move |it| (label, it)));
+    places.chain([("", "")]).find_map(|(label, place)| {
+        let rest = word
+            .strip_prefix(place)
+            .or_else(|| word.strip_suffix(place))?;
+        Some(("ADR", label, address_part(rest)?))
+    })
+}
+
+fn address_part(word: &str) -> Option<Part> {
+    match word {
+        "formatted" | "address" => Some(Part::Formatted),
+        _ => ADDRESS.iter().position(|it| has(it, word)).map(Part::Value),
+    }
+}

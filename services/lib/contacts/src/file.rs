@@ -1,0 +1,134 @@
+//! Files of contacts, as other programs export them.
+
+use std::borrow::Cow;
+
+use postino_calendar::{Component, Property, decode_text, parse_each};
+
+use crate::{Card, Error, MAX_SIZE, legacy};
+
+/// The contacts of one file, which are all in memory at once.
+const MAX_CONTACTS: usize = 100_000;
+
+/// The contacts of a file, each with the number of its first line.
+pub type Entries = Vec<(usize, Result<Card, Error>)>;
+
+/// Reads a `.vcf` or CSV file, with one result for each contact. vCard 2.1 becomes 3.0. A contact
+/// without a UID gets one that depends on its content, so a second import finds it again.
+///
+/// # Errors
+/// The file has neither format, or more than 100,000 contacts.
+pub fn read_file(data: &[u8]) -> Result<Entries, Error> {
+    let text = decode(data)?;
+    let has_line = |line: &str| {
+        text.split(['\r', '\n'])
+            .any(|it| it.trim().eq_ignore_ascii_case(line))
+    };
+    if has_line("BEGIN:VCARD") {
+        cards(&text)
+    } else if text.trim().is_empty() {
+        Err(Error::Invalid("The file is empty.".to_owned()))
+    } else if has_line("BEGIN:VCALENDAR") {
+        Err(Error::Invalid(
+            "The file is a calendar, and has no contacts.".to_owned(),
+        ))
+    } else {
+        // Line breaks within quotes end no row, and the first ends the header.
+        let end = if text.contains('\n') { '\n' } else { '\r' };
+        let unquoted = text.trim_end().split('"').step_by(2);
+        check_count(unquoted.map(|it| it.matches(end).count()).sum())?;
+        let rows = crate::csv::read(&text)?.into_iter();
+        Ok(rows
+            .map(|(line, card)| (line, card.and_then(Card::checked)))
+            .collect())
+    }
+}
+
+fn check_count(contacts: usize) -> Result<(), Error> {
+    let refusal = "A file can have at most 100,000 contacts. Split it, and import the parts.";
+    match contacts > MAX_CONTACTS {
+        true => Err(Error::Invalid(refusal.to_owned())),
+        false => Ok(()),
+    }
+}
+
+/// Each card is parsed by itself, so that a damaged one does not take the next with it.
+fn cards(text: &str) -> Result<Entries, Error> {
+    // Files that were concatenated have several byte order marks.
+    let text = text
+        .replace("\r\n", "\n")
+        .replace('\r', "\n")
+        .replace('\u{feff}', "");
+    let (mut starts, mut offset, mut is_agent) = (Vec::new(), 0, false);
+    for (index, line) in text.split_inclusive('\n').enumerate() {
+        if line.trim_end().eq_ignore_ascii_case("BEGIN:VCARD") && !is_agent {
+            starts.push((index, offset));
+            check_count(starts.len())?;
+        }
+        is_agent = line.trim_end().eq_ignore_ascii_case("AGENT:");
+        offset += line.len();
+    }
+    if starts
+        .first()
+        .is_none_or(|it| !text[..it.1].trim().is_empty())
+    {
+        starts.insert(0, (0, 0));
+    }
+    let ends = starts.iter().skip(1).map(|it| it.1).chain([text.len()]);
+    let mut entries = Vec::new();
+    for (&(index, start), end) in starts.iter().zip(ends) {
+        // Quoted-printable takes more than three times the size.
+        if end - start > 4 * MAX_SIZE {
+            entries.push((index + 1, Err(Error::TooLarge)));
+            continue;
+        }
+        for mut card in parse_each(&text[start..end]) {
+            if let Err(postino_calendar::Error::Syntax { line, .. }) = &mut card {
+                *line += index;
+            }
+            entries.push((index + 1, card.map_err(Error::from).and_then(adopt)));
+        }
+    }
+    Ok(entries)
+}
+
+fn adopt(mut card: Component) -> Result<Card, Error> {
+    let version = card.value("VERSION").unwrap_or("3.0").trim().to_owned();
+    let (version, convert): (_, fn(&mut Property)) = match version.as_str() {
+        "2.1" => ("3.0", legacy::convert),
+        version => (version, legacy::repair),
+    };
+    card.properties.iter_mut().for_each(convert);
+    card.properties
+        .retain(|it| !(it.is("VERSION") || it.is("AGENT") && it.value.is_empty()));
+    card.properties.insert(0, Property::new("VERSION", version));
+    // Version 2.1 nests an agent's card, which RFC 2426 section 3.5.4 writes as text.
+    for agent in std::mem::take(&mut card.components) {
+        card.push(Property::from_text("AGENT", &agent.to_string()));
+    }
+    Card::completed(card).checked()
+}
+
+/// Outlook writes values in the system's code page, which it names on each line.
+fn decode(data: &[u8]) -> Result<Cow<'_, str>, Error> {
+    let lines = || data.split_inclusive(|it| matches!(it, b'\r' | b'\n'));
+    let has_code_page = |line| charset(line).is_some_and(|it| !it.eq_ignore_ascii_case(b"utf-8"));
+    if str::from_utf8(data).is_ok() || !lines().any(has_code_page) {
+        return Ok(decode_text(data)?);
+    }
+    let (mut text, mut current) = (String::new(), None);
+    for line in lines() {
+        if !line.first().is_some_and(u8::is_ascii_whitespace) {
+            current = charset(line);
+        }
+        text += &legacy::text(line, current.unwrap_or_default());
+    }
+    Ok(text.into())
+}
+
+fn charset(line: &[u8]) -> Option<&[u8]> {
+    let head = line.split(|it| *it == b':').next()?;
+    head.split(|it| *it == b';').find_map(|parameter| {
+        let (name, value) = parameter.split_at_checked("CHARSET=".len())?;
+        name.eq_ignore_ascii_case(b"CHARSET=").then_some(value)
+    })
+}

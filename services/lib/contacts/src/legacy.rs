@@ -1,0 +1,111 @@
+//! vCard 2.1, as Outlook and Android write it. Some programs use its encodings in vCard 3 too.
+
+use encoding_rs::{Encoding, WINDOWS_1252};
+use postino_calendar::{Parameter, Property, escape};
+
+const ANDROID_NICKNAME: &str = "vnd.android.cursor.item/nickname;";
+
+/// Gives a property of vCard 2.1 the form of vCard 3.
+pub(crate) fn convert(property: &mut Property) {
+    decode(property);
+    if let Some(rest) = property.value.strip_prefix(ANDROID_NICKNAME) {
+        *property = Property::new("NICKNAME", rest.split(';').next().unwrap_or_default());
+    }
+    // Android's label `X-CUSTOM(CHARSET=UTF-8,ENCODING=QUOTED-PRINTABLE,=41)` is no valid parameter.
+    for custom in property
+        .parameters
+        .iter_mut()
+        .filter(|it| it.name.starts_with("X-CUSTOM("))
+    {
+        let encoded = custom
+            .values
+            .last()
+            .map_or("", |it| it.trim_end_matches(')'));
+        *custom = Parameter::new("LABEL", &text(&quoted_printable(encoded.as_bytes()), b""));
+    }
+    // Version 2.1 escapes only the semicolon.
+    let escape_between = |separator: &str| {
+        let piece = |it: &str| Vec::from_iter(it.split(separator).map(escape)).join(separator);
+        Vec::from_iter(property.value.split("\\;").map(piece)).join("\\;")
+    };
+    property.value = match property.name.as_str() {
+        "URL" | "PHOTO" | "LOGO" | "SOUND" | "KEY" => property.value.replace('\n', ""),
+        "GEO" => property.value.replace(',', ";"),
+        "N" | "ADR" | "ORG" | "X-ANDROID-CUSTOM" => escape_between(";"),
+        "CATEGORIES" => escape_between(","),
+        _ => escape(&property.value.replace("\\;", ";")),
+    };
+}
+
+/// Removes the encodings of vCard 2.1 from a property of a later version.
+pub(crate) fn repair(property: &mut Property) {
+    decode(property);
+    if property.value.contains('\n') {
+        property.value = property.value.replace('\n', "\\n");
+    }
+}
+
+/// Afterwards, the value may have line feeds.
+fn decode(property: &mut Property) {
+    for bare in property
+        .parameters
+        .iter_mut()
+        .filter(|it| it.values.is_empty())
+    {
+        let name = match bare.name.as_str() {
+            "QUOTED-PRINTABLE" | "BASE64" | "8BIT" | "7BIT" => "ENCODING",
+            _ => "TYPE",
+        };
+        *bare = Parameter::new(name, &bare.name);
+    }
+    match property
+        .parameter("ENCODING")
+        .map(str::to_ascii_uppercase)
+        .as_deref()
+    {
+        Some("QUOTED-PRINTABLE") => {
+            let charset = property.parameter("CHARSET").unwrap_or_default();
+            let text = text(
+                &quoted_printable(property.value.as_bytes()),
+                charset.as_bytes(),
+            );
+            property.value = text.replace("\r\n", "\n").replace('\r', "\n");
+            property.remove_parameter("ENCODING");
+        }
+        Some("BASE64" | "B") => {
+            property.set_parameter("ENCODING", "b");
+            property.value.retain(|it| !it.is_ascii_whitespace());
+        }
+        Some("8BIT" | "7BIT") => property.remove_parameter("ENCODING"),
+        _ => {}
+    }
+    property.remove_parameter("CHARSET");
+    if property.has_parameter("VALUE", "URL") {
+        property.set_parameter("VALUE", "uri");
+    }
+}
+
+/// Decodes by the first that fits of the charset, UTF-8 and Windows-1252.
+pub(crate) fn text(bytes: &[u8], charset: &[u8]) -> String {
+    let decoded = Encoding::for_label(charset)
+        .and_then(|it| it.decode_without_bom_handling_and_without_replacement(bytes))
+        .or_else(|| str::from_utf8(bytes).ok().map(Into::into));
+    decoded
+        .unwrap_or_else(|| WINDOWS_1252.decode_without_bom_handling(bytes).0)
+        .into_owned()
+}
+
+/// The parser has joined the lines. An invalid escape stays as it is.
+fn quoted_printable(mut rest: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(rest.len());
+    while let [first, tail @ ..] = rest {
+        let digit = |at: usize| u8::try_from(char::from(*tail.get(at)?).to_digit(16)?).ok();
+        let (byte, length) = match (first, digit(0), digit(1)) {
+            (b'=', Some(high), Some(low)) => (high * 16 + low, 3),
+            _ => (*first, 1),
+        };
+        bytes.push(byte);
+        rest = &rest[length..];
+    }
+    bytes
+}

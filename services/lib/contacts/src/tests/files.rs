@@ -1,0 +1,89 @@
+use super::{JPEG, assert_has, text};
+use crate::{Card, read_file};
+
+fn only(data: &[u8]) -> Card {
+    let mut entries = read_file(data).unwrap();
+    assert_eq!(entries.len(), 1, "{entries:?}");
+    let card = entries.remove(0).1.unwrap();
+    Card::parse(card.to_string().as_bytes()).unwrap()
+}
+
+#[test]
+fn android_writes_quoted_printable_and_base64_blocks() {
+    let lines = "N;CHARSET=UTF-8;ENCODING=QUOTED-PRINTABLE:=43=61=66=C3=\n=A9;=41;;;\n\
+        X-ANDROID-CUSTOM:vnd.android.cursor.item/nickname;Al;1;;;\nTEL;CELL;PREF:+1 555\n\
+        TEL;X-CUSTOM(CHARSET=UTF-8,ENCODING=QUOTED-PRINTABLE,=42=C3=BC=72=6F):556\n\
+        PHOTO;ENCODING=BASE64;JPEG:/9j/4AAQ\n SkZJRg==\n";
+    let card = only(text("2.1", lines).as_bytes());
+    let photo = format!("PHOTO;ENCODING=b;TYPE=JPEG:{JPEG}");
+    assert_has(
+        &card,
+        &[
+            "VERSION:3.0",
+            "N:Café;A;;;",
+            "FN:A Café",
+            "NICKNAME:Al",
+            "TEL;TYPE=CELL;TYPE=PREF:+1 555",
+            &photo,
+        ],
+    );
+    assert_eq!(card.to_jscontact()["phones"]["tel2"]["label"], "Büro");
+}
+
+#[test]
+fn outlook_writes_a_code_page_and_unescaped_text() {
+    let lines = "FN;CHARSET=windows-1251:Отдел\nORG:Example, Inc.;Sales\n\
+        NOTE;CHARSET=Windows-1252;ENCODING=QUOTED-PRINTABLE:5 =80; C:\\new=0D=0A=\nnext\n\
+        PHOTO;TYPE=JPEG;ENCODING=BASE64:\n /9j/4AAQ\n SkZJRg==\n\nX-MS-OL-DEFAULT-POSTAL-ADDRESS:2";
+    let card = only(&encoding_rs::WINDOWS_1251.encode(&text("2.1", lines)).0);
+    assert_has(
+        &card,
+        &[
+            "FN:Отдел",
+            "ORG:Example\\, Inc.;Sales",
+            "NOTE:5 €\\; C:\\\\new\\nnext",
+            "X-MS-OL-DEFAULT-POSTAL-ADDRESS:2",
+        ],
+    );
+    assert_eq!(card.component().value("PHOTO"), Some(JPEG));
+}
+
+#[test]
+fn the_way_a_file_was_saved_changes_nothing() {
+    let clean = text("3.0", "FN:Café\nEMAIL;TYPE=INTERNET:cafe@example.org");
+    let (marked, expected) = (format!("\u{feff}{clean}"), only(clean.as_bytes()));
+    for saved in [
+        clean.replace('\r', "").into_bytes(),
+        clean.replace('\n', "").into_bytes(),
+        format!("\r\n{}", clean.trim()).into_bytes(),
+        encoding_rs::WINDOWS_1252.encode(&clean).0.into_owned(),
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.into_bytes(),
+    ] {
+        assert_eq!(only(&saved), expected);
+    }
+    let uid = |from: &str, to: &str| only(clean.replace(from, to).as_bytes()).uid().to_owned();
+    assert_eq!(uid("FN:", "REV:20260101T000000Z\r\nFN:"), expected.uid());
+    assert_ne!(uid("cafe@", "bar@"), expected.uid());
+    assert_eq!(uid("FN:", "X-ABUID:AB-12\\:ABPerson\r\nFN:"), "AB-12");
+}
+
+#[test]
+fn a_damaged_card_is_reported_and_the_others_are_read() {
+    let file = text("3.0", "FN:A") + "BEGIN:VCARD\r\nFN:B\r\n" + &text("4.0", "FN:C");
+    let entries = read_file(file.as_bytes()).unwrap().into_iter();
+    let found: Vec<_> = entries.map(|(line, card)| (line, card.is_ok())).collect();
+    assert_eq!(found, [(1, true), (5, false), (7, true)]);
+    for other in ["", "BEGIN:VCALENDAR\nEND:VCALENDAR", "hello"] {
+        assert!(read_file(other.as_bytes()).is_err(), "{other}");
+    }
+}
+
+#[test]
+fn a_file_with_too_many_contacts_is_refused() {
+    for (head, contact) in [("", "BEGIN:VCARD\n"), ("First Name\n", "A\n")] {
+        let file = head.to_owned() + &contact.repeat(100_001);
+        let error = read_file(file.as_bytes()).unwrap_err();
+        assert!(error.to_string().contains("100,000 contacts"), "{error}");
+    }
+}

@@ -1,0 +1,174 @@
+//! Validation of iCalendar and vCard objects, and their names.
+
+use bytes::Bytes;
+use postino_calendar::Component;
+use postino_contacts::Card;
+use postino_message::decode::CharsetDecoder;
+use postino_proto::collections::{MAX_NAME, MAX_OBJECT_SIZE, MAX_UID};
+use postino_proto::store::v1::{
+    Collection, CollectionKind, CollectionObject, ObjectSummary, PutObject,
+};
+
+use crate::Error;
+
+/// A valid object.
+#[derive(Clone)]
+pub(crate) struct Content {
+    /// UTF-8.
+    pub(crate) data: Bytes,
+    pub(crate) summary: ObjectSummary,
+    /// Unset for a vCard.
+    pub(crate) calendar: Option<Component>,
+}
+
+impl Content {
+    /// Keeps the client's bytes, unless they are not plain UTF-8 or have a METHOD.
+    pub(crate) fn parse(collection: &Collection, data: &[u8]) -> Result<Self, Error> {
+        check_size(data)?;
+        let data = Bytes::from(postino_calendar::decode_text(data)?.into_owned());
+        match collection.kind() {
+            CollectionKind::AddressBook => {
+                let card =
+                    Card::parse(&data).map_err(|error| Error::InvalidData(error.to_string()))?;
+                let summary = ObjectSummary {
+                    uid: card.uid().to_owned(),
+                    component: "VCARD".into(),
+                    ..Default::default()
+                };
+                Self {
+                    data,
+                    summary,
+                    calendar: None,
+                }
+                .checked()
+            }
+            CollectionKind::Calendar => {
+                let mut calendar = Component::parse(&data)?;
+                // RFC 4791 section 4.1 forbids it, but clients store invitations as they got them.
+                let content = if calendar.property("METHOD").is_some() {
+                    calendar.remove("METHOD");
+                    Self::of(calendar)?
+                } else {
+                    Self::with_data(calendar, data)?
+                };
+                check_component(collection, &content.summary.component)?;
+                Ok(content)
+            }
+            _ => Err(Error::Forbidden(
+                "only the server writes to the scheduling inbox".into(),
+            )),
+        }
+    }
+
+    pub(crate) fn of(calendar: Component) -> Result<Self, Error> {
+        let data = calendar.to_string().into();
+        Self::with_data(calendar, data)
+    }
+
+    fn with_data(calendar: Component, data: Bytes) -> Result<Self, Error> {
+        let it = postino_calendar::summarize(&calendar)?;
+        let summary = ObjectSummary {
+            uid: it.uid,
+            component: it.component,
+            first_start: it.first_start,
+            last_end: it.last_end,
+            private: it.private,
+        };
+        Self {
+            data,
+            summary,
+            calendar: Some(calendar),
+        }
+        .checked()
+    }
+
+    fn checked(self) -> Result<Self, Error> {
+        check_size(&self.data)?;
+        match self.summary.uid.len() > MAX_UID {
+            true => Err(Error::InvalidData(format!(
+                "a UID can have at most {MAX_UID} bytes"
+            ))),
+            false => Ok(self),
+        }
+    }
+
+    /// Replaces exactly `old`, and keeps its scheduling state. Without `old`, creates the object at `place`.
+    pub(crate) fn put(&self, old: Option<&CollectionObject>, place: (u64, &str)) -> PutObject {
+        let (collection, name) = old.map_or(place, |it| (it.collection, &it.name));
+        PutObject {
+            collection,
+            name: name.to_owned(),
+            if_version: Some(old.map_or(0, |it| it.version)),
+            data: self.data.clone(),
+            summary: Some(self.summary.clone()),
+            keep_schedule_tag: false,
+            scheduling: old.and_then(|it| it.scheduling.clone()),
+        }
+    }
+}
+
+/// The calendar part of an email in UTF-8, given its charset in lower case.
+pub fn decode_part(data: &[u8], charset: &str) -> Bytes {
+    // Mail clients give these labels to any attached file. A fold may also cut a UTF-8 character.
+    if matches!(charset, "" | "us-ascii" | "utf-8")
+        && let Ok(text) = postino_calendar::decode_text(data)
+    {
+        return text.into_owned().into();
+    }
+    let (mut decoder, mut text) = (CharsetDecoder::new(charset), String::new());
+    decoder.feed(data, &mut text);
+    decoder.finish(&mut text);
+    text.into()
+}
+
+/// The name for a new object. A UID can have any characters, so the name is its hash.
+pub fn object_name(uid: &str, kind: CollectionKind) -> String {
+    let extension = if kind == CollectionKind::AddressBook {
+        "vcf"
+    } else {
+        "ics"
+    };
+    format!(
+        "{:.32}.{extension}",
+        blake3::hash(uid.as_bytes()).to_hex().as_str()
+    )
+}
+
+pub(crate) fn uid_of(object: &CollectionObject) -> &str {
+    object.summary.as_ref().map_or("", |it| &it.uid)
+}
+
+pub(crate) fn check_name(name: &str) -> Result<(), Error> {
+    match matches!(name, "" | "." | "..")
+        || name.len() > MAX_NAME
+        || name.contains(char::is_control)
+    {
+        true => Err(Error::Invalid(format!(
+            "a name has 1 to {MAX_NAME} bytes of text, and is not . or .."
+        ))),
+        false => Ok(()),
+    }
+}
+
+pub(crate) fn check_size(data: &[u8]) -> Result<(), Error> {
+    match data.len() > MAX_OBJECT_SIZE {
+        true => Err(Error::TooLarge(format!(
+            "an event or contact can have at most {} MiB",
+            MAX_OBJECT_SIZE >> 20
+        ))),
+        false => Ok(()),
+    }
+}
+
+pub(crate) fn check_component(collection: &Collection, component: &str) -> Result<(), Error> {
+    let taken = collection
+        .properties
+        .as_ref()
+        .map_or(&[][..], |it| &it.components);
+    match taken.is_empty() || taken.iter().any(|it| it.eq_ignore_ascii_case(component)) {
+        true => Ok(()),
+        false => Err(Error::UnsupportedComponent(format!(
+            "this calendar takes no {component}"
+        ))),
+    }
+}

@@ -1,0 +1,189 @@
+//! Conflicts between an event and the others in a calendar.
+
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, HashMap};
+
+use postino_calendar::{Component, Expander, Occurrence, Period, Series, Zone, Zones, summarize};
+
+use crate::meeting::{Key, Meeting, is_cancelled};
+use crate::{Addresses, Error};
+
+const YEAR: i64 = 366 * 86_400;
+/// After this time, dates fall on the same weekdays again.
+const CALENDAR_CYCLE: i64 = 28 * YEAR;
+
+/// An occurrence of another event that overlaps.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Conflict {
+    /// Its title; may be empty.
+    pub summary: String,
+    /// Its start.
+    pub start: i64,
+    /// Its end.
+    pub end: i64,
+    /// The component of the booking that it overlaps.
+    pub(crate) key: Key,
+}
+
+/// An event to compare with many others. Each year of it is expanded at most once.
+#[derive(Debug)]
+pub struct Booking {
+    calendar: Component,
+    own: Addresses,
+    floating: Zone,
+    expander: Expander,
+    /// For recurrence ids.
+    zones: Zones,
+    is_room: bool,
+    period: Period,
+    years: HashMap<i64, Vec<Slot>>,
+}
+
+#[derive(Debug)]
+struct Slot {
+    period: Period,
+    /// The latest end of this slot and those before it.
+    reach: i64,
+    key: Key,
+}
+
+impl Booking {
+    /// For a room: transparent events count too, and two series are compared for 28 years.
+    /// Occurrences before `now` count only if the event has no later one.
+    pub fn of_room(
+        calendar: Component,
+        own: &Addresses,
+        floating: Zone,
+        now: i64,
+    ) -> Result<Self, Error> {
+        let mut period = bounds(&calendar)?;
+        if !Meeting::new(&calendar).is_over(now) {
+            period.start = period.start.max(now).min(period.end);
+        }
+        let (own, years) = (own.clone(), HashMap::new());
+        let mut booking = Self {
+            expander: Expander::new(&calendar, &floating),
+            zones: Zones::new(&calendar, &Zone::UTC),
+            calendar,
+            own,
+            floating,
+            is_room: true,
+            period,
+            years,
+        };
+        // A series that is too dense to expand would block every later booking.
+        let first = period.start.div_euclid(YEAR);
+        booking.slots(first)?;
+        booking.slots(first + 1)?;
+        Ok(booking)
+    }
+
+    /// For a person: the event's next year, against the events that make them busy.
+    pub fn of_person(
+        mut calendar: Component,
+        own: &Addresses,
+        floating: Zone,
+        now: i64,
+    ) -> Result<Self, Error> {
+        calendar.items_mut().for_each(|it| it.remove("ATTENDEE"));
+        let mut booking = Self::of_room(calendar, own, floating, now)?;
+        booking.is_room = false;
+        booking.period.end = booking.period.end.min(booking.period.start + YEAR);
+        Ok(booking)
+    }
+
+    /// Only events that touch this period can conflict.
+    pub fn period(&self) -> Period {
+        self.period
+    }
+
+    /// The first occurrence of `other` that overlaps, for each component of the booking.
+    pub fn conflicts(&mut self, other: &Component) -> Result<Vec<Conflict>, Error> {
+        let theirs = bounds(other)?;
+        let start = self.period.start.max(theirs.start);
+        let end = self.period.end.min(theirs.end).min(start + CALENDAR_CYCLE);
+        let mut found = BTreeMap::new();
+        let series = Series::new(other, &self.floating)?;
+        for year in start.div_euclid(YEAR)..=end.div_euclid(YEAR) {
+            let window = Period::new(start.max(year * YEAR), end.min((year + 1) * YEAR));
+            if window.start >= window.end || found.contains_key(&None) {
+                break;
+            }
+            let mut taken = taken(&series, window, &self.own)?;
+            taken.retain(|it| self.is_room || !it.component.has_value("TRANSP", "TRANSPARENT"));
+            for Occurrence {
+                component,
+                start,
+                end,
+                ..
+            } in taken
+            {
+                let slots = self.slots(year)?;
+                let begun = &slots[..slots.partition_point(|it| it.period.start < end)];
+                let near = begun.iter().rev().take_while(|it| it.reach > start);
+                for &Slot { key, .. } in near.filter(|it| it.period.end > start) {
+                    let summary = || component.text("SUMMARY").unwrap_or_default();
+                    found.entry(key).or_insert_with(|| Conflict {
+                        summary: summary(),
+                        start,
+                        end,
+                        key,
+                    });
+                }
+            }
+        }
+        Ok(found.into_values().collect())
+    }
+
+    fn slots(&mut self, year: i64) -> Result<&[Slot], Error> {
+        let vacant = match self.years.entry(year) {
+            Entry::Occupied(known) => return Ok(known.into_mut()),
+            Entry::Vacant(vacant) => vacant,
+        };
+        let window = Period::new(year * YEAR, (year + 1) * YEAR);
+        let series = self.expander.series(&self.calendar)?;
+        let mut reach = i64::MIN;
+        let slot = |it: Occurrence<'_>| {
+            reach = reach.max(it.end);
+            let key = it
+                .component
+                .time("RECURRENCE-ID")
+                .map(|it| self.zones.instant(&it));
+            Slot {
+                period: Period::new(it.start, it.end),
+                reach,
+                key,
+            }
+        };
+        let taken = taken(&series, window, &self.own)?;
+        Ok(vacant.insert(taken.into_iter().map(slot).collect()))
+    }
+}
+
+fn bounds(calendar: &Component) -> Result<Period, Error> {
+    let summary = summarize(calendar)?;
+    Ok(Period::new(
+        summary.first_start.unwrap_or_default(),
+        summary.last_end.unwrap_or(i64::MAX),
+    ))
+}
+
+/// The occurrences that take the owner's time, by start.
+fn taken<'a>(
+    series: &Series<'a>,
+    window: Period,
+    own: &Addresses,
+) -> Result<Vec<Occurrence<'a>>, Error> {
+    let mut all = series.occurrences(window)?;
+    let mut verdicts = HashMap::new();
+    all.retain(|it| {
+        let verdict = verdicts.entry(std::ptr::from_ref(it.component));
+        it.start < it.end && *verdict.or_insert_with(|| takes_place(own, it.component))
+    });
+    Ok(all)
+}
+
+pub(crate) fn takes_place(own: &Addresses, item: &Component) -> bool {
+    item.is("VEVENT") && !is_cancelled(item) && !own.have_declined(item)
+}

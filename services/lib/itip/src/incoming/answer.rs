@@ -1,0 +1,118 @@
+//! Answers to a REQUEST: by a user's click, or by a room.
+
+use std::collections::BTreeSet;
+
+use postino_calendar::{Component, Property};
+
+use super::Incoming;
+use crate::booking::takes_place;
+use crate::meeting::{Key, Meeting};
+use crate::{Addresses, Answer, Conflict, Error, Ledger, Message, Method, attendee, party};
+
+impl Incoming {
+    /// The address at which the person is invited in `copy`, and their answer to what this REQUEST is about.
+    pub fn attendance(
+        &self,
+        own: &Addresses,
+        copy: &Component,
+    ) -> Option<(String, Option<Answer>)> {
+        let copy = Meeting::new(copy);
+        if self.method != Method::Request || own.contains(&copy.organizer()?) {
+            return None;
+        }
+        let item = copy.instance(*self.keys(&copy).first()?).ok()??;
+        let attendee = own.attendee(&item)?;
+        Some((party::address(attendee)?, Answer::of(attendee)))
+    }
+
+    /// Records the person's answer in `copy`, which the message has been applied to. Returns the reply,
+    /// unless the answer is the same as before.
+    pub fn answer(
+        &self,
+        own: &Addresses,
+        copy: &mut Component,
+        answer: Answer,
+        ledger: &mut Ledger,
+        now: i64,
+    ) -> Result<Vec<Message>, Error> {
+        match self.attendance(own, copy) {
+            None => return Err(Error::Invalid("the message asks for no answer")),
+            Some((_, before)) if before == Some(answer) => return Ok(Vec::new()),
+            Some(_) => {}
+        }
+        let mut meeting = Meeting::new(copy);
+        let keys = self.keys(&meeting);
+        for &key in &keys {
+            if let Some(mut item) = meeting.instance(key)? {
+                own.set_partstat(&mut item, answer.partstat());
+                meeting.items.insert(key, item);
+            }
+        }
+        let items = keys.iter().filter_map(|key| meeting.items.get(key));
+        let replies = attendee::reply(own, &meeting, items, ledger.next_stamp(now))?;
+        attendee::record_status(&mut meeting);
+        *copy = meeting.to_calendar();
+        Ok(replies)
+    }
+
+    /// A room's copy as it is if the room accepts all that the message asks for.
+    pub fn claim(&self, room: &Addresses, copy: &Component) -> Component {
+        let mut meeting = Meeting::new(copy);
+        let keys = self.keys(&meeting);
+        for (_, item) in meeting
+            .items
+            .iter_mut()
+            .filter(|(key, _)| keys.contains(key))
+        {
+            room.set_partstat(item, Answer::Accepted.partstat());
+            item.set(Property::new("TRANSP", "OPAQUE"));
+        }
+        meeting.to_calendar()
+    }
+
+    /// A room's decision on a [claim](Self::claim): the copy, unless nothing stays booked, and the reply.
+    /// A conflict of the series declines all of it, and one of a changed occurrence only that occurrence.
+    /// Without `conflicts`, the room declines all that the message asks for.
+    pub fn settle(
+        &self,
+        room: &Addresses,
+        claim: &Component,
+        conflicts: Option<&[Conflict]>,
+        ledger: &mut Ledger,
+        now: i64,
+    ) -> Result<(Option<Component>, Vec<Message>), Error> {
+        let mut meeting = Meeting::new(claim);
+        let asked = self.keys(&meeting);
+        let mut declined = match conflicts {
+            Some(conflicts) => conflicts.iter().map(|it| it.key).collect(),
+            None => asked.clone(),
+        };
+        if declined.contains(&None) {
+            declined.extend(meeting.items.keys());
+        }
+        for (_, item) in meeting
+            .items
+            .iter_mut()
+            .filter(|(key, _)| declined.contains(key))
+        {
+            room.set_partstat(item, party::DECLINED);
+        }
+        let items = asked
+            .union(&declined)
+            .filter_map(|key| meeting.items.get(key));
+        // A declined copy is not kept, nor is its ledger. The request's stamp orders the replies then.
+        let stamp = ledger.next_stamp(now.max(self.stamp().unwrap_or(now)));
+        let replies = attendee::reply(room, &meeting, items, stamp)?;
+        let is_booked = meeting.items.values().any(|it| takes_place(room, it));
+        Ok((is_booked.then(|| meeting.to_calendar()), replies))
+    }
+
+    /// The components of `copy` that the message asks an answer for.
+    fn keys(&self, copy: &Meeting) -> BTreeSet<Key> {
+        match (self.method, self.calendar.master()) {
+            (Method::Request, Some(_)) => copy.items.keys().copied().collect(),
+            (Method::Request, None) => self.meeting(copy).items.into_keys().collect(),
+            _ => BTreeSet::new(),
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! What orders the messages of a meeting (RFC 5546 section 2.1.5).
+
+use std::collections::BTreeMap;
+
+use postino_calendar::{Component, parse_utc};
+
+use crate::meeting::Key;
+
+// The subjects are persisted. Any other subject is the address of an attendee, with their last reply.
+/// In an attendee's copy: the organiser's last message.
+pub(crate) const RECEIVED: &str = "received";
+/// In the organiser's copy: the last change that voided the replies.
+pub(crate) const RESCHEDULED: &str = "rescheduled";
+/// In an attendee's copy: an occurrence that the attendee has deleted.
+pub(crate) const REMOVED: &str = "removed";
+/// In the organiser's copy: it was deleted, and the attendees have a cancellation.
+pub(crate) const WITHDRAWN: &str = "withdrawn";
+/// The last message that the copy's owner sent.
+const SENT: &str = "sent";
+
+/// The subject for the versions that another had before the user applied an unconfirmed message.
+fn confirmed(subject: &str) -> String {
+    format!("confirmed {subject}")
+}
+
+/// The subject for an author who passed the invitation on, or joined by a reply.
+pub(crate) fn via(author: &str) -> String {
+    format!("via {author}")
+}
+
+/// The place of a message in its author's order.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Version {
+    /// SEQUENCE.
+    pub sequence: u32,
+    /// DTSTAMP.
+    pub stamp: i64,
+}
+
+impl Version {
+    /// From its parts.
+    pub fn new(sequence: u32, stamp: i64) -> Self {
+        Self { sequence, stamp }
+    }
+
+    pub(crate) fn of(item: &Component) -> Self {
+        let stamp = item.value("DTSTAMP").and_then(parse_utc);
+        Self::new(item.sequence(), stamp.unwrap_or_default())
+    }
+}
+
+/// Versions by subject and recurrence id. It is stored beside the object, because clients rewrite
+/// SEQUENCE and DTSTAMP.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Ledger(BTreeMap<(String, Key), Version>);
+
+impl Ledger {
+    /// All entries, to be stored.
+    pub fn entries(&self) -> impl Iterator<Item = (&str, Option<i64>, Version)> {
+        self.0
+            .iter()
+            .map(|((subject, key), version)| (subject.as_str(), *key, *version))
+    }
+
+    /// Adds or replaces an entry.
+    pub fn set(&mut self, subject: &str, recurrence_id: Option<i64>, version: Version) {
+        self.0.insert((subject.to_owned(), recurrence_id), version);
+    }
+
+    pub(crate) fn get(&self, subject: &str, key: Key) -> Option<Version> {
+        self.0.get(&(subject.to_owned(), key)).copied()
+    }
+
+    /// The entry of an occurrence, or else of its series.
+    pub(crate) fn inherited(&self, subject: &str, key: Key) -> Option<Version> {
+        self.get(subject, key).or_else(|| self.get(subject, None))
+    }
+
+    fn all(&self, subject: &str) -> Vec<(Key, Version)> {
+        let entries = self.entries().filter(|it| it.0 == subject);
+        entries.map(|(_, key, version)| (key, version)).collect()
+    }
+
+    /// Removes and returns a subject's entries.
+    pub(crate) fn take(&mut self, subject: &str) -> Vec<(Key, Version)> {
+        let all = self.all(subject);
+        self.0.retain(|(it, _), _| it != subject);
+        all
+    }
+
+    /// Notes that a subject's changes since `before` may be forged.
+    pub(crate) fn mark_unconfirmed(&mut self, subject: &str, before: &Self) {
+        let saved = confirmed(subject);
+        let series = before.get(&saved, None).or(before.get(subject, None));
+        let least = Version::new(0, series.map_or(i64::MIN, |it| it.stamp));
+        for (key, version) in self.all(subject) {
+            let prior = before.get(subject, key);
+            if prior != Some(version) && self.get(&saved, key).is_none() {
+                self.set(&saved, key, prior.unwrap_or(least));
+            }
+        }
+    }
+
+    /// Returns to the subject's last confirmed versions.
+    pub(crate) fn forget_unconfirmed(&mut self, subject: &str) {
+        for (key, version) in self.take(&confirmed(subject)) {
+            self.set(subject, key, version);
+        }
+    }
+
+    /// Forgets the occurrences that have no component any more.
+    pub(crate) fn retain(&mut self, items: &BTreeMap<Key, Component>) {
+        self.0.retain(|(subject, key), _| {
+            subject == REMOVED || key.is_none() || items.contains_key(key)
+        });
+    }
+
+    /// A DTSTAMP that is later than the last one, also within a second.
+    pub(crate) fn next_stamp(&mut self, now: i64) -> i64 {
+        let stamp = self
+            .get(SENT, None)
+            .map_or(now, |last| now.max(last.stamp + 1));
+        self.set(SENT, None, Version::new(0, stamp));
+        stamp
+    }
+}

@@ -1,0 +1,191 @@
+use super::*;
+use crate::Answer;
+
+#[test]
+fn removing_an_occurrence_or_the_meeting_declines_it() {
+    let (mut alice, mut bob) = accepted();
+    let sent = bob.exclude(SECOND);
+    assert_eq!(outline(&sent), ["REPLY 0 of one to alice"]);
+    assert!(!text(&sent[0].calendar).contains(CAROL));
+    alice.receive(&sent);
+    bob.receive(&alice.replace("Plan", "Review"));
+    agree(&alice, &bob, "07T09A 14T09D 21T09A 28T09A");
+    alice.receive(&bob.write(None).expect("deleted"));
+    assert_eq!(alice.agenda(BOB), "07T09D 14T09D 21T09D 28T09D");
+}
+
+#[test]
+fn a_cancelled_or_client_scheduled_meeting_is_deleted_silently() {
+    let (mut alice, mut bob) = accepted();
+    let mut other = bob.clone();
+    bob.receive(&alice.write(None).expect("deleted"));
+    other.replace("ORGANIZER", "ORGANIZER;SCHEDULE-AGENT=CLIENT");
+    for mut person in [bob, other] {
+        assert!(person.write(None).expect("deleted").is_empty());
+    }
+}
+
+#[test]
+fn alarms_and_privacy_are_silent_and_survive_updates() {
+    let (mut alice, mut bob) = accepted();
+    assert!(
+        bob.replace("END:VEVENT", &format!("CLASS:PRIVATE\n{ALARM}"))
+            .is_empty()
+    );
+    bob.receive(&alice.replace("PT1H", "PT2H"));
+    bob.receive(&alice.shift(SECOND, "20300115T120000Z"));
+    let copy = text(&bob.copy());
+    assert_eq!(
+        ["-PT7M", "PRIVATE"].map(|it| copy.matches(it).count()),
+        [2, 2]
+    );
+}
+
+#[test]
+fn an_attendee_cannot_move_or_take_the_meeting() {
+    let (_, mut bob) = accepted();
+    for (from, to) in [("PT1H", "PT2H"), (ALICE, BOB), (ALICE, CAROL)] {
+        let changed = parse(&text(&bob.copy()).replace(from, to));
+        assert!(
+            matches!(bob.write(Some(changed)), Err(Error::AttendeeChange)),
+            "{to}"
+        );
+    }
+    assert_eq!(
+        outline(&bob.replace("ORGANIZER", "ORGANIZER;SCHEDULE-FORCE-SEND=REPLY")),
+        ["REPLY 0 to alice"]
+    );
+}
+
+#[test]
+fn only_the_organiser_updates_and_only_the_attendee_replies() {
+    let (mut alice, mut bob) = accepted();
+    let later = format!("{WEEKLY}\nSEQUENCE:9");
+    let agent = later.replace("ORGANIZER", "ORGANIZER;SENT-BY=\"mailto:carol@far.test\"");
+    for trust in [Trust::Author, Trust::User] {
+        for lines in [&later, &later.replace(ALICE, CAROL), &agent] {
+            for method in ["REQUEST", "CANCEL"] {
+                for person in [&mut alice, &mut bob] {
+                    let effect = person.apply(&incoming(method, lines), CAROL, trust);
+                    assert!(matches!(
+                        effect,
+                        Err(Error::Unauthorized(_)) | Ok(Effect::Repeated)
+                    ));
+                }
+            }
+        }
+        let reply = incoming("REPLY", "ATTENDEE;PARTSTAT=DECLINED:mailto:bob@example.org");
+        assert!(matches!(
+            alice.apply(&reply, CAROL, trust),
+            Err(Error::Unauthorized(_))
+        ));
+    }
+    agree(&alice, &bob, "07T09A 14T09A 21T09A 28T09A");
+}
+
+#[test]
+fn an_alias_answers_as_invited_and_a_group_member_joins() {
+    for (invited, sender) in [
+        ("robert@example.org", "robert@example.org"),
+        ("staff@example.org", BOB),
+    ] {
+        let (mut alice, mut bob) = (Person::new(ALICE), Person::new(BOB));
+        bob.own = Addresses::new(&[BOB, "Robert@example.org"]);
+        let request = by_mail(&alice.put(calendar("", &WEEKLY.replace(BOB, invited)))[0]);
+        bob.apply(&request, ALICE, Trust::Author).expect("applied");
+        let mut copy = bob.copy();
+        let mut click = || {
+            request
+                .answer(&bob.own, &mut copy, Answer::Tentative, &mut bob.ledger, NOW)
+                .expect("answered")
+        };
+        let sent = click();
+        assert!(click().is_empty());
+        assert_eq!(sent[0].sender, sender);
+        assert_eq!(
+            alice
+                .apply(&by_mail(&sent[0]), sender, Trust::Author)
+                .is_ok(),
+            invited == sender
+        );
+        alice
+            .apply(&by_mail(&sent[0]), sender, Trust::Member)
+            .expect("applied");
+        assert_eq!(alice.agenda(sender), "07T09T 14T09T 21T09T 28T09T");
+    }
+}
+
+#[test]
+fn the_occurrences_of_a_message_share_one_work_limit() {
+    let mut bob = Person::new(BOB);
+    let series = format!(
+        "DTSTART:20300101T000000Z\nRRULE:FREQ=DAILY;COUNT=900000\nORGANIZER:mailto:{ALICE}"
+    );
+    bob.apply(&incoming("REQUEST", &series), ALICE, Trust::Author)
+        .expect("applied");
+    let cancel = |count: i64| {
+        let item = |day: i64| {
+            format!(
+                "RECURRENCE-ID:{}\nORGANIZER:mailto:{ALICE}",
+                format_utc(NOW + (50_000 + day) * 86_400)
+            )
+        };
+        let items: Vec<_> = (0..count).map(item).collect();
+        let message = incoming("CANCEL", &items.join("\nEND:VEVENT\nBEGIN:VEVENT\nUID:1\n"));
+        bob.clone().apply(&message, ALICE, Trust::Author)
+    };
+    assert!(matches!(cancel(1), Ok(Effect::Changed(_))));
+    assert!(matches!(
+        cancel(20),
+        Err(Error::Calendar(postino_calendar::Error::TooManyOccurrences))
+    ));
+}
+
+#[test]
+fn a_clicked_message_names_no_agent_and_yields_to_a_confirmed_one() {
+    let (mut alice, mut bob) = accepted();
+    let forged = |sequence: u32| {
+        let lines = WEEKLY.replace("ORGANIZER", "ORGANIZER;SENT-BY=\"mailto:carol@far.test\"");
+        incoming(
+            "REQUEST",
+            &format!("{lines}\nSEQUENCE:{sequence}\nDTSTAMP:20990101T000000Z"),
+        )
+    };
+    let earlier = alice.replace("Plan", "Draft");
+    bob.receive(&alice.replace("Draft", "Review"));
+    for sequence in [900, 901] {
+        assert!(matches!(
+            bob.apply(&forged(sequence), ALICE, Trust::User),
+            Ok(Effect::Changed(_))
+        ));
+    }
+    assert!(bob.apply(&forged(902), CAROL, Trust::Author).is_err());
+    assert_eq!(bob.receive(&earlier), Some(Effect::Outdated));
+    bob.receive(&alice.replace("T100000", "T110000"));
+    let reply = incoming(
+        "REPLY",
+        &format!("SEQUENCE:1\nDTSTAMP:20990101T000000Z\nATTENDEE;PARTSTAT=DECLINED:mailto:{BOB}"),
+    );
+    assert!(matches!(
+        alice.apply(&reply, BOB, Trust::User),
+        Ok(Effect::Answered(_))
+    ));
+    alice.receive(&bob.answer(None, "TENTATIVE"));
+    agree(&alice, &bob, "07T10T 14T10T 21T10T 28T10T");
+}
+
+#[test]
+fn a_group_member_answers_one_occurrence_and_then_the_series() {
+    for trust in [Trust::Member, Trust::User] {
+        let (mut alice, mut bob) = (Person::new(ALICE), Person::new(BOB));
+        let sent = alice.put(calendar("", &WEEKLY.replace("bob@", "staff@")));
+        bob.apply(&by_mail(&sent[0]), ALICE, Trust::Author)
+            .expect("applied");
+        for (scope, answer) in [(Some(SECOND), "DECLINED"), (None, "ACCEPTED")] {
+            alice
+                .apply(&by_mail(&bob.answer(scope, answer)[0]), BOB, trust)
+                .expect("applied");
+        }
+        agree(&alice, &bob, "07T09A 14T09D 21T09A 28T09A");
+    }
+}

@@ -1,0 +1,61 @@
+use super::*;
+
+#[test]
+fn the_text_describes_the_meeting_and_user_text_stays_text() {
+    let lines = WEEKLY.replace(
+        "Plan",
+        "Caffè\\nBcc: x@far.test\nLOCATION:Room 4\\, left\nDESCRIPTION:One\\nTwo",
+    );
+    let sent = Person::new(ALICE).put(calendar("", &lines));
+    let raw = sent[0].to_mail(Headers {
+        name: "Alice \"A\"\nX",
+        delegate: Some(BOB),
+        ..HEADERS
+    });
+    assert!(
+        raw.is_ascii()
+            && !String::from_utf8_lossy(&raw)
+                .replace("\r\n", "")
+                .contains(['\r', '\n'])
+    );
+    let mail = MessageParser::new().parse(&raw).expect("an email");
+    assert_eq!(
+        (mail.subject(), mail.bcc()),
+        (Some("Invitation: Caffè Bcc: x@far.test"), None)
+    );
+    assert_eq!(
+        mail.sender().and_then(|it| it.first()?.address()),
+        Some(BOB)
+    );
+    assert!(mail.is_content_type("multipart", "alternative"));
+    assert_eq!(
+        mail.parts[2]
+            .content_type()
+            .and_then(|it| it.attribute("method")),
+        Some("REQUEST")
+    );
+    assert_eq!(
+        mail.body_text(0).expect("a text").replace('\r', ""),
+        "Alice \"A\" X invites you to this event.\n\nCaffè Bcc: x@far.test\n\
+         When: Monday, 7 January 2030, 10:00 to 11:00 (Europe/Rome)\nRepeats: every week, 4 times\n\
+         Where: Room 4, left\nOrganiser: alice@example.org\nAttendees: bob@example.org, carol@far.test\n\nOne\nTwo\n"
+    );
+}
+
+#[test]
+fn the_text_names_the_last_day_of_a_series() {
+    for (until, day) in [
+        ("20300121T085959Z", "Sunday, 20"),
+        ("20300121T090000Z", "Monday, 21"),
+        ("20300121", "Monday, 21"),
+    ] {
+        let lines = WEEKLY.replace("COUNT=4", &format!("UNTIL={until}"));
+        let raw = Person::new(ALICE).put(calendar("", &lines))[0].to_mail(HEADERS);
+        let mail = MessageParser::new().parse(&raw).expect("an email");
+        let text = mail.body_text(0).expect("a text");
+        assert!(
+            text.contains(&format!("until {day} January 2030")),
+            "{text}"
+        );
+    }
+}

@@ -1,0 +1,83 @@
+use super::*;
+use crate::{Booking, Conflict};
+
+fn conflicts(one: &Component, other: &Component) -> Vec<Conflict> {
+    let booking = Booking::of_room(one.clone(), &Addresses::new(&[BOB]), Zone::UTC, NOW);
+    booking
+        .and_then(|mut it| it.conflicts(other))
+        .expect("compared")
+}
+
+fn hour(start: &str) -> Component {
+    calendar("", &format!("DURATION:PT1H\nDTSTART{start}"))
+}
+
+#[test]
+fn endless_series_conflict_in_either_order() {
+    let mondays = hour(";TZID=Europe/Rome:20300107T100000\nRRULE:FREQ=WEEKLY");
+    for (other, first) in [
+        (":20300107T100000Z", None),
+        (
+            ":20300107T095900Z\nTRANSP:TRANSPARENT",
+            Some("20300107T090000Z"),
+        ),
+        (":20300107T090000Z\nSTATUS:CANCELLED", None),
+        (":21000104T090000Z", Some("21000104T090000Z")),
+        (":20300108T090000Z\nRRULE:FREQ=WEEKLY", None),
+        // They meet when summer time begins.
+        (
+            ":20300107T080000Z\nRRULE:FREQ=WEEKLY",
+            Some("20300401T080000Z"),
+        ),
+        // The first 29 February on a Monday.
+        (
+            ":20320229T090000Z\nRRULE:FREQ=YEARLY",
+            Some("20440229T090000Z"),
+        ),
+    ] {
+        let found = conflicts(&hour(other), &mondays);
+        assert_eq!(
+            found.first().map(|it| format_utc(it.start)).as_deref(),
+            first,
+            "{other}"
+        );
+        assert_eq!(
+            conflicts(&mondays, &hour(other)).len(),
+            found.len(),
+            "{other}"
+        );
+    }
+}
+
+#[test]
+fn a_room_declines_a_moved_occurrence_alone_and_a_series_as_a_whole() {
+    let (mut alice, mut room) = (Person::new(ALICE), Person::new(BOB));
+    let mut book = |sent: Vec<Message>, alice: &mut Person| {
+        room.receive(&sent);
+        let request = by_mail(&sent[0]);
+        let claim = request.claim(&room.own, &room.copy());
+        let found = conflicts(&claim, &hour(":20300121T100000Z"));
+        let (copy, replies) = request
+            .settle(&room.own, &claim, Some(&found), &mut room.ledger, NOW)
+            .expect("settled");
+        room.copy = copy;
+        alice.receive(&replies);
+        format!("{} {}", alice.agenda(BOB), room.copy.is_some())
+    };
+    assert_eq!(
+        book(alice.put(calendar("", WEEKLY)), &mut alice),
+        "07T09A 14T09A 21T09A 28T09A true"
+    );
+    assert_eq!(
+        book(alice.shift(SECOND, "20300121T100000Z"), &mut alice),
+        "07T09A 21T09A 21T10D 28T09A true"
+    );
+    assert_eq!(
+        book(alice.replace("Plan", "Review"), &mut alice),
+        "07T09A 21T09A 21T10D 28T09A true"
+    );
+    assert_eq!(
+        book(alice.replace("PT1H", "PT2H"), &mut alice),
+        "07T09D 21T09D 21T10D 28T09D false"
+    );
+}

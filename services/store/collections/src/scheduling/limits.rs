@@ -1,0 +1,65 @@
+//! Counts the remote recipients of scheduling messages together with those of submitted mail.
+
+use postino_client::CallError;
+use postino_proto::CREATED_AT_LEVEL;
+use postino_proto::store::v1::{Account, CountRecipientsRequest, RecordKind};
+
+use super::Scheduler;
+use super::plan::Planned;
+
+/// How many remote recipients an account may send to.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct RecipientLimits {
+    /// 0 is no limit.
+    pub per_hour: u32,
+    /// 0 is no limit.
+    pub per_day: u32,
+    /// The limits apply only to a cluster that was created at feature level 8 or later.
+    pub only_if_new: bool,
+}
+
+impl Scheduler {
+    /// Sets the limits. Later calls have no effect.
+    pub fn limit(&self, limits: RecipientLimits) {
+        self.limits.get_or_init(|| limits);
+    }
+
+    /// What to count for recipients at these domains, each given as `@domain`; `None` if nothing.
+    pub(super) async fn charge(
+        &self,
+        account: Account,
+        domains: &[String],
+    ) -> Result<Option<CountRecipientsRequest>, CallError> {
+        let Some(limits) = self.limits.get() else {
+            return Ok(None);
+        };
+        let found = self.everywhere.cached_lookups(domains).await?;
+        let remote = found.iter().filter(|it| !it.domain_is_local).count();
+        let created = self
+            .everywhere
+            .cached_record(RecordKind::Cluster, CREATED_AT_LEVEL);
+        if remote == 0 || (limits.only_if_new && created.await?.is_none()) {
+            return Ok(None);
+        }
+        Ok(Some(CountRecipientsRequest {
+            account: account.account,
+            shard: account.shard,
+            recipients: u32::try_from(remote).unwrap_or(u32::MAX),
+            per_hour: limits.per_hour,
+            per_day: limits.per_day,
+            refund: false,
+        }))
+    }
+
+    /// Takes back the count for a change that apply has refused.
+    pub(crate) async fn refund(&self, planned: Planned) {
+        let Some(mut request) = planned.charged else {
+            return;
+        };
+        request.refund = true;
+        if let Err(error) = self.everywhere.count_recipients(request).await {
+            tracing::debug!(%error, "unsent invitations still count towards the limit");
+        }
+    }
+}

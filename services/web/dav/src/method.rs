@@ -1,0 +1,68 @@
+//! The methods.
+
+mod collections;
+mod get;
+mod objects;
+mod outbox;
+mod propfind;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, header};
+use axum::response::{IntoResponse, Response};
+use futures::FutureExt as _;
+use postino_groupware::User;
+use postino_web_login::{Caller, Logins};
+
+use crate::failure::{Failure, Result};
+use crate::report;
+use crate::request::Request;
+use crate::resource::Path;
+
+pub(crate) const ALLOW: &str =
+    "OPTIONS, GET, HEAD, PUT, POST, DELETE, MOVE, PROPFIND, PROPPATCH, REPORT, MKCOL, MKCALENDAR";
+const COMPLIANCE: &str = "1, 3, access-control, extended-mkcol, calendar-access, calendar-auto-schedule, \
+    addressbook, calendarserver-principal-property-search";
+
+pub(crate) async fn serve(State(logins): State<Logins>, parts: Parts, body: Body) -> Response {
+    let mut response = answer(logins, parts, body).await.into_response();
+    response
+        .headers_mut()
+        .insert("dav", HeaderValue::from_static(COMPLIANCE));
+    response
+}
+
+/// A page of another origin cannot use a password that the browser has cached: each method but GET and
+/// HEAD needs a CORS preflight, and no response here has CORS headers.
+async fn answer(logins: Logins, parts: Parts, body: Body) -> Result<Response> {
+    if parts.method == Method::OPTIONS {
+        return Ok([(header::ALLOW, ALLOW)].into_response());
+    }
+    let store = logins.store().clone();
+    let caller = Caller::by_authorization(&parts, logins).await?;
+    let request = &Request {
+        user: User::new(store, caller.account(), &caller.address().folded()),
+        path: Path::parse(parts.uri.path()).ok_or_else(Failure::not_found)?,
+        headers: parts.headers,
+    };
+    let answer = match parts.method.as_str() {
+        "GET" | "HEAD" => get::get(request).boxed(),
+        "PUT" => objects::put(request, body).boxed(),
+        "DELETE" => objects::delete(request).boxed(),
+        "MOVE" => objects::relocate(request).boxed(),
+        "POST" => outbox::post(request, body).boxed(),
+        "PROPFIND" => propfind::propfind(request, body).boxed(),
+        "PROPPATCH" => collections::proppatch(request, body).boxed(),
+        "MKCOL" => collections::create(request, body, collections::MKCOL).boxed(),
+        "MKCALENDAR" => collections::create(request, body, collections::MKCALENDAR).boxed(),
+        "REPORT" => report::report(request, body).boxed(),
+        "ACL" => {
+            return Err(Failure::forbidden(
+                "Share calendars and address books in web mail.",
+            ));
+        }
+        _ => return Err(Failure::new(405, "The method is not supported.")),
+    };
+    answer.await
+}

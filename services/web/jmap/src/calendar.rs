@@ -1,0 +1,15 @@
+//! Calendars, an extension for web mail: see `deploy/docs/jmap-calendars.md`. `postino-groupware`
+//! enforces rights and privacy, and sends invitations.
+
+pub(crate) mod agenda;
+pub(crate) mod change;
+mod details;
+pub(crate) mod event;
+pub(crate) mod files;
+mod form;
+pub(crate) mod invitation;
+pub(crate) mod listing;
+pub(crate) mod people;
+pub(crate) mod recovery;
+mod source;
+mod values;

@@ -1,0 +1,151 @@
+//! The calendar part of an email.
+
+use bytes::Bytes;
+use postino_calendar::{Component, Period, Zone, edit, split};
+use postino_groupware::{Invitation, Standing, decode_part};
+use postino_jmap::{Arguments, MethodError, id};
+use postino_jmap_email::find_part;
+use postino_message::{AddressItem, addresses, first_field};
+use postino_proto::collections::MAX_OBJECT_SIZE;
+use serde_json::{Value, json};
+
+use super::details::{self, Deliveries};
+use super::values::{self, bad_data, missing, of_method};
+use crate::call::{Call, Outcome};
+use crate::collections::{blocking, failed};
+use crate::email::query::stored::Depth;
+use crate::{blob, failure};
+
+struct Part {
+    data: Bytes,
+    /// The address in the email's From.
+    author: String,
+}
+
+impl Part {
+    /// Takes `emailId` and `blobId`, which must be the last arguments.
+    async fn open(call: &Call, mut arguments: Arguments) -> Result<Self, MethodError> {
+        let email = id::EMAIL
+            .parse(&arguments.required::<String>("emailId")?)
+            .ok_or_else(|| missing("email"))?;
+        let blob: String = arguments.required("blobId")?;
+        arguments.finish()?;
+        let path = blob.strip_prefix(&format!("{}-", blob::message::ID.format(email)));
+        let path = path.ok_or_else(|| missing("part of this email"))?;
+        let stored = blob::message::find(call, email, Depth::Header)
+            .await?
+            .ok_or_else(|| missing("email"))?;
+        let author =
+            author(&stored.header(call).await.map_err(failure::failed)?).unwrap_or_default();
+        let charset = find_part(&stored.record, path).map(|it| it.charset.clone());
+        let data = blob::read(call, &blob, MAX_OBJECT_SIZE as u64)
+            .await
+            .map_err(of_method)?;
+        Ok(Self {
+            data: decode_part(&data, &charset.unwrap_or_default()),
+            author,
+        })
+    }
+}
+
+/// Null if the part has no event whose time is known.
+fn describe(data: &[u8], status: &Invitation, zone: &Zone) -> Outcome {
+    let objects = split(data)
+        .map_err(bad_data)?
+        .objects
+        .into_iter()
+        .flat_map(|(_, object)| object);
+    let mut events = objects.filter(|it| it.items().all(|it| it.is("VEVENT")));
+    let mut calendar = events.next().unwrap_or_else(Component::calendar);
+    let Some(mut item) = edit::opened(&calendar, None).map_err(bad_data)? else {
+        return Ok(Value::Null);
+    };
+    if let (None, Some(stored)) = (item.property("DTSTART"), &status.stored) {
+        calendar = Component::parse(&stored.data).map_err(bad_data)?;
+        complete(&mut item, &calendar).map_err(bad_data)?;
+    }
+    if item
+        .property("DTSTART")
+        .or(item.property("RECURRENCE-ID"))
+        .is_none()
+    {
+        return Ok(Value::Null);
+    }
+    let mut event = details::describe(&calendar, &item, zone, &Deliveries::new())?;
+    if status.method == "CANCEL" || status.standing == Standing::Cancelled {
+        event["isCancelled"] = true.into();
+    }
+    let (state, problem) = match &status.standing {
+        Standing::New => ("pending", None),
+        Standing::Refused(reason) => ("pending", Some(reason)),
+        Standing::Applied => ("applied", None),
+        Standing::Cancelled if status.method == "CANCEL" => ("applied", None),
+        Standing::Cancelled | Standing::Outdated => ("outdated", None),
+    };
+    let conflicts = status.conflicts.iter().map(|it| {
+        values::merged(
+            json!({"title": it.summary}),
+            values::period(zone, Period::new(it.start, it.end)),
+        )
+    });
+    Ok(json!({
+        "method": status.method.to_lowercase(),
+        "event": event,
+        "count": 1 + events.count(),
+        "isUpdate": item.sequence() > 0,
+        "isOccurrence": item.property("RECURRENCE-ID").is_some(),
+        "state": state,
+        "isUnconfirmed": status.standing == Standing::New && status.stored.is_some() && status.method != "PUBLISH",
+        "problem": problem,
+        "participation": status.attendee.as_ref().map(|_| values::answer_name(status.answer)),
+        "conflicts": Value::from_iter(conflicts),
+    }))
+}
+
+/// A reply or cancellation may name only the event (RFC 5546 sections 3.2.3 and 3.2.5).
+fn complete(item: &mut Component, stored: &Component) -> Result<(), postino_calendar::Error> {
+    let Some(known) = edit::opened(stored, item.time("RECURRENCE-ID").as_ref())? else {
+        return Ok(());
+    };
+    for name in ["DTSTART", "DTEND", "DURATION", "SUMMARY", "LOCATION"] {
+        if item.property(name).is_none() {
+            item.properties.extend(known.property(name).cloned());
+        }
+    }
+    Ok(())
+}
+
+fn author(header: &[u8]) -> Option<String> {
+    addresses(&first_field(header, "From")?.unfolded())
+        .into_iter()
+        .find_map(|item| match item {
+            AddressItem::Mailbox(it) => String::from_utf8([it.local, it.domain?].join(&b'@')).ok(),
+            _ => None,
+        })
+}
+
+/// `AgendaInvitation/read`.
+pub(crate) async fn read(call: &Call, mut arguments: Arguments) -> Outcome {
+    let zone = values::take_zone(&mut arguments)?;
+    let (part, home) = (Part::open(call, arguments).await?, call.user().home());
+    let status = home
+        .invitation(part.data.clone(), &part.author)
+        .await
+        .map_err(failed)?;
+    let invitation = blocking(move || describe(&part.data, &status, &zone)).await??;
+    Ok(json!({"invitation": invitation}))
+}
+
+/// `AgendaInvitation/apply`.
+pub(crate) async fn apply(call: &Call, mut arguments: Arguments) -> Outcome {
+    let answer = arguments
+        .optional::<String>("answer")?
+        .as_deref()
+        .map(values::answer)
+        .transpose()?;
+    let (part, home) = (Part::open(call, arguments).await?, call.user().home());
+    home.answer(part.data, &part.author, answer.map(|it| it.0), None)
+        .await
+        .map_err(failed)?;
+    Ok(json!({}))
+}

@@ -1,0 +1,9 @@
+//! Calendars, contacts and invitations on three stores.
+
+mod contacts;
+mod dav;
+mod delivery;
+mod events;
+mod scheduling;
+mod store;
+mod transfer;
