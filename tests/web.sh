@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Tests web mail, the console and JMAP: the front end's unit tests, then Chromium and two JMAP clients against the
+# Tests web mail, the console, JMAP and DAV: the front end's unit tests, then Chromium and other clients against the
 # binary. The binary is $POSTINO_BIN, or the one that tests/run.sh builds.
 # usage: web.sh [ARGUMENT…]      arguments of `playwright test`, such as a file; they skip the unit tests
 #        web.sh --pictures       takes the screenshots in deploy/docs/pictures
 #        web.sh --types         generates the console's types from the OpenAPI document
 #        web.sh --firefox        runs the tests of reading, replying and printing in Debian's Firefox
-# jmapc, http-ece, scim2-tester, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
+# The Python clients, and Node.js 20 if the machine's is older, are installed in $POSTINO_WEB_TOOLS (~/.cache/postino-web).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 top=$PWD
@@ -32,14 +32,23 @@ jmapc=jmapc==0.4.0
 # Decrypts push messages.
 ece=http-ece==1.2.1
 scim=(scim2-tester==0.6.5 scim2-client==0.14.1 scim2-models==0.12.4 httpx2==2.18.2)
-venv=$tools/$(cksum <<<"$jmapc $ece ${scim[*]} $(python3 --version)" | cut -d ' ' -f 1)
-if [ ! -e "$venv/installed" ]; then
-    echo "installing $jmapc, $ece and ${scim[0]}"
-    python3 -m venv --clear "$venv"
-    "$venv/bin/pip" install -q --disable-pip-version-check "$jmapc" "$ece" "${scim[@]}"
-    touch "$venv/installed"
-fi
-export POSTINO_BIN POSTINO_JMAPC_PYTHON=$venv/bin/python3
+dav=(caldav==3.7.0 vdirsyncer==0.21.0 icalendar==7.3.3 recurring-ical-events==3.10.3 vobject==0.9.13)
+# python_with VARIABLE PACKAGE…: exports the path of a Python that has these packages.
+python_with() {
+    local venv
+    venv=$tools/$(cksum <<<"${*:2} $(python3 --version)" | cut -d ' ' -f 1)
+    if [ ! -e "$venv/installed" ]; then
+        echo "installing ${*:2}"
+        python3 -m venv --clear "$venv"
+        "$venv/bin/pip" install -q --disable-pip-version-check "${@:2}"
+        touch "$venv/installed"
+    fi
+    export "$1=$venv/bin/python3"
+}
+# Two environments: caldav replaces urllib3 with a fork, with which jmapc hangs.
+python_with POSTINO_JMAPC_PYTHON "$jmapc" "$ece" "${scim[@]}"
+python_with POSTINO_DAV_PYTHON "${dav[@]}"
+export POSTINO_BIN
 
 cd services/web/ui
 [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts

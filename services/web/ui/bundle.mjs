@@ -25,6 +25,7 @@ const options = {
   splitting: true,
   minify: true,
   format: "esm",
+  conditions: ["production", "module"],
   target: ["es2022", "chrome111", "firefox115", "safari16.4"],
   legalComments: "none",
   banner: { js: "/*! Licences: /assets/licences.txt */" },
@@ -118,10 +119,15 @@ const packages = new Set(
     .flatMap(({ inputs }) => Object.keys(inputs))
     .flatMap((path) => path.match(/^.*node_modules\/(?:@[^/]+\/)?[^/]+/) ?? []),
 );
+/** For the packages that are published without their licence file. */
+const NOTICES = {
+  "@event-calendar/core": "Copyright (c) 2021 vkurko\n\nMIT License, with the terms given for svelte.\n",
+};
 let licences = "";
 for (const directory of [...packages].sort()) {
   const { name, version } = JSON.parse(await readFile(join(directory, "package.json"), "utf8"));
-  licences += `== ${name} ${version} ==\n\n${await readFile(join(directory, "LICENSE"), "utf8")}\n\n`;
+  const file = (await readdir(directory)).find((own) => /^license(?:\.md)?$/i.test(own)) ?? "LICENSE";
+  licences += `== ${name} ${version} ==\n\n${NOTICES[name] ?? (await readFile(join(directory, file), "utf8"))}\n\n`;
 }
 await writeFile(join(out, "assets/licences.txt"), licences);
 

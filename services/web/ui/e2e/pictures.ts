@@ -1,12 +1,13 @@
 // The screenshots of README.md: tests/web.sh --pictures
 import { join } from "node:path";
+import { events, seedWeek, ZONE } from "./calendar";
 import { compose, deliver, expect, logIn, PASSWORD, seed, test } from "./harness";
 import { row, rows } from "./mailbox";
 
 const alice = { address: "alice@example.org", password: PASSWORD };
 const bob = { address: "bob@example.org", password: PASSWORD };
 
-test.use({ viewport: { width: 1480, height: 900 } });
+test.use({ viewport: { width: 1480, height: 900 }, timezoneId: ZONE });
 
 test("pictures", async ({ page, server }) => {
   const save = async (name: string): Promise<void> => {
@@ -30,4 +31,10 @@ test("pictures", async ({ page, server }) => {
   await page.goto("/admin#/messages");
   await expect(page.getByRole("row").filter({ hasText: "orders@remote.test" })).toContainText("Deferred");
   await save("console.png");
+
+  await seedWeek(server, alice);
+  await page.clock.setFixedTime("2027-01-13T10:20:00Z");
+  await page.goto("/#/calendar/week");
+  await expect(events(page, "Market")).toBeVisible();
+  await save("calendar.png");
 });

@@ -69,6 +69,7 @@ test("the console can require single sign-on, and an ended session resumes from 
   context,
 }) => {
   await postino.command(["sso", "require"]);
+  await postino.command(["sso", "allow", "alice@example.org"]);
   await page.goto("/admin");
   await page.getByLabel("Email address").fill("alice@example.org");
   await page.getByLabel("Password").fill(PASSWORD);

@@ -53,7 +53,8 @@ export class Postino {
     postino.directory = await mkdtemp(join(tmpdir(), "postino-browser-"));
     const dns = await startDns(postino.directory, [...RECORDS, ...records]);
     postino.children.dns = dns.child;
-    const all = ['ingress.authentication.exempt=["127.0.0.1/32"]', ...settings];
+    // A quota warning would arrive in the inbox at an unpredictable time.
+    const all = ['ingress.authentication.exempt=["127.0.0.1/32"]', "quota.warn_at=[]", ...settings];
     postino.args = [
       ...["--dns", dns.address, "--hostname", "mail.example.org"],
       ...["--route", `remote.test=${await postino.remote.start()}`],

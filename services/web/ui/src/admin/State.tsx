@@ -33,6 +33,7 @@ const STATES = {
   replaced: ["warning", "Replaced", "Sostituito"],
   running: ["info", "Running", "In corso"],
   set: ["success", "Published", "Pubblicato"],
+  room: ["info", "Room", "Sala"],
   shared: ["info", "Shared mailbox", "Casella condivisa"],
   stopping: ["warning", "Stopping", "In arresto"],
   suspended: ["warning", "Suspended", "Sospeso"],

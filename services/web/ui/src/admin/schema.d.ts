@@ -16,6 +16,8 @@ export interface components {
             /** @description The display name. Left out if empty. */
             name?: string;
             quota: components["schemas"]["Amount"];
+            /** @description It is a room. Left out if false. */
+            room?: boolean;
             /**
              * Format: int32
              * @description The shard that stores its mail.
@@ -593,6 +595,8 @@ export interface components {
             name?: string;
             /** @description Required, except for a shared mailbox. */
             password?: string | null;
+            /** @description A room: a shared mailbox that accepts invitations by itself. */
+            room?: boolean;
             /** @description A shared mailbox, which has no login. */
             shared?: boolean;
         };
@@ -709,6 +713,8 @@ export interface components {
                 /** @description The display name. Left out if empty. */
                 name?: string;
                 quota: components["schemas"]["Amount"];
+                /** @description It is a room. Left out if false. */
+                room?: boolean;
                 /**
                  * Format: int32
                  * @description The shard that stores its mail.

@@ -1,7 +1,7 @@
 import { CircleAlert, X } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { call } from "../jmap/client";
+import { addressesOf, complete, type Suggestion } from "../contacts/completion";
 import type { Address } from "../jmap/types";
 import { distinct, formatAddress, isValid, keyOf, parseList } from "./addresses";
 import { t } from "./messages";
@@ -16,15 +16,14 @@ interface Props {
 
 const TYPING_MS = 120;
 
-/** Earlier recipients that match the text. Completion is optional, so an error gives none. */
-function useSuggestions(text: string): Address[] {
-  const [found, setFound] = useState<{ text: string; list: Address[] }>({ text: "", list: [] });
+function useSuggestions(text: string): Suggestion[] {
+  const [found, setFound] = useState<{ text: string; list: Suggestion[] }>({ text: "", list: [] });
   useEffect(() => {
     if (!text) return;
     let isCurrent = true;
     const timer = setTimeout(async () => {
-      const answer = await call<{ list: Address[] }>("Address/query", { text, limit: 8 }).catch(() => ({ list: [] }));
-      if (isCurrent) setFound({ text, list: answer.list });
+      const list = await complete(text);
+      if (isCurrent) setFound({ text, list });
     }, TYPING_MS);
     return () => {
       isCurrent = false;
@@ -42,7 +41,7 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
   const [text, setText] = useState("");
   const [chosen, setChosen] = useState<number | "default" | "closed">("default");
   const found = useSuggestions(text.trim());
-  const options = chosen === "closed" ? [] : distinct(found, value);
+  const options = chosen === "closed" ? [] : found.filter((option) => distinct(addressesOf(option), value).length);
   // A complete address is taken as it was typed, even if a longer one begins with it.
   const isComplete = /@.+\../.test(text);
   const active = typeof chosen === "number" ? chosen : isComplete ? -1 : 0;
@@ -72,7 +71,7 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
     if (key === "ArrowDown" && options.length) setChosen((active + 1) % options.length);
     else if (key === "ArrowUp" && options.length) setChosen((active > 0 ? active : options.length) - 1);
     else if (key === "Escape" && options.length) setChosen("closed");
-    else if ((key === "Enter" || (key === "Tab" && !event.shiftKey)) && option) add([option]);
+    else if ((key === "Enter" || (key === "Tab" && !event.shiftKey)) && option) add(addressesOf(option));
     else if (key === "Enter" || (isSeparator && !isInQuotes)) commit();
     else if (key === "Backspace" && !typed && last) remove(last, formatAddress(last));
     else return;
@@ -126,7 +125,7 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
       <div id={`${id}-options`} class="suggestions" role="listbox" aria-label={t.suggestions} hidden={!options.length}>
         {options.map((option, index) => (
           <div
-            key={option.email}
+            key={option.email || index}
             id={`${id}-option-${index}`}
             class="truncate"
             role="option"
@@ -134,11 +133,13 @@ export function RecipientField({ id, value, refused, onChange }: Props): JSX.Ele
             aria-selected={index === active}
             onMouseDown={(event) => {
               event.preventDefault();
-              add([option]);
+              add(addressesOf(option));
             }}
           >
             {option.name && <bdi>{option.name} </bdi>}
-            <span class={option.name ? "muted" : undefined}>{option.email}</span>
+            <span class={option.name ? "muted" : undefined}>
+              {option.members ? t.groupOf(option.members.length) : option.email}
+            </span>
           </div>
         ))}
       </div>

@@ -21,6 +21,11 @@ const CORE = "urn:ietf:params:jmap:core";
 const MAIL = "urn:ietf:params:jmap:mail";
 const VAPID = "urn:ietf:params:jmap:webpush-vapid";
 const SHARING = ["urn:ietf:params:jmap:principals", "urn:ietf:params:jmap:mail:share"];
+/** A request names these only if it needs them, so that an older process of the cluster still serves mail. */
+export const ON_DEMAND = {
+  calendar: { capability: "urn:postino:params:jmap:calendar", methods: /^Agenda/ },
+  contacts: { capability: "urn:ietf:params:jmap:contacts", methods: /^(?:AddressBook|ContactCard)\// },
+};
 
 interface SessionObject {
   capabilities: {
@@ -31,7 +36,7 @@ interface SessionObject {
     string,
     {
       name: string;
-      accountCapabilities: { [MAIL]: { maxSizeAttachmentsPerEmail: number; mayCreateTopLevelMailbox: boolean } };
+      accountCapabilities: { [MAIL]?: { maxSizeAttachmentsPerEmail: number; mayCreateTopLevelMailbox: boolean } };
     }
   >;
   primaryAccounts: { [MAIL]: string };
@@ -58,6 +63,10 @@ const canonical = (value: unknown): string =>
     member?.constructor === Object ? Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1)) : member,
   );
 
+/** An account may share only calendars or address books. */
+const withMail = ({ accounts }: SessionObject): SessionObject["accounts"] =>
+  Object.fromEntries(Object.entries(accounts).filter(([, account]) => account.accountCapabilities[MAIL]));
+
 /** The page preloads this. A process of the previous release does not have the route. */
 async function fetchStart(): Promise<{ session: SessionObject; exchanges: Exchange[] }> {
   try {
@@ -79,14 +88,14 @@ export async function connect(load: () => Promise<void>): Promise<void> {
     ...found.capabilities[CORE],
     accountId: sharedId ?? ownId,
     ownId,
-    mayCreateTopLevel: Boolean(found.accounts[sharedId ?? ownId]?.accountCapabilities[MAIL].mayCreateTopLevelMailbox),
+    mayCreateTopLevel: Boolean(found.accounts[sharedId ?? ownId]?.accountCapabilities[MAIL]?.mayCreateTopLevelMailbox),
     // An older process of the same cluster would refuse these, and reading mail needs none of them.
     using: Object.keys(found.capabilities).filter((name) => name !== VAPID && !SHARING.includes(name)),
     applicationServerKey: found.capabilities[VAPID]?.applicationServerKey,
-    maxSizeAttachments: found.accounts[ownId]?.accountCapabilities[MAIL].maxSizeAttachmentsPerEmail ?? 0,
+    maxSizeAttachments: found.accounts[ownId]?.accountCapabilities[MAIL]?.maxSizeAttachmentsPerEmail ?? 0,
   };
   knownState = found.state;
-  adoptAccounts(found.accounts, ownId);
+  adoptAccounts(withMail(found), ownId);
   openShared.value = sharedAccounts.value.find(({ id }) => id === sharedId);
   if (isRevoked.value) return;
   prefetched = exchanges;
@@ -100,6 +109,13 @@ export async function connect(load: () => Promise<void>): Promise<void> {
 /** Adds the capabilities of the sharing dialog to all later requests. */
 export function enableSharing(): void {
   session().using = [...new Set([...session().using, ...SHARING])];
+}
+
+export const offers = (capability: string): boolean => session().using.includes(capability);
+
+function capabilitiesFor(calls: Call[]): string[] {
+  const unused = Object.values(ON_DEMAND).filter(({ methods }) => !calls.some(([name]) => methods.test(name)));
+  return session().using.filter((name) => !unused.some(({ capability }) => capability === name));
 }
 
 export function session(): Session {
@@ -123,7 +139,7 @@ export async function refreshAccounts(): Promise<void> {
   const own = ++refreshes;
   const found = await request<SessionObject>("GET", "/jmap/session").catch(() => undefined);
   if (own !== refreshes) return;
-  if (found?.primaryAccounts[MAIL] === session().ownId) adoptAccounts(found.accounts, session().ownId);
+  if (found?.primaryAccounts[MAIL] === session().ownId) adoptAccounts(withMail(found), session().ownId);
   else knownState = undefined;
 }
 
@@ -157,7 +173,7 @@ export function ref(index: number, name: string, path: string): object {
 
 /** Throws the first error, also that of an implicit call. */
 async function responsesTo(calls: Call[]): Promise<Invocation[]> {
-  const { using } = session();
+  const using = capabilitiesFor(calls);
   const methodCalls = calls.map(
     ([method, given], index) => [method, { accountId: accountOf(method), ...given }, String(index)] as const,
   );

@@ -5,14 +5,25 @@ import { accountOf, refreshAccounts, session } from "./client";
 /** Gets the new state, or undefined after a connection has opened: changes may have been missed. */
 type Listener = (state: string | undefined) => void;
 
-const listeners = new Set<{ type: string; listener: Listener }>();
+interface Entry {
+  type: string;
+  listener: Listener;
+  isForAllAccounts?: true;
+}
 
-/** Calls the listener when objects of this type change. Returns the function that stops it. */
-export function onChange(type: string, listener: Listener): () => void {
-  const entry = { type, listener };
+const listeners = new Set<Entry>();
+
+function listen(entry: Entry): () => void {
   listeners.add(entry);
   return () => listeners.delete(entry);
 }
+
+/** Calls the listener when objects of this type change. Returns the function that stops it. */
+export const onChange = (type: string, listener: Listener): (() => void) => listen({ type, listener });
+
+/** As `onChange`, for the user's own account and all shared ones. */
+export const onChangeAnywhere = (type: string, listener: () => void): (() => void) =>
+  listen({ type, listener, isForAllAccounts: true });
 
 const PING_SECONDS = 30;
 let source: EventSource | undefined;
@@ -41,8 +52,9 @@ export function startPush(): void {
     const { changed } = JSON.parse(event.data) as { changed: Record<string, Record<string, string>> };
     const known = [session().ownId, ...sharedAccounts.value.map(({ id }) => id)];
     if (Object.keys(changed).some((id) => !known.includes(id))) void refreshAccounts();
-    for (const { type, listener } of listeners) {
-      const state = changed[accountOf(type)]?.[type];
+    for (const { type, listener, isForAllAccounts } of listeners) {
+      const states = isForAllAccounts ? Object.values(changed).find((own) => type in own) : changed[accountOf(type)];
+      const state = states?.[type];
       if (state !== undefined) listener(state);
     }
   });

@@ -1,5 +1,6 @@
 import { effect } from "@preact/signals";
 import type { JSX } from "preact";
+import { LazyReminders } from "../calendar";
 import { Composers } from "../compose";
 import { isRevoked, sharedId } from "../jmap/accounts";
 import { connect } from "../jmap/client";
@@ -9,6 +10,7 @@ import { useLoad } from "../shared/hooks";
 import { Await } from "../shared/Status";
 import { Revoked } from "../sharing/Accounts";
 import { followSnoozes } from "../snooze/state";
+import { area } from "./areas";
 import { loadMailboxes } from "./mailboxes";
 import { expectPaint, painted } from "./paint";
 import { Shell } from "./Shell";
@@ -30,9 +32,10 @@ void painted.then(() => {
   loadPreferences().catch(() => undefined);
 });
 
-// These pages work on the folders of the user's own account.
+// These pages work on the user's own account.
 effect(() => {
-  if (sharedId && (isSettings.value || isRecovery.value)) location.replace(`/${location.hash}`);
+  if (sharedId && (isSettings.value || isRecovery.value || area.value !== "mail"))
+    location.replace(`/${location.hash}`);
 });
 
 // With a valid cookie, the list is requested while the login is checked.
@@ -51,6 +54,7 @@ export function App(): JSX.Element {
       {() => (
         <>
           {isRevoked.value ? <Revoked /> : <Shell />}
+          <LazyReminders />
           <Composers />
         </>
       )}

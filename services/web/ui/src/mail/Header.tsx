@@ -10,25 +10,28 @@ import { logOut, me } from "../shared/session";
 import { isPhone } from "../shared/theme";
 import { share } from "../sharing";
 import { t as sharing } from "../sharing/messages";
+import { AreaLinks } from "./AreaLinks";
+import { area } from "./areas";
 import { t } from "./messages";
 import { SearchBox } from "./SearchBox";
 import { isHelpOpen } from "./shortcuts";
 
 export function Header({ onFolders }: { onFolders: () => void }): JSX.Element {
-  const user = me.value;
+  const [user, isMail] = [me.value, area.value === "mail"];
   return (
     <header class="top row">
       <Button class="skip" onClick={() => document.querySelector("main")?.focus()}>
         {t.skip}
       </Button>
-      {isPhone.value ? (
+      {isPhone.value && isMail ? (
         <IconButton icon={MenuIcon} label={t.folders} onClick={onFolders} />
       ) : (
         <a class="home" href="#/">
           <Logo />
         </a>
       )}
-      <SearchBox />
+      {isMail && <SearchBox />}
+      {!isPhone.value && <AreaLinks />}
       <span class="top-address muted truncate">{user?.address}</span>
       <Menu
         label={t.account}

@@ -1,8 +1,9 @@
 import { Fragment, type JSX } from "preact";
 import { Dialog } from "../shared/Dialog";
+import { area } from "./areas";
 import { t } from "./messages";
 import { SearchHelp } from "./SearchHelp";
-import { isHelpOpen, SHORTCUTS, shortcutChoice } from "./shortcuts";
+import { activeShortcuts, isHelpOpen, shortcutChoice } from "./shortcuts";
 
 function sequence(keys: string): JSX.Element[] {
   return keys.split(" ").map((key, at) => (
@@ -35,7 +36,7 @@ export function HelpDialog(): JSX.Element | null {
           {t.useShortcuts}
         </label>
         <div class="help">
-          {SHORTCUTS.map(({ title, shortcuts }) => (
+          {activeShortcuts().map(({ title, shortcuts }) => (
             <section key={title()}>
               <h3>{title()}</h3>
               <dl>
@@ -48,7 +49,7 @@ export function HelpDialog(): JSX.Element | null {
               </dl>
             </section>
           ))}
-          <section class="help-search">
+          <section class="help-search" hidden={area.value !== "mail"}>
             <h3>{t.searchOperators}</h3>
             <SearchHelp />
           </section>

@@ -6,6 +6,8 @@ import { Await } from "../shared/Status";
 const PAGES = {
   settings: async () => (await import("../settings/Settings")).Settings,
   recover: async () => (await import("../recovery/Recovery")).Recovery,
+  calendar: async () => (await import("../calendar/Calendar")).Calendar,
+  contacts: async () => (await import("../contacts/Contacts")).Contacts,
 };
 
 /** A page whose script is not part of the first load. */

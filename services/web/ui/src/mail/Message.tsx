@@ -1,6 +1,7 @@
 import { Ban, Code, Copy, Download, Forward, Mails, Paperclip, Pencil, Reply, ReplyAll, Trash2 } from "lucide-preact";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { LazyInvitations } from "../calendar";
 import { compose } from "../compose";
 import { listAddress } from "../compose/list";
 import { sharedId } from "../jmap/accounts";
@@ -131,6 +132,7 @@ export function Message({ email, isExpanded, onToggle, onList }: Props): JSX.Ele
           {folders.some(({ role }) => role === "junk") && <JunkNotice email={email} />}
           {!sharedId && content?.senderCheck?.dkim === "pass" && <Unsubscribe email={email} />}
           {!sharedId && isOwn && !isDraft(email) && <Delivery emailId={email.id} />}
+          {content && !isDraft(email) && <LazyInvitations email={email} parts={content.attachments} />}
           <Await value={loaded}>{(found) => found && <MessageBody email={email} content={found} />}</Await>
           {isDraft(email) && !sharedId && (
             <div>

@@ -12,6 +12,8 @@ import { route } from "../shared/router";
 import { Empty } from "../shared/Status";
 import { isPhone } from "../shared/theme";
 import { SharedBanner } from "../sharing/Accounts";
+import { AreaLinks } from "./AreaLinks";
+import { area, t as areas } from "./areas";
 import { Conversation } from "./Conversation";
 import { Header } from "./Header";
 import { HelpDialog } from "./HelpDialog";
@@ -29,8 +31,38 @@ import { currentMailbox, isRecovery, isSettings, isSplit } from "./view";
 function title(): string {
   const unread = findRole("inbox")?.unreadEmails;
   const other = isSettings.value ? t.settings : isRecovery.value ? t.recover : t.results;
-  const page = currentMailbox.value ? nameOf(currentMailbox.value) : other;
+  const page = area.value !== "mail" ? areas[area.value] : currentMailbox.value ? nameOf(currentMailbox.value) : other;
   return `${unread ? `(${count(unread)}) ` : ""}${page} – ${openShared.value?.address ?? "Postino"}`;
+}
+
+function Page(): JSX.Element {
+  if (area.value !== "mail") return <LazyPage name={area.value} />;
+  const thread = openThread.value;
+  return (
+    <>
+      {!isPhone.value && <Sidebar />}
+      {isSettings.value || isRecovery.value ? (
+        <main class="panes settings-pane" tabIndex={-1}>
+          {!sharedId && <LazyPage name={isSettings.value ? "settings" : "recover"} />}
+        </main>
+      ) : (
+        <main class="panes" tabIndex={-1}>
+          <ListPane />
+          {thread && <Conversation key={thread.id} thread={thread} />}
+          {!thread && isSplit.value && (
+            <div class="conversation">
+              <Empty icon={Mail}>{t.noConversation}</Empty>
+            </div>
+          )}
+          {!thread && isPhone.value && (
+            <Button class="compose-floating" variant="primary" icon={Pencil} onClick={() => compose({ kind: "new" })}>
+              {t.compose}
+            </Button>
+          )}
+        </main>
+      )}
+    </>
+  );
 }
 
 export function Shell(): JSX.Element {
@@ -50,31 +82,12 @@ export function Shell(): JSX.Element {
     <>
       <div class={thread ? "shell is-reading" : "shell"}>
         <Header onFolders={() => setDrawerOpen(true)} />
-        {!isPhone.value && <Sidebar />}
-        {isSettings.value || isRecovery.value ? (
-          <main class="panes settings-pane" tabIndex={-1}>
-            {!sharedId && <LazyPage name={isSettings.value ? "settings" : "recover"} />}
-          </main>
-        ) : (
-          <main class="panes" tabIndex={-1}>
-            <ListPane />
-            {thread && <Conversation key={thread.id} thread={thread} />}
-            {!thread && isSplit.value && (
-              <div class="conversation">
-                <Empty icon={Mail}>{t.noConversation}</Empty>
-              </div>
-            )}
-            {!thread && isPhone.value && (
-              <Button class="compose-floating" variant="primary" icon={Pencil} onClick={() => compose({ kind: "new" })}>
-                {t.compose}
-              </Button>
-            )}
-          </main>
-        )}
+        <Page />
         <div class="connection" role="status">
           {sharedId ? <SharedBanner /> : <VacationBanner />}
           {isOffline.value && <div class="notice tone-warning">{t.offline}</div>}
         </div>
+        {isPhone.value && !thread && <AreaLinks />}
       </div>
       {isDrawerOpen && isPhone.value && (
         <Dialog title={t.folders} onClose={closeDrawer}>

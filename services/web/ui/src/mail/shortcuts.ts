@@ -1,4 +1,7 @@
 import { signal } from "@preact/signals";
+import { newEvent } from "../calendar";
+import { showDay, showView, turnPage, VIEWS } from "../calendar/route";
+import { today } from "../calendar/time";
 import { compose } from "../compose";
 import { holdKey } from "../compose/typeAhead";
 import { href, navigate } from "../shared/router";
@@ -16,6 +19,7 @@ import {
   toggleJunk,
   toggleStar,
 } from "./actions";
+import { type Area, area, t as areas, isOffered } from "./areas";
 import { undoLast } from "./changes";
 import { listing } from "./listing";
 import { moveTarget } from "./MoveDialog";
@@ -86,6 +90,7 @@ function back(): void {
 }
 
 const go = (role: string) => (): void => navigate(href(["mailbox", role]));
+const enter = (name: Area) => () => isOffered(name) && navigate(href([name]));
 const key = (keys: string | string[], label: () => string, run: () => void): Shortcut => ({
   keys: [keys].flat(),
   label,
@@ -94,9 +99,17 @@ const key = (keys: string | string[], label: () => string, run: () => void): Sho
 const expand = (isExpanded: boolean) => (): void =>
   openThread.value?.expand(openThread.value.emails.value?.slice(isExpanded ? -MAX_EXPANDED : 0) ?? [], isExpanded);
 
-export const SHORTCUTS: { title: () => string; shortcuts: Shortcut[] }[] = [
+interface Group {
+  title: () => string;
+  /** Undefined: everywhere. */
+  area?: Area;
+  shortcuts: Shortcut[];
+}
+
+const SHORTCUTS: Group[] = [
   {
     title: () => t.navigation,
+    area: "mail",
     shortcuts: [
       key("j", () => t.older, step(1)),
       key("k", () => t.newer, step(-1)),
@@ -111,25 +124,11 @@ export const SHORTCUTS: { title: () => string; shortcuts: Shortcut[] }[] = [
         () => t.search,
         () => document.querySelector<HTMLInputElement>(".search input")?.focus(),
       ),
-      key("g i", () => t.goInbox, go("inbox")),
-      key(
-        "g s",
-        () => t.goStarred,
-        () => navigate(searchHref(STARRED)),
-      ),
-      key("g t", () => t.goSent, go("sent")),
-      key("g d", () => t.goDrafts, go("drafts")),
-      key(
-        "?",
-        () => t.shortcuts,
-        () => {
-          isHelpOpen.value = true;
-        },
-      ),
     ],
   },
   {
     title: () => t.actions,
+    area: "mail",
     shortcuts: [
       key(
         "c",
@@ -179,9 +178,61 @@ export const SHORTCUTS: { title: () => string; shortcuts: Shortcut[] }[] = [
       key("z", () => t.undoLast, undoLast),
     ],
   },
+  {
+    title: () => areas.calendar,
+    area: "calendar",
+    shortcuts: [
+      key("c", () => areas.newEvent, newEvent),
+      key(
+        "t",
+        () => areas.today,
+        () => showDay(today()),
+      ),
+      key(
+        ["j", "n"],
+        () => areas.next,
+        () => turnPage(1),
+      ),
+      key(
+        ["k", "p"],
+        () => areas.previous,
+        () => turnPage(-1),
+      ),
+      ...VIEWS.map((view) =>
+        key(
+          view.charAt(0),
+          () => areas.views[view],
+          () => showView(view),
+        ),
+      ),
+    ],
+  },
+  {
+    title: () => areas.everywhere,
+    shortcuts: [
+      key("g a", () => areas.goCalendar, enter("calendar")),
+      key("g c", () => areas.goContacts, enter("contacts")),
+      key("g i", () => t.goInbox, go("inbox")),
+      key(
+        "g s",
+        () => t.goStarred,
+        () => navigate(searchHref(STARRED)),
+      ),
+      key("g t", () => t.goSent, go("sent")),
+      key("g d", () => t.goDrafts, go("drafts")),
+      key(
+        "?",
+        () => t.shortcuts,
+        () => {
+          isHelpOpen.value = true;
+        },
+      ),
+    ],
+  },
 ];
 
-const ALL = SHORTCUTS.flatMap(({ shortcuts }) => shortcuts);
+export const activeShortcuts = (): Group[] => SHORTCUTS.filter((group) => (group.area ?? area.value) === area.value);
+
 const SEQUENCE_MS = 1500;
 let prefix = { key: "", at: 0 };
 
@@ -195,9 +246,10 @@ export function onShortcut(event: KeyboardEvent): void {
   if (isTyping || event.defaultPrevented || document.querySelector("dialog:modal") || holdKey(event)) return;
   if (shortcutChoice.value === "off" || hasModifier || event.key === "Shift") return;
   const pressed = Date.now() - prefix.at < SEQUENCE_MS ? `${prefix.key} ${event.key}` : event.key;
-  const startsSequence = ALL.some(({ keys }) => keys.some((own) => own.startsWith(`${pressed} `)));
+  const all = activeShortcuts().flatMap(({ shortcuts }) => shortcuts);
+  const startsSequence = all.some(({ keys }) => keys.some((own) => own.startsWith(`${pressed} `)));
   prefix = { key: pressed, at: startsSequence ? Date.now() : 0 };
-  const shortcut = ALL.find(({ keys }) => keys.includes(pressed));
+  const shortcut = all.find(({ keys }) => keys.includes(pressed));
   if (!shortcut) return;
   event.preventDefault();
   shortcut.run();

@@ -10,7 +10,7 @@ import { t } from "./messages";
 import { findSubmission, type State, type Submission, unsend } from "./submission";
 import "./delivery.css";
 
-const TONES: Partial<Record<State, Tone>> = {
+export const TONES: Partial<Record<State, Tone>> = {
   delivered: "success",
   relayed: "success",
   deferred: "warning",

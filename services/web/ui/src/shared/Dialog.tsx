@@ -32,7 +32,7 @@ export function Dialog({ title, onClose, isWide, children }: Props): JSX.Element
         onClose?.();
       }}
       // Chromium closes the dialog on a second Escape, whatever onCancel does.
-      onClose={({ currentTarget }) => !onClose && currentTarget.isConnected && currentTarget.showModal()}
+      onClose={({ currentTarget }) => currentTarget.isConnected && currentTarget.showModal()}
     >
       <div class="row dialog-head">
         <h2 id={id}>{title}</h2>

@@ -15,6 +15,7 @@ import { show } from "../shared/overlays";
 import { Await, Notice } from "../shared/Status";
 import {
   ANYONE,
+  type Collection,
   findPrincipals,
   type Grant,
   type Grantee,
@@ -23,6 +24,7 @@ import {
   presetOf,
   principalOf,
   rightsOf,
+  type Subject,
   saveGrant,
 } from "./grants";
 
@@ -31,7 +33,7 @@ const t = messages(
     folderTitle: (name: string) => `Share ${name}`,
     accountTitle: "Share my mailbox",
     aboutFolder: "Read marks and stars are the same for everyone. Existing subfolders are shared separately.",
-    aboutAccount: "This applies to all your folders, including future ones.",
+    aboutAccount: "This applies to all your folders, calendars and address books, including future ones.",
     who: "Person or group",
     whoHint: "An address in your domain, or “anyone” for the whole domain.",
     unknown: (address: string) => `Your domain has no person or group ${address}.`,
@@ -59,7 +61,7 @@ const t = messages(
     accountTitle: "Condividi la mia casella",
     aboutFolder:
       "Lo stato di lettura e le stelle sono uguali per tutti. Le sottocartelle esistenti si condividono a parte.",
-    aboutAccount: "Vale per tutte le tue cartelle, comprese quelle future.",
+    aboutAccount: "Vale per tutte le tue cartelle, i calendari e le rubriche, compresi quelli futuri.",
     who: "Persona o gruppo",
     whoHint: "Un indirizzo del tuo dominio, oppure “anyone” per tutto il dominio.",
     unknown: (address) => `Nel tuo dominio non c’è una persona o un gruppo ${address}.`,
@@ -85,15 +87,16 @@ const t = messages(
 );
 
 interface Props {
-  /** Undefined: the user's whole account. */
-  mailbox: Mailbox | undefined;
+  subject: Subject;
 }
 
 const SENDING = ["never", "onBehalf", "as"] as const;
 const sendGrant = (mode: string) => ({ maySendAs: mode === "as", maySendOnBehalf: mode === "onBehalf" });
 const nameOf = ({ id, email }: Grantee): string => (id === ANYONE ? t.anyone : (email ?? t.unnamed));
-const presets = (mailbox: Mailbox | undefined): Preset[] =>
-  mailbox ? ["read", "write", "full"] : ["read", "write", "full", "none"];
+const presets = (subject: Subject): Preset[] =>
+  subject ? ["read", "write", "full"] : ["read", "write", "full", "none"];
+
+const isOwn = (subject: Mailbox | Collection): boolean => ("load" in subject ? Boolean(subject.isOwn) : !sharedId);
 
 function options(values: readonly (Preset | "custom" | (typeof SENDING)[number])[]): JSX.Element[] {
   return values.map((value) => (
@@ -103,7 +106,7 @@ function options(values: readonly (Preset | "custom" | (typeof SENDING)[number])
   ));
 }
 
-function AddForm({ mailbox, onDone }: Props & { onDone: () => void }): JSX.Element {
+function AddForm({ subject, onDone }: Props & { onDone: () => void }): JSX.Element {
   const [text, setText] = useState("");
   const list = useId();
   const suggested = useLoad(async () => (text.length > 1 ? findPrincipals({ text }) : []), text).data ?? [];
@@ -112,7 +115,7 @@ function AddForm({ mailbox, onDone }: Props & { onDone: () => void }): JSX.Eleme
     if (!rights && sending === "never") throw new Error(t.empty);
     const id = await principalOf(email);
     if (!id) throw new Error(t.unknown(email));
-    await saveGrant(mailbox, id, { rights, ...sendGrant(sending) });
+    await saveGrant(subject, id, { rights, ...sendGrant(sending) });
     form.reset();
     onDone();
   }
@@ -142,11 +145,11 @@ function AddForm({ mailbox, onDone }: Props & { onDone: () => void }): JSX.Eleme
       <Field label={t.access}>
         {(field) => (
           <select {...field} name="access">
-            {options(presets(mailbox))}
+            {options(presets(subject))}
           </select>
         )}
       </Field>
-      {!mailbox && (
+      {!subject && (
         <Field label={t.sending}>
           {(field) => (
             <select {...field} name="sending">
@@ -164,7 +167,7 @@ interface RowProps extends Props {
   onChange: (change: Partial<Grant> | null) => void;
 }
 
-function Row({ mailbox, grantee, onChange }: RowProps): JSX.Element {
+function Row({ subject, grantee, onChange }: RowProps): JSX.Element {
   const [name, preset] = [nameOf(grantee), presetOf(grantee.rights)];
   return (
     <li class="row">
@@ -174,9 +177,9 @@ function Row({ mailbox, grantee, onChange }: RowProps): JSX.Element {
         value={preset}
         onChange={(event) => onChange({ rights: rightsOf(event.currentTarget.value as Preset) })}
       >
-        {options([...new Set([...presets(mailbox), preset])])}
+        {options([...new Set([...presets(subject), preset])])}
       </select>
-      {!mailbox && (
+      {!subject && (
         <select
           aria-label={`${t.sending}: ${name}`}
           value={grantee.maySendAs ? "as" : grantee.maySendOnBehalf ? "onBehalf" : "never"}
@@ -190,9 +193,9 @@ function Row({ mailbox, grantee, onChange }: RowProps): JSX.Element {
   );
 }
 
-function Sharing({ mailbox }: Props): JSX.Element {
-  const grantees = useLoad(() => loadGrantees(mailbox));
-  const delegates = useLoad(async () => (mailbox && !sharedId ? loadGrantees(undefined) : [])).data ?? [];
+function Sharing({ subject, about }: Props & { about: string }): JSX.Element {
+  const grantees = useLoad(() => loadGrantees(subject));
+  const delegates = useLoad(async () => (subject && isOwn(subject) ? loadGrantees(undefined) : [])).data ?? [];
   const inherited = delegates.filter(({ rights }) => rights).map(nameOf);
   const [error, setError] = useState<string>();
   const heading = useRef<HTMLHeadingElement>(null);
@@ -202,14 +205,14 @@ function Sharing({ mailbox }: Props): JSX.Element {
     if (!change) heading.current?.focus();
     setError(undefined);
     queue.current = queue.current
-      .then(() => saveGrant(mailbox, id, change))
+      .then(() => saveGrant(subject, id, change))
       .catch((cause) => setError(errorText(cause)))
       .then(grantees.reload);
   }
   return (
     <div class="stack">
-      <p class="muted">{mailbox ? t.aboutFolder : t.aboutAccount}</p>
-      <AddForm mailbox={mailbox} onDone={grantees.reload} />
+      <p class="muted">{about}</p>
+      <AddForm subject={subject} onDone={grantees.reload} />
       <h3 ref={heading} tabIndex={-1}>
         {t.grantees}
       </h3>
@@ -223,7 +226,7 @@ function Sharing({ mailbox }: Props): JSX.Element {
               {list.map((grantee) => (
                 <Row
                   key={grantee.id}
-                  mailbox={mailbox}
+                  subject={subject}
                   grantee={grantee}
                   onChange={(change) => save(grantee.id, change)}
                 />
@@ -239,5 +242,13 @@ function Sharing({ mailbox }: Props): JSX.Element {
 
 export function openSharing(mailbox: Mailbox | undefined): void {
   enableSharing();
-  show(mailbox ? t.folderTitle(labelOf(mailbox)) : t.accountTitle, <Sharing mailbox={mailbox} />);
+  show(
+    mailbox ? t.folderTitle(labelOf(mailbox)) : t.accountTitle,
+    <Sharing subject={mailbox} about={mailbox ? t.aboutFolder : t.aboutAccount} />,
+  );
+}
+
+export function shareCollection(collection: Collection): void {
+  enableSharing();
+  show(t.folderTitle(collection.name), <Sharing subject={collection} about={collection.about} />);
 }

@@ -1,4 +1,4 @@
-// Reads and writes the grants on a folder, or on the user's whole account.
+// Reads and writes the grants on a folder, a calendar, an address book, or the user's whole account.
 import { batch, call, ref, set } from "../jmap/client";
 import type { GetResponse, Mailbox, Right, Rights } from "../jmap/types";
 
@@ -51,15 +51,38 @@ export function presetOf(rights: Rights | null): Preset | "custom" {
   return (Object.keys(PRESETS) as Preset[]).find((preset) => String(PRESETS[preset]) === held) ?? "custom";
 }
 
-async function grantsOn(mailbox: Mailbox | undefined): Promise<Grantee[]> {
-  if (!mailbox) return (await call<GetResponse<Grantee>>("Delegation/get")).list;
-  const given = { ids: [mailbox.id], properties: ["shareWith"] };
+export type Access = Exclude<Preset, "none">;
+
+/** A calendar or an address book. */
+export interface Collection {
+  name: string;
+  /** The dialog's first sentence. */
+  about: string;
+  /** The grants on the user's whole account apply to it too. */
+  isOwn?: boolean;
+  load: () => Promise<{ id: string; access: Access | "custom" }[]>;
+  /** Null removes the grant. */
+  save: (principalId: string, access: Access | null) => Promise<unknown>;
+}
+
+/** Undefined: the user's whole account. */
+export type Subject = Mailbox | Collection | undefined;
+
+async function grantsOn(subject: Subject): Promise<Grantee[]> {
+  if (!subject) return (await call<GetResponse<Grantee>>("Delegation/get")).list;
+  if ("load" in subject) {
+    return (await subject.load()).map(({ id, access }) => ({
+      id,
+      rights: access === "custom" ? {} : rightsOf(access),
+    }));
+  }
+  const given = { ids: [subject.id], properties: ["shareWith"] };
   const { list } = await call<GetResponse<{ shareWith: Record<string, Rights> | null }>>("Mailbox/get", given);
   return Object.entries(list[0]?.shareWith ?? {}).map(([id, rights]) => ({ id, rights }));
 }
 
-export async function loadGrantees(mailbox: Mailbox | undefined): Promise<Grantee[]> {
-  const grants = await grantsOn(mailbox);
+export async function loadGrantees(subject: Subject): Promise<Grantee[]> {
+  const grants = await grantsOn(subject);
   if (grants.length === 0) return [];
   const { list } = await call<GetResponse<Principal>>("Principal/get", { ids: grants.map(({ id }) => id) });
   const emails = new Map(list.map(({ id, email }) => [id, email]));
@@ -67,8 +90,10 @@ export async function loadGrantees(mailbox: Mailbox | undefined): Promise<Grante
 }
 
 /** Null removes the grant. */
-export function saveGrant(mailbox: Mailbox | undefined, id: string, change: Partial<Grant> | null): Promise<unknown> {
-  if (mailbox) return set("Mailbox", { update: { [mailbox.id]: { [`shareWith/${id}`]: change?.rights ?? null } } });
+export function saveGrant(subject: Subject, id: string, change: Partial<Grant> | null): Promise<unknown> {
+  if (subject && "save" in subject)
+    return subject.save(id, change?.rights ? (presetOf(change.rights) as Access) : null);
+  if (subject) return set("Mailbox", { update: { [subject.id]: { [`shareWith/${id}`]: change?.rights ?? null } } });
   return set("Delegation", change ? { update: { [id]: change } } : { destroy: [id] });
 }
 

@@ -26,6 +26,7 @@ const own = messages(
     kind: "Type",
     person: "Person",
     shared: "Shared mailbox, without a login",
+    room: "Room, which accepts invitations by itself",
     setName: "Set display name",
     of: (used: string, limit: string) => `${used} of ${limit}`,
     setPassword: "Set password",
@@ -41,6 +42,7 @@ const own = messages(
     kind: "Tipo",
     person: "Persona",
     shared: "Casella condivisa, senza accesso",
+    room: "Sala, che accetta gli inviti da sola",
     setName: "Imposta il nome visualizzato",
     of: (used, limit) => `${used} di ${limit}`,
     setPassword: "Imposta la password",
@@ -124,10 +126,11 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
 }
 
 export function AccountState({ account }: { account: Account }): JSX.Element {
+  const kind = account.room ? "room" : "shared";
   return (
     <span class="badges">
       <State
-        name={account.shared && account.state === "active" ? "shared" : account.disabled ? "disabled" : account.state}
+        name={account.shared && account.state === "active" ? kind : account.disabled ? "disabled" : account.state}
       />
       {account.held && <State name="legalHold" />}
     </span>
@@ -145,7 +148,12 @@ function NewAccount(): JSX.Element {
     <>
       <Input label={common.address} name="address" />
       <Input label={text.displayName} name="name" isOptional />
-      <Select label={own.kind} name="kind" options={{ person: own.person, shared: own.shared }} onChange={setKind} />
+      <Select
+        label={own.kind}
+        name="kind"
+        options={{ person: own.person, shared: own.shared, room: own.room }}
+        onChange={setKind}
+      />
       {kind === "person" && <Input label={common.password} name="password" kind="password" />}
     </>
   );
@@ -164,6 +172,7 @@ export function Accounts(): JSX.Element {
           password: value("password"),
           name: value("name").trim() || undefined,
           shared: value("kind") === "shared" || undefined,
+          room: value("kind") === "room" || undefined,
         }).then(list.reload),
     });
   const buttons = (

@@ -1,0 +1,84 @@
+import { Download, Upload } from "lucide-preact";
+import { downloadUrl, upload } from "../jmap/blobs";
+import { call, session } from "../jmap/client";
+import { Field } from "../shared/Field";
+import { size } from "../shared/format";
+import type { MenuItem } from "../shared/Menu";
+import { ask, show, toast } from "../shared/overlays";
+import { Notice } from "../shared/Status";
+import { type Account, bookName, refresh, writable } from "./api";
+import { t } from "./messages";
+import { BookChoice } from "./questions";
+
+interface Report extends Record<"created" | "updated" | "unchanged" | "refused", number> {
+  problems: { line: number; description: string }[];
+}
+
+/** Downloads an address book or a card. */
+export function exportFile(account: Account, id: string, name: string): void {
+  const href = downloadUrl(`V${id}`, `${name}.vcf`, "text/vcard", account.id);
+  Object.assign(document.createElement("a"), { href, download: "" }).click();
+}
+
+function report({ created, updated, unchanged, refused, problems }: Report): void {
+  const text = t.imported(created, updated, unchanged);
+  if (!refused) toast({ text });
+  else
+    show(
+      t.import,
+      <div class="stack">
+        <p>{text}</p>
+        <Notice tone="warning">{t.refused(refused)}</Notice>
+        {problems.map(({ line, description }) => (
+          <p key={line}>
+            {t.line(line)}: {description}
+          </p>
+        ))}
+      </div>,
+    );
+}
+
+function importFile(account: Account): void {
+  let file: File | undefined;
+  ask({
+    title: t.import,
+    submit: t.import,
+    body: (
+      <>
+        <Field label={t.file} hint={t.fileHint}>
+          {(own) => (
+            <input
+              {...own}
+              type="file"
+              required
+              accept=".vcf,.vcard,.csv"
+              onChange={({ currentTarget }) => {
+                file = currentTarget.files?.[0];
+              }}
+            />
+          )}
+        </Field>
+        <BookChoice books={writable(account)} />
+      </>
+    ),
+    async onSubmit(value) {
+      if (!file) return;
+      if (file.size > session().maxSizeUpload) throw new Error(t.tooLarge(size(session().maxSizeUpload)));
+      const { blobId } = await upload(file);
+      report(
+        await call<Report>("AddressBook/import", { accountId: account.id, id: value("book"), blobId }).finally(refresh),
+      );
+    },
+  });
+}
+
+export function fileActions(account: Account): (MenuItem | false)[] {
+  return [
+    writable(account).length > 0 && { label: t.import, icon: Upload, run: () => importFile(account) },
+    ...account.books.map((book) => ({
+      label: account.books.length > 1 ? `${t.export}: ${bookName(book)}` : t.export,
+      icon: Download,
+      run: () => exportFile(account, book.id, bookName(book)),
+    })),
+  ];
+}
