@@ -15,6 +15,7 @@
 #        bench.sh spam [--messages N] [ROW…]           the spam filter beside bogofilter: see bench/spam.py
 #        bench.sh recovery [--baseline DIR]            deleting with and without recovery: see bench/recovery.py
 #        bench.sh ldap [--users FEW MANY]              the directory sync at two sizes: see bench/ldap.py
+#        bench.sh dav [--events N]                     CalDAV beside Radicale: see bench/dav.py
 #        bench.sh web [--messages N]                   web mail beside Roundcube: see bench/web.py
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -22,6 +23,13 @@ messages=${1:-4000} accounts=${2:-100}
 if [[ ${1:-} =~ ^(imap|spam)$ ]]; then deploy/packages.sh bench; else deploy/packages.sh test; fi
 [ "${1:-}" != web ] || deploy/packages.sh webmail
 [ "${1:-}" != spam ] || /usr/bin/python3 -B tests/bench/corpus.py
+if [ "${1:-}" = dav ]; then
+    # The current release, not Debian's.
+    radicale=3.9.4
+    venv=${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}/radicale-$radicale
+    export RADICALE=$venv/bin/radicale
+    [ -x "$RADICALE" ] || { /usr/bin/python3 -m venv --clear "$venv" && "$venv/bin/pip" install -q "radicale==$radicale"; }
+fi
 settings=$(deploy/cargo-env.sh)
 eval "$settings"
 # BIN: a directory with both programs, already built.
@@ -29,7 +37,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(mail|cluster|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|ldap|web)$ ]]; then
+if [[ ${1:-} =~ ^(mail|cluster|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|ldap|dav|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi
