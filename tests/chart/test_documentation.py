@@ -35,7 +35,7 @@ def metrics():
     for path in glob.glob(f"{chart.TOP}/services/**/*.rs", recursive=True):
         found.update(re.findall(r'"(postino_[a-z0-9_]+)"', read(path)))
     for role in chart.ROLES:
-        crates = [role, "web"] if role == "access" else [role]
+        crates = [role, "web", "lib/groupware"] if role == "access" else [role]
         own = [glob.glob(f"{chart.TOP}/services/{crate}/src/**/*.rs", recursive=True) for crate in crates]
         if role in ("ingress", "queue"):
             own.append([f"{chart.TOP}/services/lib/client/src/tracker.rs"])
