@@ -77,8 +77,11 @@ async fn restore(backup: &Path, stores: usize, disk: usize) -> Result<(Vec<Disk>
 #[tokio::test]
 async fn a_cluster_larger_than_any_disk_is_restored() -> Result<()> {
     const DISK: usize = 84 * MIB;
+    // A shard needs 128 log entries to spread its bodies over all column families. A store keeps as much free
+    // as the largest family has, so a few large messages would leave these disks all but full.
+    const MESSAGES: usize = 128;
     let backup = TempDir::with_prefix("postino-backup-")?;
-    let mut mail = back_up(backup.path(), 13, (7, MIB)).await?;
+    let mut mail = back_up(backup.path(), 13, (MESSAGES, 7 * MIB / MESSAGES)).await?;
     assert!(mail.values().flatten().map(Vec::len).sum::<usize>() > DISK);
     let refused = restore(backup.path(), 3, DISK).await.err();
     let refused = format!("{:#}", refused.context("three disks are too small")?);
@@ -121,7 +124,7 @@ async fn a_cluster_larger_than_any_disk_is_restored() -> Result<()> {
     let message = letter(&fresh_id(), ALICE, "u0@example.org", 500);
     let submission = cluster.address("ingress-1", "submission")?;
     smtp::submit(submission, ALICE, PASSWORD, &["u0@example.org"], &message).await?;
-    imap::inbox(cluster.imap()?, "u0@example.org", PASSWORD, 9).await?;
+    imap::inbox(cluster.imap()?, "u0@example.org", PASSWORD, MESSAGES + 2).await?;
     Ok(())
 }
 
