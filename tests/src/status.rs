@@ -28,7 +28,11 @@ pub async fn until_status(
         holds(&status).then_some(status)
     })
     .await;
-    looked.with_context(|| format!("last seen: {last:#}"))
+    // The nodes come first: the summary of a failed run shows only the start of an error.
+    looked.with_context(|| {
+        let nodes = list(&last, "nodes").iter().map(|node| format!("{node}\n"));
+        format!("{what}: last seen:\n{}{last}", nodes.collect::<String>())
+    })
 }
 
 /// Whether every shard is on so many nodes, with nothing under way, and the leads are even. Where
