@@ -33,7 +33,7 @@ while read -r name; do
     done
 done < <(sed -n 's/^name = "\(postino[a-z0-9-]*\)"$/\1/p' "$top/Cargo.lock")
 # The end-to-end tests mostly wait, and admin commands are short.
-for name in postino-tests postino-admin; do
+for name in postino-tests postino-admin postino-command postino-transfer; do
     profile+=(--config "profile.release.package.$name.opt-level=0")
 done
 exec cargo "$command" "${profile[@]}" --release --locked "${packages[@]}" --manifest-path "$top/Cargo.toml" "$@"

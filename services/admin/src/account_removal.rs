@@ -48,29 +48,6 @@ pub(crate) async fn period(admin: &AdminClient) -> Result<Option<Duration>, Admi
     Ok((period_ms > 0).then_some(Duration::millis(period_ms)))
 }
 
-/// The addresses of the removed accounts of a domain, or of all domains if it is empty.
-pub(crate) async fn addresses(
-    admin: &AdminClient,
-    domain: &str,
-) -> Result<Vec<String>, AdminError> {
-    let mut request = ListRemovedAccountsRequest {
-        domain: domain.to_owned(),
-        after: 0,
-    };
-    let mut addresses = Vec::new();
-    loop {
-        let page = match admin.list_removed_accounts(request.clone()).await {
-            Err(error) if error.is_unknown_method() => return Ok(addresses),
-            page => page?,
-        };
-        addresses.extend(page.accounts.into_iter().map(|it| it.address));
-        if page.next == 0 {
-            return Ok(addresses);
-        }
-        request.after = page.next;
-    }
-}
-
 /// Removes an account. The store keeps its data for the recovery period.
 pub(crate) async fn remove(
     admin: &AdminClient,

@@ -3,10 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use clap::Subcommand;
-use jiff::civil::Date;
-use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
-use postino_config::Duration;
+use jiff::Timestamp;
 use postino_proto::admin::v1::audit_client::AuditClient;
 use postino_proto::admin::v1::audit_event::Event;
 use postino_proto::admin::v1::{AuditAct, AuditOutcome, AuditRecord, ListRecordsRequest};
@@ -14,6 +11,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::target::{ANSWER, Target, patiently};
+use super::time::since;
 use super::{AdminError, output};
 
 /// The subcommands of `postino audit`.
@@ -26,22 +24,6 @@ pub enum AuditAction {
         #[arg(long, value_name = "TIME", default_value = "7d", value_parser = since)]
         since: Timestamp,
     },
-}
-
-/// A time in the past.
-pub(crate) fn since(text: &str) -> Result<Timestamp, String> {
-    if let Ok(ago) = text.parse::<Duration>() {
-        let time = Timestamp::now().checked_sub(ago.get());
-        return time.map_err(|error| error.to_string());
-    }
-    if let Ok(time) = text.parse::<Timestamp>() {
-        return Ok(time);
-    }
-    let midnight = text
-        .parse::<Date>()
-        .and_then(|day| day.to_zoned(TimeZone::system()));
-    let time = midnight.as_ref().map(Zoned::timestamp);
-    time.map_err(|_| "expected a duration (2h, 7d), a date, or 2026-01-31T08:00:00Z".to_owned())
 }
 
 const COLUMNS: [&str; 6] = ["at", "method", "arguments", "by", "from", "outcome"];
@@ -254,18 +236,5 @@ mod tests {
         ];
         assert_eq!(shown.collect::<Vec<_>>(), expected);
         assert_eq!(rows[0].at, "2023-11-14T22:13:20Z");
-    }
-
-    #[test]
-    fn a_time_is_given_by_its_age_or_as_it_is() {
-        let ago = since("1h 30m").expect("a length of time");
-        let seconds = Timestamp::now().duration_since(ago).as_secs();
-        assert!((5400..5500).contains(&seconds), "{seconds}");
-        let exact = since("2026-01-31T08:00:00+01:00").expect("a time");
-        assert_eq!(exact.as_second(), 1_769_842_800);
-        assert!(since("2026-01-31").is_ok());
-        for bad in ["", "yesterday", "7", "2026-13-01"] {
-            assert!(since(bad).is_err(), "{bad}");
-        }
     }
 }

@@ -1,7 +1,6 @@
 //! `postino backup` and `postino restore`.
 
 mod command;
-mod keys;
 mod report;
 
 use std::path::{Path, PathBuf};
@@ -16,7 +15,7 @@ use super::target::Target;
 use super::{AdminError, output};
 
 pub use command::{BackupCommand, CreateArgs, KeepArgs};
-pub use keys::KeyArgs;
+pub use postino_command::KeyArgs;
 
 /// The first subcommands of `postino backup`. [`BackupCommand`] has all.
 #[derive(Debug, Subcommand)]

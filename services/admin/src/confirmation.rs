@@ -1,8 +1,8 @@
 //! The question before a command deletes data at a terminal.
 
-use std::io::{self, IsTerminal as _, Write as _};
-
 use postino_client::AdminClient;
+use postino_command::prompt::agrees;
+pub(crate) use postino_command::prompt::{confirm, is_interactive};
 use postino_config::{ByteSize, Duration};
 use postino_proto::admin::v1::ListAccountsRequest;
 use postino_proto::store::v1::lookup_response::Entry;
@@ -15,14 +15,6 @@ use tonic::Status;
 use super::pages;
 use super::target::{ANSWER, Target, patiently};
 use super::{AdminError, dkim, output};
-
-/// Whether a person is running the command. Any redirection, or `--json`, indicates a script.
-pub(crate) fn is_interactive(target: &Target) -> bool {
-    !target.json
-        && io::stdin().is_terminal()
-        && io::stdout().is_terminal()
-        && io::stderr().is_terminal()
-}
 
 /// Shows what removing the account deletes, and fails unless the user agrees. `period` is the
 /// time for which it can be restored.
@@ -152,23 +144,4 @@ fn ask(name: &str) -> Result<(), AdminError> {
         true => Ok(()),
         false => Err(AdminError::Input(format!("{name} was not removed"))),
     }
-}
-
-/// Fails unless the user answers yes.
-pub(crate) fn confirm(question: &str) -> Result<(), AdminError> {
-    match agrees(question)? {
-        true => Ok(()),
-        false => Err(AdminError::Input("nothing was changed".to_owned())),
-    }
-}
-
-fn agrees(question: &str) -> Result<bool, AdminError> {
-    let mut answer = String::new();
-    write!(io::stderr(), "{question} [y/N] ")
-        .and_then(|()| io::stdin().read_line(&mut answer))
-        .map_err(|error| AdminError::Input(format!("the terminal: {error}")))?;
-    Ok(matches!(
-        answer.trim().to_ascii_lowercase().as_str(),
-        "y" | "yes"
-    ))
 }

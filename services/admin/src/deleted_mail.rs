@@ -9,14 +9,11 @@ use postino_proto::store::v1::KeptMessage;
 use postino_types::MailboxName;
 use serde_json::{Value, json};
 
-use crate::audit::since;
-use crate::events::unix_ms;
+use crate::next_step::OVER_QUOTA;
 use crate::progress::{Progress, Unit};
 use crate::target::Target;
+use crate::time::{since, unix_ms};
 use crate::{AdminError, output, usage};
-
-pub(crate) const OVER_QUOTA: &str =
-    "raise the quota with postino account quota ADDRESS SIZE, and repeat the command";
 
 /// The arguments of `postino account recover`.
 #[derive(Debug, Args)]

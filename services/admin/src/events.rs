@@ -8,8 +8,8 @@ use jiff::Timestamp;
 use postino_client::{AdminClient, CallError, EventJson};
 use postino_proto::store::v1::{ReadEventsRequest, TrackingEvent, TrackingKind};
 
-use crate::audit::since;
 use crate::target::Target;
+use crate::time::{since, unix_ms};
 use crate::{AdminError, output};
 
 /// The wait before a stream that broke is opened again.
@@ -30,10 +30,6 @@ pub struct EventsArgs {
     no_follow: bool,
     #[command(flatten)]
     pub target: Target,
-}
-
-pub(crate) fn unix_ms(time: Timestamp) -> u64 {
-    u64::try_from(time.as_millisecond()).unwrap_or(0)
 }
 
 /// Runs `postino events`.

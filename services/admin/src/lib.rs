@@ -9,7 +9,6 @@ pub mod administrator;
 pub mod alias;
 mod alias_members;
 pub mod app_password;
-pub mod archive;
 pub mod audit;
 pub mod backup;
 pub mod bucket;
@@ -20,7 +19,6 @@ pub mod cluster_shards;
 mod cluster_status;
 mod cluster_verify;
 mod cluster_wait;
-pub mod collections;
 mod confirmation;
 mod deleted_mail;
 pub mod directory;
@@ -32,99 +30,24 @@ pub mod events;
 pub mod forward;
 pub mod group;
 pub mod hold;
-mod knock;
-pub mod lock;
-pub mod migrate;
 mod names;
-mod next_step;
-pub mod output;
-mod pages;
 mod password;
-pub mod ports;
-mod progress;
 pub mod provision;
 pub mod queue;
 mod queue_control;
 mod queue_survey;
 mod removal;
 pub mod reports;
-pub mod restore;
 pub mod retention;
 pub mod setup;
 pub mod share;
 pub mod sieve;
 pub mod spam;
 pub mod sso;
-pub mod target;
 pub mod trace;
 pub mod upgrade;
 mod usage;
 
-use postino_client::CallError;
-use postino_client::credential::CredentialError;
-use postino_store::backup::BackupError;
-use postino_tls::MutualTlsError;
-use tonic::{Code, Status};
-
-/// Why a command did not do what it was asked for.
-#[derive(Debug, thiserror::Error)]
-pub enum AdminError {
-    /// The system refused, or could not do it now.
-    #[error("{0}")]
-    Call(#[from] CallError),
-    /// The store node refused.
-    #[error("{}", .0.message())]
-    Node(#[from] Status),
-    /// No credential can be made from the password.
-    #[error("{0}")]
-    Credential(#[from] CredentialError),
-    /// A backup cannot be taken, trusted or restored.
-    #[error("{0}")]
-    Backup(#[from] BackupError),
-    /// A certificate cannot be made, or is good for nothing.
-    #[error("{0}")]
-    Certificate(#[from] MutualTlsError),
-    /// No system answers.
-    #[error("{0}")]
-    Unreachable(String),
-    /// It was begun, and gets nowhere.
-    #[error("{0}")]
-    Stuck(String),
-    /// What was given cannot be used.
-    #[error("{0}")]
-    Input(String),
-    /// It failed, and whoever asked for it knows what to do.
-    #[error("{error}")]
-    Known {
-        /// The failure.
-        error: Box<AdminError>,
-        /// The next step to suggest.
-        next: &'static str,
-    },
-    /// What was printed says it.
-    #[error("see above")]
-    Shown,
-}
-
-/// Whether what was to be made is new; false if it was there before.
-pub fn is_new<T>(outcome: Result<T, impl Into<AdminError>>) -> Result<bool, AdminError> {
-    match outcome.map_err(Into::<AdminError>::into) {
-        Ok(_) => Ok(true),
-        Err(error) if error.code() == Some(Code::AlreadyExists) => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_is_there_already_is_no_error_but_not_new() {
-        let there = is_new(Err::<(), _>(Status::already_exists("there is one")));
-        assert!(matches!(there, Ok(false)), "{there:?}");
-        let made = is_new(Ok::<_, AdminError>(()));
-        assert!(matches!(made, Ok(true)), "{made:?}");
-        is_new(Err::<(), _>(Status::unavailable("no leader"))).expect_err("an error");
-    }
-}
+pub use postino_command::{AdminError, is_new, lock, output, ports, target};
+use postino_command::{next_step, pages, progress, time};
+pub use postino_transfer::{archive, collections, migrate, restore};

@@ -1,8 +1,5 @@
 //! `postino share`: access to other accounts' mailboxes, and grants to send.
 
-pub(crate) mod copy;
-pub(crate) mod foreign;
-
 use clap::Subcommand;
 use clap::builder::NonEmptyStringValueParser;
 use postino_client::AdminClient;

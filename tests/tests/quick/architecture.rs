@@ -66,7 +66,13 @@ const WEB: [&str; 7] = [
     "postino-web",
 ];
 /// What wires the services together.
-const WIRING: [&str; 3] = ["postino-admin", "postino", "postino-tests"];
+const WIRING: [&str; 5] = [
+    "postino-command",
+    "postino-transfer",
+    "postino-admin",
+    "postino",
+    "postino-tests",
+];
 
 /// Each package with what it depends on, tests and build scripts of its own left out.
 struct Graph(BTreeMap<String, BTreeSet<String>>);
@@ -222,8 +228,10 @@ fn dependencies_point_one_way() -> Result<()> {
         "postino-roster" | "postino-classifier" | "postino-learning" => 2,
         "postino-calendar" | "postino-contacts" | "postino-dav" | "postino-itip" => 2,
         "postino-groupware" => 2,
-        "postino-admin" => 4,
-        "postino" | "postino-tests" => 5,
+        "postino-command" => 4,
+        "postino-transfer" => 5,
+        "postino-admin" => 6,
+        "postino" | "postino-tests" => 7,
         _ => 3,
     };
     for name in graph.ours() {

@@ -13,8 +13,8 @@ use postino_types::Domain;
 
 use super::matcher::{Matcher, RECIPIENT_FIELDS, SENDER_FIELDS};
 use crate::archive::account::MailAccount;
-use crate::audit::since;
 use crate::target::Target;
+use crate::time::since;
 use crate::{AdminError, hold};
 
 /// The accounts to search, and the conditions that a message must all meet.
@@ -107,7 +107,7 @@ impl Query {
         target: &Target,
         domain: &str,
     ) -> Result<Vec<MailAccount>, AdminError> {
-        let removed = crate::account_removal::addresses(&target.admin()?, domain).await?;
+        let removed = crate::pages::removed_addresses(&target.admin()?, domain).await?;
         for address in removed.iter().filter(|_| !self.held) {
             crate::output::aside(&format_args!(
                 "warning: the removed account {address} is not searched; postino account restore brings it back"

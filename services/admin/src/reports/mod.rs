@@ -8,8 +8,8 @@ use jiff::Timestamp;
 use postino_proto::admin::v1::ListReportsRequest;
 use postino_types::Domain;
 
-use crate::audit::since;
 use crate::target::Target;
+use crate::time::since;
 use crate::{AdminError, output};
 use summary::Summary;
 

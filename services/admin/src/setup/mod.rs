@@ -20,11 +20,11 @@ use postino_routing::setup::{self as zone, Presence, Site, SpfIncludes, Wanted};
 use postino_routing::transport::NextHop;
 use postino_routing::{Metrics, RoutingConfig};
 use postino_telemetry::Registry;
+use postino_transfer::spam::status::{BLOCK_LISTS, State};
 use postino_types::Domain;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::spam::status::{BLOCK_LISTS, State};
 use super::target::Target;
 use super::{AdminError, dkim, output};
 use judge::Finding;

@@ -1,10 +1,7 @@
 //! `postino sieve`: the scripts of accounts and domains, and the global ones.
 
 mod arguments;
-pub(crate) mod copy;
-pub(crate) mod files;
 mod global;
-mod remote;
 mod simulate;
 
 use std::io::{IsTerminal, Write};
@@ -16,13 +13,13 @@ use postino_proto::admin::v1::{
 };
 use postino_proto::store::v1::script_change::Change;
 use postino_proto::store::v1::{ScriptKey, ScriptRefusal};
+use postino_transfer::sieve::{AccountScripts, copy, files, remote};
 use serde_json::json;
 
 use crate::target::Target;
 use crate::{AdminError, output};
 use arguments::Owner;
 pub use arguments::{OwnerArgs, SieveAction, TestArgs};
-pub(crate) use remote::AccountScripts;
 
 /// Runs `postino sieve`.
 #[postino_boxed::boxed(local)]
@@ -283,13 +280,9 @@ fn stage_name(stage: ScriptStage) -> &'static str {
 
 fn accepted(owner: &str, refusal: Option<ScriptRefusal>) -> Result<(), AdminError> {
     refusal.map_or(Ok(()), |refusal| {
-        Err(AdminError::Input(format!("{owner}: {}", cause(&refusal))))
+        Err(AdminError::Input(format!(
+            "{owner}: {}",
+            remote::cause(&refusal)
+        )))
     })
-}
-
-fn cause(refusal: &ScriptRefusal) -> String {
-    match refusal.line {
-        0 => refusal.cause.clone(),
-        line => format!("{line}:{}: {}", refusal.column, refusal.cause),
-    }
 }

@@ -1,27 +1,18 @@
 //! `postino spam`: the built-in spam filter.
-//!
-//! `train` takes samples from `files` and from `accounts`. `folders` decides which mail is spam or
-//! wanted, and `selection` keeps as much of it as the store does.
 
-mod accounts;
 mod classify;
-mod files;
-mod folders;
-pub(crate) mod imported;
-mod selection;
-pub(crate) mod status;
-mod train;
 
 use std::path::PathBuf;
 
 use clap::Subcommand;
 use postino_client::AdminClient;
 use postino_proto::admin::v1::SetSpamFilterRequest;
+pub use postino_transfer::TrainArgs;
+use postino_transfer::spam::{files, status, train};
 use serde_json::json;
 
 use crate::target::Target;
 use crate::{AdminError, confirmation, output};
-pub use train::TrainArgs;
 
 /// The subcommands of `postino spam`.
 #[derive(Debug, Subcommand)]

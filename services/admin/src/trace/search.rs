@@ -13,9 +13,9 @@ use postino_types::QueueId;
 use serde::Serialize;
 
 use super::stopped::{self, Present, Stopped};
-use crate::audit::since;
-use crate::events::{summary, unix_ms};
+use crate::events::summary;
 use crate::target::Target;
+use crate::time::{since, unix_ms};
 use crate::{AdminError, output};
 
 /// The conditions of a search. One event must meet all of them.

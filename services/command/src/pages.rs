@@ -1,0 +1,144 @@
+//! Lists that come a page at a time.
+
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{
+    DomainAlias, ListAccountsRequest, ListAliasesRequest, ListDomainAliasesRequest,
+    ListDomainsRequest, ListRemovedAccountsRequest,
+};
+use postino_proto::store::v1::{AccountEntry, AliasEntry};
+
+use super::AdminError;
+
+/// Entries asked for at once.
+const PAGE: u32 = 1000;
+
+/// All domains.
+pub async fn domains(admin: &AdminClient) -> Result<Vec<String>, AdminError> {
+    all(
+        |domain: &String| domain,
+        async |after_domain| {
+            let request = ListDomainsRequest {
+                after_domain,
+                limit: PAGE,
+            };
+            let page = admin.list_domains(request).await?;
+            Ok((page.domains, page.more))
+        },
+    )
+    .await
+}
+
+/// All accounts of a domain, or of every domain if it is empty.
+pub async fn accounts(admin: &AdminClient, domain: &str) -> Result<Vec<AccountEntry>, AdminError> {
+    all(
+        |entry: &AccountEntry| &entry.address,
+        async |after| accounts_after(admin, domain, after).await,
+    )
+    .await
+}
+
+/// One page of them, and whether there are more.
+pub async fn accounts_after(
+    admin: &AdminClient,
+    domain: &str,
+    after_address: String,
+) -> Result<(Vec<AccountEntry>, bool), AdminError> {
+    let request = ListAccountsRequest {
+        after_address,
+        limit: PAGE,
+        domain: domain.to_owned(),
+    };
+    let page = admin.list_accounts(request).await?;
+    Ok((page.accounts, page.more))
+}
+
+/// The addresses of the removed accounts of a domain, or of all domains if it is empty.
+pub async fn removed_addresses(
+    admin: &AdminClient,
+    domain: &str,
+) -> Result<Vec<String>, AdminError> {
+    let mut request = ListRemovedAccountsRequest {
+        domain: domain.to_owned(),
+        after: 0,
+    };
+    let mut addresses = Vec::new();
+    loop {
+        let page = match admin.list_removed_accounts(request.clone()).await {
+            Err(error) if error.is_unknown_method() => return Ok(addresses),
+            page => page?,
+        };
+        addresses.extend(page.accounts.into_iter().map(|it| it.address));
+        if page.next == 0 {
+            return Ok(addresses);
+        }
+        request.after = page.next;
+    }
+}
+
+/// All aliases.
+pub async fn aliases(admin: &AdminClient) -> Result<Vec<AliasEntry>, AdminError> {
+    all(
+        |entry: &AliasEntry| &entry.address,
+        async |after_address| {
+            let request = ListAliasesRequest {
+                after_address,
+                limit: PAGE,
+            };
+            let page = admin.list_aliases(request).await?;
+            Ok((page.aliases, page.more))
+        },
+    )
+    .await
+}
+
+/// All domain aliases.
+pub async fn domain_aliases(admin: &AdminClient) -> Result<Vec<DomainAlias>, AdminError> {
+    all(
+        |entry: &DomainAlias| &entry.domain,
+        async |after_domain| {
+            let request = ListDomainAliasesRequest { after_domain };
+            let page = admin.list_domain_aliases(request).await?;
+            Ok((page.aliases, page.more))
+        },
+    )
+    .await
+}
+
+/// All entries of a list. `page` gets the name of the last one so far, empty at first, and gives those behind
+/// it, and whether there are more.
+async fn all<T>(
+    name: fn(&T) -> &String,
+    page: impl AsyncFn(String) -> Result<(Vec<T>, bool), AdminError>,
+) -> Result<Vec<T>, AdminError> {
+    let mut all: Vec<T> = Vec::new();
+    loop {
+        let last = all.last().map(name).cloned().unwrap_or_default();
+        let (entries, more) = page(last).await?;
+        let is_over = entries.is_empty() || !more;
+        all.extend(entries);
+        if is_over {
+            return Ok(all);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn each_page_follows_the_last_one() {
+        let names = ["a", "b", "c", "d", "e"].map(str::to_owned);
+        let listed = all(
+            |name: &String| name,
+            async |after| {
+                let behind = names.iter().filter(|name| **name > after);
+                let mut page: Vec<String> = behind.cloned().collect();
+                let more = page.len() > 2;
+                page.truncate(2);
+                Ok((page, more))
+            },
+        );
+        assert_eq!(listed.await.expect("no page fails"), names);
+    }
+}

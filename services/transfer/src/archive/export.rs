@@ -1,0 +1,361 @@
+//! `postino export`: the mail of an account into files.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use futures::{Stream, StreamExt, stream};
+use postino_archive::{Attributes, folder, maildir, mbox};
+use postino_proto::convert;
+use postino_proto::store::v1::{BodyChunk, MailboxState, MessageRow};
+use postino_types::{MailboxName, Uid};
+use serde::Serialize;
+use tonic::Status;
+
+use super::Format;
+use super::account::{MailAccount, unless_gone};
+use crate::output::counted;
+use crate::progress::{Progress, Unit};
+use crate::sieve::{AccountScripts, files};
+use crate::target::Target;
+use crate::{AdminError, output};
+
+/// The arguments of `postino export`.
+#[derive(Debug, Args)]
+pub struct ExportArgs {
+    /// The account's address.
+    pub address: String,
+    /// An empty directory. It is created if it does not exist.
+    pub directory: PathBuf,
+    /// The file format.
+    #[arg(long, value_enum, default_value_t = Format::Maildir)]
+    pub format: Format,
+    /// The server.
+    #[command(flatten)]
+    pub target: Target,
+}
+
+#[derive(Debug, Default, Serialize)]
+struct Exported {
+    mailboxes: u64,
+    messages: u64,
+    octets: u64,
+    /// Flags that found no place in the format.
+    lost_keywords: u64,
+    /// Messages that come back with other line ends than they have.
+    inexact: u64,
+    /// Messages that were removed or moved while others were written.
+    gone: u64,
+    /// Sieve scripts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scripts: Option<u64>,
+}
+
+/// One mailbox, as it is written.
+enum Sink {
+    Maildir(maildir::Folder),
+    Mbox(mbox::Writer),
+}
+
+/// Writes every mailbox of an account below `directory`, which must be empty or not be there.
+/// What is on disk when it ends is on disk for good.
+#[postino_boxed::boxed(local)]
+pub async fn export(
+    address: &str,
+    directory: &Path,
+    format: Format,
+    target: Target,
+) -> Result<(), AdminError> {
+    let account = MailAccount::find(&target, address).await?;
+    make_empty(directory).map_err(|error| at(directory, &error))?;
+    let mut exported = Exported::default();
+    let mut mailboxes = account.mailboxes().await?;
+    // INBOX first: it makes the top of a Maildir++.
+    mailboxes.sort_by_key(|mailbox| (mailbox.name != "INBOX", mailbox.name.clone()));
+    let size = mailboxes.iter().map(|mailbox| mailbox.size).sum();
+    let progress = Progress::new(Unit::Octets, size);
+    for mailbox in mailboxes {
+        progress.now(&mailbox.name);
+        export_mailbox(
+            &account,
+            &mailbox,
+            directory,
+            format,
+            &mut exported,
+            &progress,
+        )
+        .await?;
+    }
+    drop(progress);
+    let (admin, owner) = (target.admin()?, account.address.to_string());
+    let scripts = files::export(&AccountScripts::new(&admin, &owner), directory).await?;
+    exported.scripts = Some(scripts).filter(|count| *count > 0);
+    let sentence = format!(
+        "{}: exported {} from {} to {}{}{}{}{}",
+        account.address,
+        counted(exported.messages, "message", "messages"),
+        counted(exported.mailboxes, "mailbox", "mailboxes"),
+        directory.display(),
+        match scripts {
+            0 => String::new(),
+            _ => format!(
+                ", with {}",
+                counted(scripts, "Sieve script", "Sieve scripts")
+            ),
+        },
+        match exported.lost_keywords {
+            0 => String::new(),
+            lost => format!(
+                "; {} lost: a Maildir folder holds at most 26",
+                counted(lost, "keyword is", "keywords are")
+            ),
+        },
+        match exported.inexact {
+            0 => String::new(),
+            odd => format!(
+                "; {} line ends that this format cannot keep",
+                counted(odd, "message has", "messages have")
+            ),
+        },
+        match exported.gone {
+            0 => String::new(),
+            gone => format!(
+                "; {} removed or moved meanwhile: export again to have those that moved",
+                counted(gone, "message was", "messages were")
+            ),
+        },
+    );
+    output::done(target.json, &sentence, &exported);
+    Ok(())
+}
+
+#[doc(hidden)]
+pub fn make_empty(directory: &Path) -> io::Result<()> {
+    fs::create_dir_all(directory)?;
+    match fs::read_dir(directory)?.next() {
+        None => Ok(()),
+        Some(_) => Err(io::Error::other(
+            "the directory is not empty; use an empty or new directory",
+        )),
+    }
+}
+
+async fn export_mailbox(
+    account: &MailAccount,
+    mailbox: &MailboxState,
+    directory: &Path,
+    format: Format,
+    exported: &mut Exported,
+    progress: &Progress,
+) -> Result<(), AdminError> {
+    let broken = |what: String| AdminError::Input(format!("mailbox {:?}: {what}", mailbox.name));
+    let name: MailboxName = mailbox
+        .name
+        .parse()
+        .map_err(|error: postino_types::MailboxNameError| broken(error.to_string()))?;
+    let Some(mut pages) = unless_gone(account.messages(mailbox.mailbox).await)? else {
+        exported.gone += u64::from(mailbox.exists);
+        return Ok(());
+    };
+    let mut sink = Sink::open(directory, &name, format).map_err(|error| at(directory, &error))?;
+    let mut listed = 0;
+    while let Some(page) = pages.next().await {
+        let Some(page) = unless_gone(page)? else {
+            // With the mailbox, all that was not listed yet.
+            exported.gone += u64::from(mailbox.exists).saturating_sub(listed);
+            break;
+        };
+        for row in page.messages {
+            listed += 1;
+            let Some(exact) = export_message(account, mailbox, &row, &mut sink).await? else {
+                exported.gone += 1;
+                continue;
+            };
+            exported.messages += 1;
+            exported.octets += row.size;
+            progress.add(row.size);
+            exported.inexact += u64::from(!exact);
+        }
+    }
+    exported.mailboxes += 1;
+    exported.lost_keywords += sink.close().map_err(|error| at(directory, &error))?;
+    Ok(())
+}
+
+/// Copies one message. Returns whether it can be read back as it is; `None` if it has gone.
+async fn export_message(
+    account: &MailAccount,
+    mailbox: &MailboxState,
+    row: &MessageRow,
+    sink: &mut Sink,
+) -> Result<Option<bool>, AdminError> {
+    let mut chunks = None;
+    if row.size > 0 {
+        chunks = account.read(mailbox.mailbox, row.uid).await?;
+        if chunks.is_none() {
+            return Ok(None);
+        }
+    }
+    write_message(mailbox, row, stream::iter(chunks).flatten(), sink).await
+}
+
+/// Writes a message as its octets come; if it goes meanwhile, nothing of it stays.
+async fn write_message(
+    mailbox: &MailboxState,
+    row: &MessageRow,
+    mut chunks: impl Stream<Item = Result<BodyChunk, Status>> + Unpin,
+    sink: &mut Sink,
+) -> Result<Option<bool>, AdminError> {
+    let failed = |what: &dyn std::fmt::Display| {
+        AdminError::Input(format!(
+            "mailbox {:?}, UID {}: {what}",
+            mailbox.name, row.uid
+        ))
+    };
+    let uid = Uid::new(row.uid).map_err(|error| failed(&error))?;
+    let attributes = Attributes {
+        flags: convert::flag_set(row.system_flags, &row.keywords)
+            .map_err(|error| failed(&error))?,
+        arrived_ms: row.internal_date_ms,
+    };
+    let mut message = sink
+        .begin(uid, &attributes)
+        .map_err(|error| failed(&error))?;
+    let mut octets = 0;
+    while let Some(chunk) = chunks.next().await {
+        let Some(BodyChunk { data }) = unless_gone(chunk)? else {
+            sink.discard(message).map_err(|error| failed(&error))?;
+            return Ok(None);
+        };
+        octets += data.len() as u64;
+        sink.write(&mut message, &data)
+            .map_err(|error| failed(&error))?;
+    }
+    if octets != row.size {
+        return Err(failed(&format!("{octets} of {} octets came", row.size)));
+    }
+    sink.finish(uid, message, &attributes)
+        .map(Some)
+        .map_err(|error| failed(&error))
+}
+
+impl Sink {
+    fn open(directory: &Path, name: &MailboxName, format: Format) -> io::Result<Self> {
+        match format {
+            Format::Maildir => {
+                let folder = maildir::Folder::create(directory.join(folder::maildir_folder(name)))?;
+                if !name.is_inbox() {
+                    folder.mark_subfolder()?;
+                }
+                Ok(Self::Maildir(folder))
+            }
+            Format::Mbox => {
+                mbox::Writer::create(&directory.join(folder::mbox_file(name))).map(Self::Mbox)
+            }
+        }
+    }
+
+    fn begin(&mut self, uid: Uid, attributes: &Attributes) -> io::Result<Option<maildir::Draft>> {
+        match self {
+            Self::Maildir(folder) => folder.begin(uid).map(Some),
+            Self::Mbox(writer) => {
+                writer.begin(attributes.clone());
+                Ok(None)
+            }
+        }
+    }
+
+    fn write(&mut self, draft: &mut Option<maildir::Draft>, chunk: &[u8]) -> io::Result<()> {
+        match (self, draft) {
+            (Self::Mbox(writer), _) => writer.write(chunk),
+            (Self::Maildir(_), Some(draft)) => draft.write(chunk),
+            (Self::Maildir(_), None) => Ok(()),
+        }
+    }
+
+    fn finish(
+        &mut self,
+        uid: Uid,
+        draft: Option<maildir::Draft>,
+        attributes: &Attributes,
+    ) -> io::Result<bool> {
+        match (self, draft) {
+            (Self::Mbox(writer), _) => writer.finish(),
+            (Self::Maildir(folder), Some(draft)) => {
+                folder.finish(uid, draft, attributes).map(|()| true)
+            }
+            (Self::Maildir(_), None) => Ok(true),
+        }
+    }
+
+    /// Takes back what was written of a message.
+    fn discard(&mut self, draft: Option<maildir::Draft>) -> io::Result<()> {
+        match (self, draft) {
+            (Self::Mbox(writer), _) => writer.discard(),
+            (Self::Maildir(_), Some(draft)) => draft.discard(),
+            (Self::Maildir(_), None) => Ok(()),
+        }
+    }
+
+    fn close(self) -> io::Result<u64> {
+        match self {
+            Self::Maildir(folder) => folder.close(),
+            Self::Mbox(writer) => writer.close().map(|()| 0),
+        }
+    }
+}
+
+#[doc(hidden)]
+pub fn at(path: &Path, error: &io::Error) -> AdminError {
+    AdminError::Input(format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+
+    /// One that its owner removed while its octets came ended the export of a whole account.
+    #[tokio::test]
+    async fn a_message_that_goes_while_it_is_written_leaves_nothing() {
+        let chunk = || {
+            let data = Bytes::from_static(b"\r\nhello\r\n");
+            Ok(BodyChunk { data })
+        };
+        let gone = || Err(Status::not_found("the message was removed meanwhile"));
+        for format in [Format::Maildir, Format::Mbox] {
+            let directory = tempfile::tempdir().unwrap();
+            let name = MailboxName::inbox();
+            let mut sink = Sink::open(directory.path(), &name, format).unwrap();
+            let cases = [
+                (1, [chunk(), chunk()], Some(true)),
+                (2, [chunk(), gone()], None),
+                (3, [chunk(), chunk()], Some(true)),
+            ];
+            for (uid, chunks, outcome) in cases {
+                let row = MessageRow {
+                    uid,
+                    size: 18,
+                    ..MessageRow::default()
+                };
+                let mailbox = MailboxState::default();
+                let written = write_message(&mailbox, &row, stream::iter(chunks), &mut sink).await;
+                assert_eq!(written.unwrap(), outcome, "{format:?} {uid}");
+            }
+            sink.close().unwrap();
+            match format {
+                Format::Maildir => {
+                    let drafts = fs::read_dir(directory.path().join("tmp")).unwrap();
+                    assert_eq!(drafts.count(), 0);
+                }
+                Format::Mbox => {
+                    let text = fs::read_to_string(directory.path().join("INBOX.mbox")).unwrap();
+                    assert_eq!(text.matches("From ").count(), 2);
+                    assert_eq!(text.matches("hello").count(), 4);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! `postino export` and `postino import`: an account's mail as files that other programs read.
+
+#[doc(hidden)]
+pub mod account;
+#[doc(hidden)]
+pub mod download;
+mod export;
+mod held;
+mod import;
+pub mod sink;
+
+pub use export::{ExportArgs, export};
+#[doc(hidden)]
+pub use export::{at, make_empty};
+pub use import::{ImportArgs, ImportCommand, import};
+
+/// How mail is written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Format {
+    /// A directory per mailbox, a file per message.
+    Maildir,
+    /// A file per mailbox.
+    Mbox,
+}

@@ -1,0 +1,127 @@
+//! Single events and contacts on their way into an account.
+
+use bytes::Bytes;
+use postino_calendar::{Component, summarize};
+use postino_groupware::{Error, Imported};
+use postino_proto::store::v1::Collection;
+
+use super::kind::Kind;
+use super::owner::Owner;
+use super::tally::Tally;
+use crate::AdminError;
+
+pub(crate) struct Item {
+    /// Where it comes from, for messages.
+    pub(crate) label: String,
+    pub(crate) uid: String,
+    pub(crate) data: Bytes,
+}
+
+/// What a file holds.
+#[derive(Default)]
+pub(crate) struct Contents {
+    /// A calendar's own name and colour.
+    pub(super) name: Option<String>,
+    pub(super) color: Option<String>,
+    items: Vec<Item>,
+    /// Labels and reasons.
+    failures: Vec<(String, String)>,
+}
+
+impl Contents {
+    pub(crate) fn read(kind: Kind, file: &str, data: Result<&[u8], &String>) -> Self {
+        let mut contents = Self::default();
+        if let Err(why) = data
+            .map_err(String::clone)
+            .and_then(|data| contents.parse(kind, file, data))
+        {
+            contents.failures.push((file.to_owned(), why));
+        }
+        contents
+    }
+
+    fn parse(&mut self, kind: Kind, file: &str, data: &[u8]) -> Result<(), String> {
+        if kind == Kind::AddressBook {
+            for (line, card) in postino_contacts::read_file(data).map_err(|it| it.to_string())? {
+                self.add(
+                    file,
+                    line,
+                    card.map(|it| (it.uid().to_owned(), it.to_string())),
+                );
+            }
+            return Ok(());
+        }
+        let export = postino_calendar::split(data).map_err(|it| it.to_string())?;
+        (self.name, self.color) = (export.name, export.color);
+        for (line, object) in export.objects {
+            self.add(
+                file,
+                line,
+                object.and_then(|it| Ok((summarize(&it)?.uid, it.to_string()))),
+            );
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, file: &str, line: usize, item: Result<(String, String), impl ToString>) {
+        let label = format!("{file}, line {line}");
+        match item {
+            Ok((uid, text)) => self.items.push(Item {
+                label,
+                uid,
+                data: text.into(),
+            }),
+            Err(error) => self.failures.push((label, error.to_string())),
+        }
+    }
+
+    /// The valid items. The others go into the tally.
+    pub(crate) fn into_items(self, tally: &mut Tally) -> Vec<Item> {
+        for (label, why) in &self.failures {
+            tally.fail(label, why);
+        }
+        self.items
+    }
+}
+
+impl Owner {
+    /// Stores items, replacing those with the same UID. Returns for each whether it is stored.
+    pub(crate) async fn import(
+        &self,
+        collection: &Collection,
+        items: &[Item],
+        tally: &mut Tally,
+    ) -> Result<Vec<bool>, AdminError> {
+        let room = self.is_room.then_some(self.address.as_str());
+        let objects = items.iter().map(|it| it.data.clone()).collect();
+        let outcomes = postino_groupware::import(self, room, collection, objects).await;
+        let outcomes = outcomes.map_err(|error| match error {
+            Error::Store(error) => error.into(),
+            Error::OverQuota => AdminError::Known {
+                error: Box::new(AdminError::Input(format!("{} is over quota", self.address))),
+                next: crate::next_step::OVER_QUOTA,
+            },
+            error => AdminError::Input(error.to_string()),
+        })?;
+        for (item, outcome) in items.iter().zip(&outcomes) {
+            match outcome {
+                Imported::Created => tally.added += 1,
+                Imported::Updated => tally.updated += 1,
+                Imported::Unchanged => tally.unchanged += 1,
+                Imported::Refused(error) => tally.fail(&item.label, error),
+            }
+        }
+        Ok(outcomes
+            .iter()
+            .map(|it| !matches!(it, Imported::Refused(_)))
+            .collect())
+    }
+}
+
+/// The summary of a stored event, or the name of a contact.
+pub(super) fn title(data: &[u8]) -> Option<String> {
+    let object = Component::parse(data).ok()?;
+    object
+        .text("FN")
+        .or_else(|| object.items().find_map(|it| it.text("SUMMARY")))
+}

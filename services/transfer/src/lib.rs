@@ -1,0 +1,18 @@
+//! The commands that move an account's data in or out: import, export, migration and restore.
+//!
+//! `postino-admin` re-exports the public items. Hidden items are for Postino's own crates.
+
+pub mod archive;
+pub mod collections;
+pub mod migrate;
+pub mod restore;
+mod share;
+#[doc(hidden)]
+pub mod sieve;
+#[doc(hidden)]
+pub mod spam;
+
+use postino_command::{
+    AdminError, is_new, next_step, output, pages, progress, prompt, target, time,
+};
+pub use spam::train::TrainArgs;

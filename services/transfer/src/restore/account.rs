@@ -1,0 +1,326 @@
+//! `postino restore --account`: appends an account's saved messages through the sink of `postino import`.
+
+use std::collections::HashMap;
+use std::io::Write as _;
+
+use bytes::Bytes;
+use postino_archive::Attributes;
+use postino_client::CallError;
+use postino_proto::admin::v1::RestoreAccountRequest;
+use postino_proto::admin::v1::bucket_client::BucketClient;
+use postino_proto::admin::v1::restores_client::RestoresClient;
+use postino_proto::convert;
+use postino_proto::store::v1::{MailboxState, MessageRow};
+use postino_store::backup::{SavedAccount, SavedMailbox, Source};
+use postino_types::{EmailAddress, MailboxName};
+
+use super::collections::Collections;
+use super::summary::Summary;
+use super::{RestoreCommand, recreate};
+use crate::AdminError;
+use crate::archive::sink::{Folder, Message, Sink};
+use crate::collections::kind::Kind;
+use crate::collections::owner::Owner;
+use crate::progress::{Progress, Unit};
+use crate::target::{ANSWER, patiently};
+
+/// Octets that may wait in the batches of all mailboxes together.
+const MAX_PENDING: u64 = 32 << 20;
+
+/// Restores an account and prints a summary. Fails after the summary if messages are left out.
+pub(super) async fn restore(
+    command: &RestoreCommand,
+    source: &Source,
+    address: &EmailAddress,
+) -> Result<(), AdminError> {
+    let (selection, target) = (&command.selection, &command.target);
+    let to = selection.to.as_ref().unwrap_or(address);
+    // Before the backup is read: a wrong endpoint or --to is known at once.
+    let entry = recreate::look_up(target, to).await?;
+    let exists = entry.is_some() || selection.to.is_some();
+    if !exists {
+        let removed =
+            crate::pages::removed_addresses(&target.admin()?, to.domain().as_str()).await?;
+        if removed
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(&to.folded()))
+        {
+            crate::output::aside(&format_args!(
+                "warning: the removed account {to} may have newer mail than this backup; \
+                 postino account restore brings it back while its address is free"
+            ));
+        }
+    }
+    let sink = match exists {
+        true => Some(Sink::connect(target, &to.to_string()).await?),
+        false => None,
+    };
+    let progress = Progress::new(Unit::Messages, 0);
+    progress.step(&format!("looking for {address} in the backup"));
+    let saved = SavedAccount::read(source, address, selection.mailbox.as_ref()).await?;
+    if let Some(entry) = entry.as_ref().filter(|_| selection.to.is_none()) {
+        recreate::check_owner(target, &saved, entry).await?;
+    }
+    let mut run = Run {
+        names: destinations(&saved.mailboxes, selection.into.as_ref())?,
+        summary: Summary::new(to, source.taken_ms(), selection.dry_run),
+        command,
+        saved,
+        progress,
+    };
+    let mut done = match selection.dry_run {
+        true => run.count(sink.as_ref()).await,
+        false => {
+            audit(command, address, to).await?;
+            let is_new = match entry.filter(|_| selection.to.is_none()) {
+                Some(entry) => recreate::is_unfinished(target, &run.saved, &entry).await?,
+                None => !exists,
+            };
+            if is_new {
+                run.summary.created = true;
+                run.summary.warnings = recreate::create(target, &run.saved).await?;
+            }
+            run.store(source, &Sink::connect(target, &to.to_string()).await?)
+                .await
+        }
+    };
+    if done.is_ok() && selection.into.is_none() {
+        done = run.collections(&to.to_string()).await;
+    }
+    run.progress.end();
+    run.summary.print(done, target.json)
+}
+
+/// The name in the live account of each saved mailbox.
+fn destinations(
+    mailboxes: &[SavedMailbox],
+    into: Option<&MailboxName>,
+) -> Result<Vec<MailboxName>, AdminError> {
+    let destination = |mailbox: &SavedMailbox| {
+        let Some(into) = into else {
+            return Ok(mailbox.name.clone());
+        };
+        let name = format!("{into}/{}", mailbox.name);
+        let parsed = name.parse();
+        parsed.map_err(|error| AdminError::Input(format!("{name}: {error}")))
+    };
+    mailboxes.iter().map(destination).collect()
+}
+
+async fn audit(
+    command: &RestoreCommand,
+    address: &EmailAddress,
+    to: &EmailAddress,
+) -> Result<(), AdminError> {
+    let text = |name: &Option<MailboxName>| name.iter().map(MailboxName::as_str).collect();
+    let request = RestoreAccountRequest {
+        backup: command.backup.display().to_string(),
+        address: address.to_string(),
+        to: to.to_string(),
+        mailbox: text(&command.selection.mailbox),
+        into: text(&command.selection.into),
+    };
+    let (channel, _) = command.target.reach(&command.target.endpoint()?)?;
+    let recorded = patiently(ANSWER, request, async |request| {
+        let mut client = RestoresClient::new(channel.clone());
+        client.restore_account(request).await
+    });
+    match recorded.await {
+        // An older store still records the appends.
+        Err(AdminError::Node(status)) if CallError::from(status.clone()).is_unknown_method() => {
+            Ok(())
+        }
+        recorded => recorded.map(drop),
+    }
+}
+
+struct Run<'a> {
+    command: &'a RestoreCommand,
+    saved: SavedAccount,
+    /// Of `saved.mailboxes`, in the live account.
+    names: Vec<MailboxName>,
+    summary: Summary,
+    progress: Progress,
+}
+
+/// A mailbox that receives messages.
+struct Destination<'a> {
+    folder: Folder<'a>,
+    /// The start of each [`Message::source`].
+    source: String,
+}
+
+impl Run<'_> {
+    /// A dry run reads no body, so it compares messages by size and date.
+    async fn count(&mut self, sink: Option<&Sink>) -> Result<(), AdminError> {
+        self.summary.created = sink.is_none();
+        let live = match sink {
+            Some(sink) => sink.mailboxes().await?,
+            None => Vec::new(),
+        };
+        for (mailbox, name) in self.saved.mailboxes.iter().zip(&self.names) {
+            let mut there: HashMap<(u64, i64), usize> = HashMap::new();
+            if let (Some(sink), Some(state)) = (sink, find(&live, name)) {
+                for message in sink.stored(state.mailbox).await? {
+                    *there.entry((message.size, message.arrived_ms)).or_default() += 1;
+                }
+            }
+            let row = self.summary.row(name);
+            for message in &mailbox.messages {
+                match there.get_mut(&(message.size, message.internal_date_ms)) {
+                    Some(left @ 1..) => (*left, row.present) = (*left - 1, row.present + 1),
+                    _ => (row.restored, row.octets) = (row.restored + 1, row.octets + message.size),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn store(&mut self, source: &Source, sink: &Sink) -> Result<(), AdminError> {
+        let mut destinations = self.open(source, sink).await?;
+        let mut outcome = self.append(source, &mut destinations).await;
+        // Also after an error, so that the summary counts what was stored.
+        for (destination, name) in destinations.into_iter().zip(&self.names) {
+            match destination.folder.finish().await {
+                Ok(report) => self.summary.stored(name, report),
+                Err(error) => outcome = outcome.and(Err(error)),
+            }
+        }
+        outcome
+    }
+
+    async fn collections(&mut self, address: &str) -> Result<(), AdminError> {
+        let dry_run = self.command.selection.dry_run;
+        let owner = match dry_run && self.summary.created {
+            true => None,
+            false => Some(Owner::find(&self.command.target, address).await?),
+        };
+        let collections = Collections {
+            saved: &self.saved,
+            address,
+            owner,
+            dry_run,
+        };
+        for kind in Kind::ALL {
+            collections
+                .restore(kind, &mut self.summary.collections)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Creates the missing mailboxes, and opens all.
+    async fn open<'s>(
+        &mut self,
+        source: &Source,
+        sink: &'s Sink,
+    ) -> Result<Vec<Destination<'s>>, AdminError> {
+        let live = sink.mailboxes().await?;
+        // A default mailbox that was never used may pass its special use on. It is then deleted only
+        // if this command has created it.
+        let existing = live.iter().filter(|_| !self.summary.created);
+        let existing: Vec<MailboxName> = existing.flat_map(|it| it.name.parse()).collect();
+        let kept: Vec<&MailboxName> = existing.iter().chain(&self.names).collect();
+        let mut folders = Vec::new();
+        for (mailbox, name) in self.saved.mailboxes.iter().zip(&self.names) {
+            self.progress.now(name.as_str());
+            if self.summary.created || find(&live, name).is_none() {
+                // First, so that an interruption leaves no mailbox without its subscription.
+                if mailbox.subscribed {
+                    sink.subscribe(name).await?;
+                } else if self.summary.created {
+                    sink.unsubscribe(name).await?;
+                }
+                if let Some(role) = mailbox.special_use.filter(|_| mailbox.name == *name) {
+                    let note = sink.assign_role(name, role, &kept).await?;
+                    self.summary.warnings.extend(note);
+                }
+            }
+            folders.push(sink.open(name, None).await?);
+        }
+        self.progress.now("");
+        let live = sink.mailboxes().await?;
+        let all = folders.into_iter().zip(&self.names);
+        let destinations = all.map(|(folder, name)| {
+            // The store ignores an append whose source it has seen lately. That protects against the
+            // late appends of an interrupted run, but a message that was deleted again must return.
+            let expunged = find(&live, name).map_or(0, |it| it.uid_next.saturating_sub(it.exists));
+            let (cluster, taken_ms, id) = (source.cluster(), source.taken_ms(), self.saved.id);
+            let source = format!("restore {cluster} {taken_ms} {id} {expunged}");
+            Destination { folder, source }
+        });
+        Ok(destinations.collect())
+    }
+
+    async fn append(
+        &mut self,
+        source: &Source,
+        destinations: &mut [Destination<'_>],
+    ) -> Result<(), AdminError> {
+        let target = &self.command.target;
+        let (channel, max) = target.reach(&target.endpoint()?)?;
+        let bucket = BucketClient::new(channel).max_decoding_message_size(max);
+        let mut contents = self.saved.contents(source, bucket);
+        let mut copies: Vec<(usize, &MessageRow)> = Vec::new();
+        for (position, mailbox) in self.saved.mailboxes.iter().enumerate() {
+            copies.extend(mailbox.messages.iter().map(|row| (position, row)));
+        }
+        copies.sort_by_key(|(_, row)| row.email);
+        self.progress.begin(copies.len() as u64);
+        let mut pending = 0;
+        while let Some(content) = contents.next().await? {
+            let first = copies.partition_point(|(_, row)| row.email < content.email);
+            let own = copies[first..].iter();
+            for &(position, row) in own.take_while(|(_, row)| row.email == content.email) {
+                let label = format!("{} UID {}", self.saved.mailboxes[position].name, row.uid);
+                let destination = &mut destinations[position];
+                match &content.pieces {
+                    Ok(pieces) => {
+                        let message = message(row, pieces, &destination.source, label)?;
+                        destination.folder.add(message).await?;
+                        pending += row.size;
+                    }
+                    Err(why) => self.summary.fail(&self.names[position], label, why.clone()),
+                }
+                self.progress.add(1);
+            }
+            if pending > MAX_PENDING {
+                pending = 0;
+                for destination in &mut *destinations {
+                    destination.folder.commit().await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn find<'a>(live: &'a [MailboxState], name: &MailboxName) -> Option<&'a MailboxState> {
+    live.iter().find(|state| state.name == name.as_str())
+}
+
+fn message(
+    row: &MessageRow,
+    pieces: &[Bytes],
+    source: &str,
+    label: String,
+) -> Result<Message, AdminError> {
+    let failed = |error: &dyn std::fmt::Display| AdminError::Input(format!("{label}: {error}"));
+    // Never on disk: the backup may be encrypted.
+    let mut content = tempfile::SpooledTempFile::new(usize::MAX);
+    let written = pieces.iter().try_for_each(|it| content.write_all(it));
+    written.map_err(|error| failed(&error))?;
+    let flags = convert::flag_set(row.system_flags, &row.keywords);
+    Ok(Message {
+        content,
+        attributes: Attributes {
+            flags: flags.map_err(|error| failed(&error))?,
+            arrived_ms: row.internal_date_ms,
+        },
+        date_offset: row.internal_date_offset,
+        uid: None,
+        pop3_uidl: Some(row.pop3_uidl.clone()),
+        source: format!("{source} {label}").into_bytes(),
+        label,
+    })
+}

@@ -1,0 +1,119 @@
+//! `postino restore`: a new cluster from a backup, or one account into the running cluster.
+
+mod account;
+mod collections;
+mod recreate;
+mod summary;
+
+use std::path::PathBuf;
+use std::sync::LazyLock;
+
+use clap::Args;
+use postino_store::backup::{Location, Skip, Source, Tell, Told, restore_from};
+use postino_types::{EmailAddress, MailboxName};
+use serde_json::json;
+
+use crate::progress::{Progress, Unit};
+use crate::target::Target;
+use crate::{AdminError, output};
+
+const BUCKET: &str = "old message bodies are in object storage: every store needs the \
+    [object_storage] settings of the original cluster. Once that cluster is gone for good, run: \
+    postino bucket adopt";
+
+/// The arguments of `postino restore`.
+#[derive(Debug, Args)]
+pub struct RestoreCommand {
+    /// The backup: a directory, or s3://BUCKET/PREFIX.
+    backup: PathBuf,
+    /// The gRPC endpoints of the other nodes of the new cluster, http://HOST:PORT. Each node receives
+    /// only its own shards. Nodes can also join later.
+    #[arg(conflicts_with = "account")]
+    nodes: Vec<String>,
+    /// Do not verify the whole backup first. Checksums are still compared while it is sent.
+    #[arg(long, conflicts_with = "account")]
+    no_verify: bool,
+    /// Restore even if the uncompressed shards exceed the free space of the nodes.
+    #[arg(long, conflicts_with = "account")]
+    no_space_check: bool,
+    /// Restore only this account, into the running cluster. Nothing is deleted or overwritten. An
+    /// account that was removed is created again.
+    #[arg(long, value_name = "ADDRESS")]
+    account: Option<EmailAddress>,
+    #[command(flatten)]
+    selection: Selection,
+    #[command(flatten)]
+    keys: postino_command::KeyArgs,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Which mail of an account is restored, and where to.
+#[derive(Debug, Args)]
+struct Selection {
+    /// Restore only this mailbox and those below it.
+    #[arg(long, value_name = "NAME", requires = "account")]
+    mailbox: Option<MailboxName>,
+    /// Put the restored mailboxes below this one. Calendars and contacts are then left out.
+    #[arg(long, value_name = "NAME", requires = "account")]
+    into: Option<MailboxName>,
+    /// Put the mail into this existing account.
+    #[arg(long, value_name = "ADDRESS", requires = "account")]
+    to: Option<EmailAddress>,
+    /// Count the messages that would be restored, and change nothing.
+    #[arg(long, requires = "account")]
+    dry_run: bool,
+}
+
+static PROGRESS: LazyLock<Progress> = LazyLock::new(|| Progress::new(Unit::Octets, 0));
+
+static TELL: &Tell = &|told: Told<'_>| match told {
+    Told::Line(line) => PROGRESS.line(line),
+    Told::Begin(total) => PROGRESS.begin(total),
+    Told::Bytes(bytes) => PROGRESS.add(bytes),
+};
+
+impl RestoreCommand {
+    /// Whether the output is JSON.
+    pub fn is_json(&self) -> bool {
+        self.target.json
+    }
+
+    /// Runs `postino restore`.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self) -> Result<(), AdminError> {
+        let source = Source::open(&Location::parse(&self.backup)?, self.keys.keyring()?).await?;
+        match &self.account {
+            Some(address) => account::restore(&self, &source, address).await,
+            None => self.cluster(&source).await,
+        }
+    }
+
+    async fn cluster(self, source: &Source) -> Result<(), AdminError> {
+        let mut members = vec![self.target.endpoint()?];
+        members.extend(self.nodes);
+        let mut skip = Skip::default();
+        (skip.verification, skip.space_check) = (self.no_verify, self.no_space_check);
+        let channels = self.target.channels()?;
+        let restored = restore_from(&channels, source, &members, skip, TELL).await;
+        PROGRESS.end();
+        let restored = restored?;
+        let sentence = format!(
+            "cluster {} is restored, with {} nodes; outbound mail is held until: postino queue \
+             release",
+            restored.cluster,
+            members.len()
+        );
+        let result = json!({
+            "cluster": restored.cluster,
+            "nodes": members,
+            "remote_held": true,
+            "object_storage": restored.has_packs,
+        });
+        output::done(self.target.json, &sentence, &result);
+        if restored.has_packs {
+            output::aside(&format_args!("postino: {BUCKET}"));
+        }
+        Ok(())
+    }
+}
