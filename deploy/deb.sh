@@ -39,8 +39,7 @@ sed -E -e 's|/usr/local/bin/postino|/usr/bin/postino|' -e '/^#   (install|userad
 "$postino" man "$share/man/man1"
 gzip -9n "$share"/man/man1/*.1
 install -D -m 644 "$here/../LICENSE" "$share/doc/postino/copyright"
-install -D -m 644 -t "$share/doc/postino/docs" "$here"/docs/*.md
-install -D -m 644 -t "$share/doc/postino/runbooks" "$here"/runbooks/*.md
+"$here/manual.sh" "$share/doc/postino"
 
 install -D -m 755 -t "$root/DEBIAN" "$here"/debian/{postinst,prerm,postrm}
 echo /etc/postino/postino.toml >"$root/DEBIAN/conffiles"
@@ -57,9 +56,10 @@ Installed-Size: $(du -sk "$root" | cut -f 1)
 Depends: ${libraries#shlibs:Depends=}, ca-certificates, passwd
 Section: mail
 Priority: optional
-Description: mail server with SMTP, IMAP and POP3 on a replicated store
- Postino receives, stores and sends mail. It runs on one machine or as a
- cluster. The service is neither enabled nor started by this package.
+Description: mail, calendar and contacts server on a replicated store
+ Postino serves SMTP, IMAP, POP3, JMAP, CalDAV, CardDAV and web mail. It runs
+ on one machine or as a cluster.
+ The service is neither enabled nor started by this package.
 TEXT
 
 mkdir -p "$output"

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import tempfile
 import unittest
 
 import chart
@@ -13,7 +14,8 @@ import test_scripts
 
 RUNBOOKS = f"{chart.TOP}/deploy/runbooks"
 PARTS = ["**Meaning.**", "**Impact.**", "## Diagnosis", "## Mitigation"]
-PICTURES = f"{chart.TOP}/deploy/docs/pictures"
+DOCS = f"{chart.TOP}/deploy/docs"
+PICTURES = f"{DOCS}/pictures"
 
 
 def read(path):
@@ -48,6 +50,12 @@ def anchors(text):
     """The names of a page's headings, as GitHub makes them."""
     headings = re.findall(r"(?m)^#+ (.*)$", text)
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def links(text: str) -> list[str]:
+    """The relative links of a page, with those of its pictures."""
+    found = re.findall(r"\]\(([^)\s]+)\)", text) + re.findall(r'(?:src|srcset)="([^"]+)"', text)
+    return [link for link in found if "://" not in link]
 
 
 class Runbooks(unittest.TestCase):
@@ -97,8 +105,8 @@ class Commands(unittest.TestCase):
     def test_those_of_runbooks_find_what_they_look_for(self):
         """In what `postino` prints, and in the JSON that pods log."""
         turned_away, refused = (json.dumps({"level": "WARN", "fields": fields}, separators=(",", ":")) for fields in (
-            {"message": "connection turned away", "peer": "[2001:db8::1]:5", "refusal": "too many connections"},
-            {"message": "log-in refused", "client.address": "192.0.2.1", "error": "wrong user or password"}))
+            {"message": "connection rejected", "peer": "[2001:db8::1]:5", "refusal": "too many connections"},
+            {"message": "login refused", "client.address": "192.0.2.1", "error": "wrong user or password"}))
         for alert, said, found in (
             ("PostinoStoreGroupHalted", test_scripts.member("c1", 2, halted="no such row"),
              ["shard 0: no such row", "shard 1: no such row"]),
@@ -115,20 +123,38 @@ class Commands(unittest.TestCase):
 
 
 class Pages(unittest.TestCase):
-    def test_links_lead_somewhere(self):
-        internals = {path: read(path) for path in glob.glob(f"{chart.TOP}/services/**/*.md", recursive=True)
-                     if "/node_modules/" not in path and "/test-results/" not in path}
-        for path, text in (pages() | internals).items():
-            links = re.findall(r"\]\(([^)\s]+)\)", text) + re.findall(r'(?:src|srcset)="([^"]+)"', text)
-            for link in links:
-                if "://" in link:
-                    continue
+    def check_links(self, texts: dict[str, str]) -> None:
+        for path, text in texts.items():
+            for link in links(text):
                 with self.subTest(page=os.path.relpath(path, chart.TOP), link=link):
                     name, _, anchor = link.partition("#")
                     target = os.path.normpath(os.path.join(os.path.dirname(path), name)) if name else path
                     self.assertTrue(os.path.exists(target))
                     if anchor:
                         self.assertIn(anchor, anchors(read(target)))
+
+    def test_links_lead_somewhere(self):
+        internals = {path: read(path) for path in glob.glob(f"{chart.TOP}/services/**/*.md", recursive=True)
+                     if "/node_modules/" not in path and "/test-results/" not in path}
+        self.check_links(pages() | internals)
+
+    def test_the_index_names_every_page(self) -> None:
+        named = {link.partition("#")[0] for link in links(read(f"{DOCS}/README.md"))}
+        self.assertEqual(set(glob.glob("*.md", root_dir=DOCS)) - named, {"README.md"})
+
+    def test_the_packaged_manual_is_complete_and_its_links_work(self) -> None:
+        with tempfile.TemporaryDirectory() as scratch:
+            doc = f"{scratch}/doc/postino"
+            subprocess.run([f"{chart.TOP}/deploy/manual.sh", doc], check=True, timeout=60)
+            for folder in ("docs", "docs/pictures", "runbooks"):
+                self.assertCountEqual(os.listdir(f"{doc}/{folder}"), os.listdir(f"{chart.TOP}/deploy/{folder}"))
+            self.check_links({path: read(path) for path in glob.glob(f"{doc}/*/*.md")})
+            self.assertIn("../runbooks/README.md", links(read(f"{doc}/docs/README.md")))
+            self.assertIn("Helm chart (`charts/postino/README.md` in the source tree)", read(f"{doc}/docs/README.md"))
+
+    def test_only_the_upgrade_page_names_feature_levels(self) -> None:
+        naming = [path for path, text in pages().items() if re.search(r"(?i)feature\s+level", text)]
+        self.assertEqual(naming, [f"{DOCS}/upgrade.md"])
 
     def test_metrics_that_are_named_exist(self):
         known = metrics()
