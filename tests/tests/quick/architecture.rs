@@ -8,7 +8,8 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 19] = [
+const PURE: [&str; 20] = [
+    "postino-textfile",
     "postino-calendar",
     "postino-contacts",
     "postino-dav",
@@ -217,6 +218,7 @@ fn dependencies_point_one_way() -> Result<()> {
     let graph = Graph::read()?;
     let layer = |name: &str| match name {
         "postino-types" | "postino-clock" | "postino-cache" | "postino-boxed" => 0,
+        "postino-textfile" => 0,
         "postino-managesieve" | "postino-sender-policy" => 1,
         "postino-smtp" | "postino-imap" | "postino-pop3" | "postino-message" | "postino-milter"
         | "postino-dkim" => 1,

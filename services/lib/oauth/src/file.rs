@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use postino_textfile::decode_exact;
 use postino_types::Secret;
 use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
@@ -22,7 +23,7 @@ pub(crate) async fn secret(path: &Path) -> Result<Secret, Error> {
         Ok(_) => {}
         Err(error) => return Err(invalid(path, &error.to_string())),
     }
-    let text = decode(&bytes).ok_or_else(|| invalid(path, "the file is not UTF-8 or UTF-16"))?;
+    let text = decode_exact(&bytes).map_err(|error| invalid(path, &error.to_string()))?;
     match text.trim_start_matches('\u{feff}').trim() {
         "" => Err(invalid(path, "the file is empty")),
         text => Ok(Secret::new(text)),
@@ -46,20 +47,6 @@ pub(crate) async fn token(path: &Path) -> Result<Secret, Error> {
     let why = "the file must hold one access token, or JSON with the key access_token";
     let token = token.filter(|token| is_token(token));
     token.map(Secret::new).ok_or_else(|| invalid(path, why))
-}
-
-/// Windows PowerShell writes UTF-16 with a byte order mark.
-fn decode(bytes: &[u8]) -> Option<String> {
-    let unit = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return str::from_utf8(bytes).ok().map(str::to_owned),
-    };
-    let (pairs, []) = bytes.as_chunks() else {
-        return None;
-    };
-    let text = char::decode_utf16(pairs.iter().copied().map(unit));
-    text.collect::<Result<_, _>>().ok()
 }
 
 fn invalid(path: &Path, why: &str) -> Error {

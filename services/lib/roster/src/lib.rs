@@ -11,6 +11,7 @@
 mod accounts;
 mod aliases;
 mod generated;
+mod logins;
 mod problem;
 mod quota;
 mod status;
@@ -20,6 +21,8 @@ mod text;
 pub use accounts::{Account, AccountFile, AccountOptions, read_accounts};
 pub use aliases::{AliasEntry, AliasFile, alias_address, read_aliases, unsupported_target};
 pub use generated::{generate_password, password_list};
+#[doc(hidden)]
+pub use logins::{Login, read_logins};
 pub use problem::{Notes, Problem, Remedy};
 pub use quota::Quota;
 pub use table::{Field, Mapping};

@@ -1,50 +1,35 @@
 //! Decodes a text file as editors and spreadsheets save it.
 
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use postino_textfile::{DecodeError, with_lf};
 
 use crate::{Notes, Problem};
 
 /// The text of a file in UTF-8, UTF-16 or Windows-1252, with LF line ends and without byte order
 /// marks. Fails for a binary file.
 pub fn decode(bytes: &[u8], notes: &mut Notes) -> Result<String, Problem> {
-    let refused = |reason: &str| Err(Problem::new(0, reason));
-    if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
-        return refused("this is a workbook or an archive; save it as CSV");
+    let decoded = postino_textfile::decode(bytes).map_err(refusal)?;
+    if decoded.text.ends_with('\0') {
+        return Err(refusal(DecodeError::Binary));
     }
-    let encoding = match (Encoding::for_bom(bytes), bytes) {
-        (Some((encoding, _)), _) => encoding,
-        (None, [1..=255, 0, _, 0, ..]) => UTF_16LE,
-        (None, [0, 1..=255, 0, _, ..]) => UTF_16BE,
-        (None, _) => UTF_8,
-    };
-    let utf16 = (encoding != UTF_8).then(|| encoding.decode_with_bom_removal(bytes));
-    let bytes = match &utf16 {
-        Some((_, true)) => return refused("this is not valid UTF-16 text"),
-        Some((text, false)) => text.as_bytes(),
-        None => bytes,
-    };
-    if bytes.contains(&0) {
-        return refused(
-            "this is not a text file; of a Postfix table, give the source and not the .db file",
-        );
+    for line in decoded.guessed_lines {
+        notes.warn(line, "not UTF-8; read as Windows-1252");
     }
-    let lines = bytes.split(|byte| *byte == b'\n');
-    let lines = lines.map(|line| line.strip_suffix(b"\r").unwrap_or(line));
-    let lines = lines.flat_map(|line| line.split(|byte| *byte == b'\r'));
-    let mut text = String::new();
-    // Line by line: a file that several tools have edited can mix encodings.
-    for (number, line) in (1..).zip(lines) {
-        let line = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(line);
-        match std::str::from_utf8(line) {
-            Ok(line) => text += line,
-            Err(_) => {
-                notes.warn(number, "not UTF-8; read as Windows-1252");
-                text += &WINDOWS_1252.decode_without_bom_handling(line).0;
-            }
+    // Files that were joined have a byte order mark for each part.
+    let text = with_lf(&decoded.text).replace("\n\u{feff}", "\n");
+    Ok(format!("{}\n", text.trim_start_matches('\u{feff}')))
+}
+
+fn refusal(error: DecodeError) -> Problem {
+    let reason = match error {
+        DecodeError::Archive | DecodeError::Document => {
+            "this is a workbook or an archive; save it as CSV"
         }
-        text.push('\n');
-    }
-    Ok(text)
+        DecodeError::Binary => {
+            "this is not a text file; of a Postfix table, give the source and not the .db file"
+        }
+        other => return Problem::new(0, other.to_string()),
+    };
+    Problem::new(0, reason)
 }
 
 /// The lines that are neither blank nor comments, with their numbers.

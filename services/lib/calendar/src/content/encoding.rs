@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
+use postino_textfile::{DecodeError, decode};
 
 use crate::Error;
 
@@ -11,37 +11,20 @@ use crate::Error;
 /// # Errors
 /// [`Error::Encoding`] for archives, other binary data and damaged UTF-16.
 pub fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
-    let text = match bytes {
-        [b'P', b'K', 3, 4, ..] | [0x1f, 0x8b, ..] => {
-            return Err(Error::Encoding("the file is compressed; unpack it first"));
-        }
-        [0xff, 0xfe, rest @ ..] | rest @ [1..=255, 0, _, 0, ..] => {
-            UTF_16LE.decode_without_bom_handling_and_without_replacement(rest)
-        }
-        [0xfe, 0xff, rest @ ..] | rest @ [0, 1..=255, 0, _, ..] => {
-            UTF_16BE.decode_without_bom_handling_and_without_replacement(rest)
-        }
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => Some(eight_bit(rest)),
-    };
-    text.filter(|text| !text.trim_end_matches('\0').contains('\0'))
-        .ok_or(Error::Encoding(
-            "the file is not text in UTF-8, UTF-16 or Windows-1252",
-        ))
+    let decoded = decode(bytes).map_err(refusal)?;
+    if decoded.guessed_lines.is_empty() {
+        return Ok(decoded.text);
+    }
+    let joined = join_characters(bytes);
+    let text = decode(&joined).map_err(refusal)?.text;
+    Ok(text.into_owned().into())
 }
 
-fn eight_bit(bytes: &[u8]) -> Cow<'_, str> {
-    if let Ok(text) = str::from_utf8(bytes) {
-        return text.into();
-    }
-    // By line, because joined files may mix encodings.
-    let mut text = String::with_capacity(bytes.len());
-    for line in join_characters(bytes).split_inclusive(|byte| matches!(byte, b'\r' | b'\n')) {
-        match str::from_utf8(line) {
-            Ok(line) => text.push_str(line),
-            Err(_) => text.push_str(&WINDOWS_1252.decode_without_bom_handling(line).0),
-        }
-    }
-    text.into()
+fn refusal(error: DecodeError) -> Error {
+    Error::Encoding(match error {
+        DecodeError::Archive | DecodeError::Compressed => "the file is compressed; unpack it first",
+        _ => "the file is not text in UTF-8, UTF-16 or Windows-1252",
+    })
 }
 
 /// Removes folds within a UTF-8 sequence (RFC 5545 section 3.1).

@@ -1,13 +1,12 @@
-//! Finds the delimiter and the header of a CSV file, and splits it into rows.
+//! Finds the header of a contact list, and the rows below it.
+
+use postino_textfile::table::{HEADER_ROWS, Style, best_delimiter, records};
+use postino_textfile::with_lf;
 
 use super::heading::{Column, Part};
 use super::is_formula;
 
-/// Rows in which the header is looked for; those above it are titles.
-const HEADER_ROWS: usize = 20;
 const MAX_COLUMNS: usize = 2000;
-/// Of equally good delimiters, the last one is taken.
-const DELIMITERS: [char; 4] = ['|', '\t', ';', ','];
 const NO_HEADER: &str = "this is neither a vCard file nor a CSV file with headings such as \"First Name\" and \"E-mail Address\"";
 
 /// A row that is not empty.
@@ -25,17 +24,15 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn read(text: &str) -> Result<Self, String> {
-        let text = text
-            .replace("\r\r\n", "\n")
-            .replace("\r\n", "\n")
-            .replace('\r', "\n");
-        let rated = DELIMITERS.into_iter().filter_map(|delimiter| {
+        let text = with_lf(text);
+        let header = |delimiter| {
             let first = Vec::from_iter(rows(&text, delimiter).take(HEADER_ROWS));
-            let header = first.into_iter().rev().max_by_key(known_headings)?;
-            Some((known_headings(&header), delimiter, header))
-        });
-        let best = rated.max_by_key(|it| it.0).filter(|it| it.0 > 0);
-        let (_, delimiter, header) = best.ok_or(NO_HEADER)?;
+            let header = first.into_iter().rev().max_by_key(known_headings);
+            header.filter(|header| known_headings(header) > 0)
+        };
+        let rate = |delimiter| header(delimiter).as_ref().map(known_headings);
+        let delimiter = best_delimiter(&text, rate).ok_or(NO_HEADER)?;
+        let header = header(delimiter).ok_or(NO_HEADER)?;
         let mut columns = Vec::new();
         for (position, heading) in &header.cells {
             if *position >= MAX_COLUMNS {
@@ -86,51 +83,18 @@ fn known_headings(row: &Row) -> usize {
     columns.filter(|it| it.part != Part::Unknown).count()
 }
 
-/// RFC 4180. The csv crate would let one stray quotation mark swallow the rows after it without an error, and
-/// takes no space before a quoted cell.
-fn rows(mut rest: &str, delimiter: char) -> impl Iterator<Item = Row> {
-    let mut line = 1;
-    let all = std::iter::from_fn(move || {
-        let start = Some(rest).filter(|it| !it.is_empty())?;
-        let mut row = Row {
-            line,
-            cells: Vec::new(),
-            has_open_quote: false,
-        };
-        for position in 0.. {
-            rest = rest.trim_start_matches(' ');
-            let (text, after) = quoted(rest, delimiter).unwrap_or_else(|| {
-                let (text, after) =
-                    rest.split_at(rest.find([delimiter, '\n']).unwrap_or(rest.len()));
-                row.has_open_quote |= text.rfind('"') == Some(0);
-                (text.to_owned(), after)
-            });
-            let text = Some(plain(&text)).filter(|it| !it.is_empty());
-            row.cells.extend(text.map(|it| (position, it.to_owned())));
-            rest = after.get(1..).unwrap_or("");
-            if !after.starts_with(delimiter) {
-                break;
-            }
+fn rows(text: &str, delimiter: u8) -> impl Iterator<Item = Row> {
+    let rows = records(text, delimiter, Style::Prose).map(|record| {
+        let cells = record
+            .cells()
+            .map(|(at, text)| (at, plain(text).to_owned()));
+        Row {
+            line: record.line as usize,
+            cells: cells.filter(|(_, text)| !text.is_empty()).collect(),
+            has_open_quote: record.has_open_quote,
         }
-        line += start[..start.len() - rest.len()].matches('\n').count();
-        Some(row)
     });
-    all.filter(|row| !row.cells.is_empty())
-}
-
-/// The quoted cell at the start of the text, and what follows it.
-fn quoted(text: &str, delimiter: char) -> Option<(String, &str)> {
-    // Spreadsheets keep ="007" as text.
-    let inner = text
-        .strip_prefix('"')
-        .or_else(|| text.strip_prefix("=\""))?;
-    let mut end = inner.find('"')?;
-    while inner[end..].starts_with("\"\"") {
-        end += 2 + inner[end + 2..].find('"')?;
-    }
-    let after = inner[end + 1..].trim_start_matches(' ');
-    (after.is_empty() || after.starts_with([delimiter, '\n']))
-        .then(|| (inner[..end].replace("\"\"", "\""), after))
+    rows.filter(|row| !row.cells.is_empty())
 }
 
 /// A cell without the spaces and invisible marks around it, and without the apostrophe that guards a formula.

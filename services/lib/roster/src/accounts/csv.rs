@@ -5,7 +5,9 @@ use postino_types::Secret;
 use super::{AccountOptions, Layout, Row};
 use crate::quota::{self, Quota};
 use crate::status;
-use crate::table::{Record, Table, Vocabulary, bare_address, looks_hashed, normalised};
+use crate::table::{
+    Record, STRAY_QUOTE, Table, Vocabulary, bare_address, looks_hashed, normalised,
+};
 use crate::{Field, Notes, Problem, Remedy};
 
 /// Headings of the address column that all kinds of file share.
@@ -15,13 +17,11 @@ pub(crate) const ADDRESS: &str = "email emailaddress primaryemail primaryemailad
     userprincipalname upn benutzerprinzipalname nomdutilisateurprincipal nombreprincipaldeusuario \
     username user login loginname account mailbox address benutzername benutzer nomdutilisateur \
     utilisateur usuario nombredeusuario nomeutente utente gebruikersnaam";
+pub(crate) const PASSWORD: &str = "password passwd pass pwd pw newpassword initialpassword \
+    temporarypassword userpassword passwort kennwort motdepasse contrasena senha wachtwoord";
 const HEADINGS: [(Field, &str); 10] = [
     (Field::Address, ADDRESS),
-    (
-        Field::Password,
-        "password passwd pass pwd pw newpassword initialpassword temporarypassword userpassword \
-         passwort kennwort motdepasse contrasena senha wachtwoord",
-    ),
+    (Field::Password, PASSWORD),
     (Field::Hash, "passwordhash hashedpassword hash"),
     (Field::Scheme, "passwordhashfunction passwordscheme"),
     (Field::Domain, "domain domane domaine dominio domein"),
@@ -74,7 +74,15 @@ pub(super) fn rows(
     let mut rows = Vec::new();
     for record in &table.rows {
         match columns.row(&table, record) {
-            Ok(row) => rows.push(row),
+            Ok(row) => {
+                if columns
+                    .password
+                    .is_some_and(|it| record.is_partly_quoted(it))
+                {
+                    notes.warn(row.line, STRAY_QUOTE);
+                }
+                rows.push(row);
+            }
             Err(problem) => notes.skipped.push(problem),
         }
     }

@@ -153,6 +153,13 @@ fn a_space_in_a_password_is_kept_with_a_warning() {
 }
 
 #[test]
+fn quotes_that_a_password_loses_get_a_warning() {
+    let read = read("email,password\na@example.org,\"p\"w");
+    assert_eq!(read[0], "account a@example.org [pw]");
+    assert!(read[1].starts_with("warning 2: a stray quote"), "{read:?}");
+}
+
+#[test]
 fn a_bad_row_is_skipped_without_quoting_its_password() {
     for (text, reason) in [
         ("secret,a@example.org", "1: the columns seem to be swapped"),

@@ -136,7 +136,7 @@ impl Vocabulary<'_> {
     }
 
     /// The columns whose headings are mapped or known.
-    pub(super) fn columns(&self, header: &Record) -> Vec<Column> {
+    pub(crate) fn columns(&self, header: &Record) -> Vec<Column> {
         let mapped = self.mappings.iter().filter(|it| it.number().is_none());
         let mapped = mapped.filter_map(|it| Some((it.find(header)?, it.field)));
         let mut columns: Vec<Column> = mapped.map(by_mapping).collect();
@@ -157,7 +157,7 @@ impl Vocabulary<'_> {
         rows: &[Record],
     ) -> Result<Vec<Column>, Problem> {
         let mut columns = header.map(|it| self.columns(it)).unwrap_or_default();
-        let widths = header.into_iter().chain(rows).map(|row| row.cells.len());
+        let widths = header.into_iter().chain(rows).map(|row| row.width());
         let width = widths.max().unwrap_or(0);
         for mapping in self.mappings {
             match mapping.number() {
