@@ -1,67 +1,70 @@
-//! Compiles every `.proto` below `postino/` with protox, so that no `protoc` is needed.
+//! Compiles every `.proto` below `postino/` with protox, so that no `protoc` is needed, and generates
+//! what follows from each call's policy (`postino/policy.proto`).
 
+mod calls;
+mod defaults;
+mod lists;
+mod names;
+mod policy;
+mod secrets;
 mod unary;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
-/// Messages with a password or a key in them. What they print is in `src/secret.rs`.
-const SECRET: &[&str] = &[
-    ".postino.store.v1.Record",
-    ".postino.store.v1.PutRecordRequest",
-    ".postino.store.v1.DkimKey",
-    ".postino.store.v1.Pack",
-    ".postino.store.v1.PushSubscription",
-    ".postino.admin.v1.ImportDkimKeyRequest",
-    ".postino.admin.v1.AddDirectoryRequest",
-    ".postino.admin.v1.LdapDirectory",
-    ".postino.routing.v1.BindRequest",
-    ".postino.account.v1.LogInRequest",
-    ".postino.account.v1.IssuedToken",
-    ".postino.account.v1.CheckTokenRequest",
-    ".postino.account.v1.SessionProof",
-    ".postino.account.v1.ChangePasswordRequest",
-    ".postino.account.v1.TotpSecret",
-    ".postino.account.v1.RecoveryCodes",
-    ".postino.account.v1.AccessToken",
-    ".postino.account.v1.AuthorizationCode",
-    ".postino.account.v1.BeginSignOnResponse",
-    ".postino.admin.v1.SsoProvider",
-    ".postino.admin.v1.CreateAdminTokenResponse",
-    ".postino.store.v1.Totp",
-    ".postino.store.v1.TotpEnrolment",
-    ".postino.console.v1.NewPassword",
-    ".postino.console.v1.ImportAccountsRequest",
-    ".postino.console.v1.ImportedAccount",
-    ".postino.account.v1.Proof",
-    ".postino.account.v1.SetPasswordRequest",
-    ".postino.account.v1.AddAppPasswordResponse",
-    ".postino.admin.v1.AddAppPasswordResponse",
-];
+fn main() -> ExitCode {
+    match generate() {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::FAILURE
+        }
+    }
+}
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
+fn generate() -> Result<(), Box<dyn std::error::Error>> {
     let mut files = Vec::new();
     collect(Path::new("postino"), &mut files)?;
     files.sort();
     println!("cargo:rerun-if-changed=postino");
-    let descriptors = protox::compile(&files, ["."])?;
-    let mut unary_methods = BTreeMap::<String, usize>::new();
+    let mut compiler = protox::Compiler::new(["."])?;
+    compiler.include_source_info(true).include_imports(true);
+    // Only the Debug form of this error has the file and the line.
+    let opened = compiler.open_files(&files);
+    opened.map_err(|error| format!("{error:?}"))?;
+
+    let generated = PathBuf::from(std::env::var("OUT_DIR")?);
+    let pool = compiler.descriptor_pool();
+    let services = policy::services(&pool)?;
+    let secrets = secrets::messages(&pool);
+    let source = calls::descriptions(&services) + &lists::macros(&pool, &services)?;
+    std::fs::write(generated.join("calls.rs"), source)?;
+    std::fs::write(generated.join("access.rs"), calls::access_table(&services))?;
+    std::fs::write(generated.join("secrets.rs"), secrets::debug(&secrets))?;
+
+    let mut descriptors = compiler.file_descriptor_set();
+    // The options themselves need no Rust types.
+    descriptors.file.retain(|it| it.package().ends_with(".v1"));
+    let mut counts = BTreeMap::<String, (usize, usize)>::new();
     for file in &descriptors.file {
-        let methods = file.service.iter().flat_map(|service| &service.method);
-        let unary = methods.filter(|m| !m.client_streaming() && !m.server_streaming());
-        *unary_methods.entry(file.package().to_owned()).or_default() += unary.count();
+        let (unary, single) = counts.entry(file.package().to_owned()).or_default();
+        for method in file.service.iter().flat_map(|service| &service.method) {
+            *unary += usize::from(!method.client_streaming() && !method.server_streaming());
+            *single += usize::from(!method.server_streaming());
+        }
     }
     tonic_prost_build::configure()
         .bytes(".")
         .boxed(".postino.store.v1.Credential.web")
-        .skip_debug(SECRET)
+        .skip_debug(secrets.iter().map(|it| format!(".{}", it.full_name())))
         .compile_fds(descriptors)?;
-    let generated = PathBuf::from(std::env::var("OUT_DIR")?);
-    for (package, methods) in unary_methods {
+    for (package, (unary, single)) in counts {
         let path = generated.join(format!("{package}.rs"));
-        let (source, changed) = unary::share(std::fs::read_to_string(&path)?);
-        if changed != 2 * methods {
-            let advice = "tonic generates other stubs now; update build/unary.rs";
+        let (source, shared) = unary::share(std::fs::read_to_string(&path)?);
+        let (source, bodies) = defaults::add(&source);
+        if (shared, bodies) != (2 * unary, single) {
+            let advice = "tonic generates other stubs now; update build/unary.rs and defaults.rs";
             return Err(format!("{package}: {advice}").into());
         }
         std::fs::write(path, source)?;

@@ -3,6 +3,8 @@
 //!
 //! The `.proto` files below `proto/postino/` are the documentation of each call.
 
+#[doc(hidden)]
+pub mod calls;
 pub mod collections;
 pub mod convert;
 mod destination;
@@ -14,6 +16,7 @@ pub mod groups;
 pub mod login;
 mod options;
 pub mod packed;
+mod reason;
 mod records;
 mod route;
 mod secret;
@@ -27,6 +30,8 @@ mod unary;
 
 pub use dkim::DKIM_PENDING;
 pub use fault::{Fault, FaultKind};
+#[doc(hidden)]
+pub use reason::Reason;
 pub use records::record_shard;
 
 macro_rules! generated {

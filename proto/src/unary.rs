@@ -6,7 +6,7 @@
 
 use std::pin::Pin;
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use prost::{EncodeError, Message};
 use tonic::client::GrpcService;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
@@ -30,7 +30,23 @@ fn outgoing<M: Message + 'static>(message: M) -> Box<dyn Outgoing> {
     Box::new(message)
 }
 
-fn decode<M: Message + Default>(bytes: Bytes) -> Result<M, Status> {
+/// A message that is already encoded.
+struct Encoded(Bytes);
+
+impl Outgoing for Encoded {
+    fn encode_into(&self, buffer: &mut EncodeBuf<'_>) -> Result<(), EncodeError> {
+        buffer.put_slice(&self.0);
+        Ok(())
+    }
+}
+
+/// Encodes a request for [`invoke`].
+pub fn encode<M: Message>(message: &M) -> Bytes {
+    message.encode_to_vec().into()
+}
+
+/// Decodes a message. Fails with INTERNAL.
+pub fn decode<M: Message + Default>(bytes: Bytes) -> Result<M, Status> {
     M::decode(bytes).map_err(undecodable)
 }
 
@@ -94,6 +110,32 @@ where
     let response = client.unary(request.map(outgoing), path, codec).await?;
     let (metadata, bytes, extensions) = response.into_parts();
     Ok(Response::from_parts(metadata, decode(bytes)?, extensions))
+}
+
+/// Makes the unary call at `path` with encoded messages. `max_response` is in bytes.
+pub async fn invoke<T>(
+    channel: T,
+    path: &'static str,
+    request: Request<Bytes>,
+    max_response: usize,
+) -> Result<Bytes, Status>
+where
+    T: GrpcService<tonic::body::Body>,
+    T::ResponseBody: Body + Send + 'static,
+    <T::ResponseBody as Body>::Error: Into<StdError>,
+{
+    let mut client = tonic::client::Grpc::new(channel).max_decoding_message_size(max_response);
+    let not_ready = |error: T::Error| format!("Service was not ready: {}", error.into());
+    let ready = client.ready().await.map_err(not_ready);
+    ready.map_err(Status::unknown)?;
+    let request = request.map(|bytes| -> Box<dyn Outgoing> { Box::new(Encoded(bytes)) });
+    let response = client.unary(request, PathAndQuery::from_static(path), SharedCodec);
+    Ok(response.await?.into_inner())
+}
+
+/// The answer of a server that lacks a method.
+pub(crate) fn unimplemented() -> Status {
+    Status::unimplemented("this server does not implement the method")
 }
 
 type Answer = Pin<Box<dyn Future<Output = Result<Response<Box<dyn Outgoing>>, Status>> + Send>>;

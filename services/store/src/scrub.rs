@@ -19,7 +19,7 @@ use postino_types::ShardId;
 use tokio::time::sleep;
 use tonic::{Request, Status};
 
-use crate::admin::checksums::Comparer;
+use crate::admin::nodes::checksums::Comparer;
 
 /// The pause before it is looked whose turn it is. Who has just come to lead has other things to do.
 const LOOK: Duration = Duration::from_secs(600);

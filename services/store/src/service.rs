@@ -24,7 +24,7 @@ use postino_store_state::notify::Notifier;
 use tokio::sync::Notify;
 use tonic::service::Routes;
 
-use crate::admin::checksums::Comparer;
+use crate::admin::nodes::checksums::Comparer;
 use crate::admin::{AdminParts, AdminServices};
 use crate::lead::Jobs;
 use crate::scrub::Scrubber;

@@ -6,9 +6,8 @@ use bytes::Bytes;
 use postino_client::{AcceptUpload, CallError, UploadError};
 use postino_message::{Limits, Scanner};
 use postino_proto::mail::v1::{EmailContent, Screening};
-use postino_proto::sieve::REJECTED;
 use postino_proto::store::v1::{FilterReport, ResolveAcceptRequest};
-use postino_proto::{Fault, FaultKind};
+use postino_proto::{Fault, FaultKind, Reason};
 use postino_smtp::DataSummary;
 use postino_smtp::server::HandOver;
 use postino_types::{EnhancedStatus, Permanence, QueueId, Reply};
@@ -248,12 +247,9 @@ async fn send(
 /// The reply if the only recipient's script rejects the message (RFC 5429 section 2.1.1).
 fn rejection(error: &UploadError) -> Option<Reply> {
     match error {
-        UploadError::NotAccepted(CallError::Refused { text, .. }) if text.starts_with(REJECTED) => {
-            Some(Reply::new(
-                550,
-                EnhancedStatus::permanent(7, 1),
-                text.as_str(),
-            ))
+        UploadError::NotAccepted(error) if error.reason() == Some(Reason::Rejected) => {
+            let status = EnhancedStatus::permanent(7, 1);
+            Some(Reply::new(550, status, error.to_string().as_str()))
         }
         _ => None,
     }
@@ -310,7 +306,7 @@ pub(super) fn refusal(error: &UploadError) -> Reply {
             Reply::new(501, EnhancedStatus::permanent(5, 4), text)
         }
         // A store of an earlier release takes no prefix above `store.inline_limit`.
-        Some(FaultKind::TooBig) if error.to_string().contains("trace headers") => unavailable(),
+        Some(FaultKind::TooBig) if error.reason() == Some(Reason::PrefixTooLong) => unavailable(),
         Some(FaultKind::TooBig) => {
             let text = "The message exceeds the store's size limit";
             Reply::new(552, EnhancedStatus::permanent(3, 4), text)

@@ -1,53 +1,22 @@
 //! The client of the administration service, which every store node serves.
 
-mod administrators;
-mod aliases;
-mod bulk;
 mod call;
-mod collections;
-mod directories;
 mod dkim;
-mod forwards;
-mod groups;
-mod names;
-mod queue_control;
-mod recovery;
-mod reports;
-mod shares;
-mod sieve;
+mod people;
 mod spam;
-mod sso;
-mod tracking;
-mod usage;
+mod streams;
 mod web;
 
 use std::time::Duration;
 
-use postino_proto::admin::v1::accounts_client::AccountsClient;
-use postino_proto::admin::v1::admin_client::AdminClient as Stub;
-use postino_proto::admin::v1::{
-    AddAccountRequest, AddAccountResponse, AddAliasRequest, AddAliasResponse,
-    AddAppPasswordRequest, AddAppPasswordResponse, AddDomainRequest, AddDomainResponse,
-    CallOffAccountMoveRequest, CallOffAccountMoveResponse, CredentialCost,
-    GetCredentialCostRequest, ListAccountMovesRequest, ListAccountMovesResponse,
-    ListAccountsRequest, ListAccountsResponse, ListAliasesRequest, ListAliasesResponse,
-    ListAppPasswordsRequest, ListAppPasswordsResponse, ListDomainsRequest, ListDomainsResponse,
-    ListQueueRequest, ListQueueResponse, MoveAccountRequest, MoveAccountResponse,
-    ReleaseQueueRequest, ReleaseQueueResponse, RemoveAccountRequest, RemoveAccountResponse,
-    RemoveAliasRequest, RemoveAliasResponse, RemoveDomainRequest, RemoveDomainResponse,
-    RemoveLettersRequest, RemoveLettersResponse, RetryQueueRequest, RetryQueueResponse,
-    RevokeAppPasswordRequest, RevokeAppPasswordResponse, SetPasswordRequest, SetPasswordResponse,
-    SetQuotaRequest, SetQuotaResponse, ShowLetterRequest, ShowLetterResponse, TraceLetterRequest,
-    TraceLetterResponse,
-};
-use postino_proto::admin::v1::{GetPasswordHashRequest, SetDisabledRequest};
-use postino_proto::store::v1::Credential;
+use bytes::Bytes;
+use postino_proto::calls;
 use tokio::time::timeout_at;
-use tonic::Response;
+use tonic::Request;
 
 use self::call::Call;
 use crate::retry::Repeat;
-use crate::{CallError, Channel, Channels, Items};
+use crate::{CallError, Channel, Channels};
 
 /// Letters that one [`AdminClient::remove_letters`] can name: a record of the audit log has no room for more
 /// ids.
@@ -64,21 +33,19 @@ pub struct AdminClient {
     limit: Duration,
 }
 
-macro_rules! calls {
-    ($($(#[$doc:meta])* $name:ident($request:ty) -> $response:ty, $repeat:ident;)*) => {
+/// Makes a method of each listed call, for a client that has `exchange`.
+macro_rules! methods {
+    ($($(#[$doc:meta])* $visible:vis fn $name:ident($request:ty) -> $response:ty = $call:expr;)*) => {
         $(
             $(#[$doc])*
-            pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
-                let max = self.channels.max_message();
-                self.call(Repeat::$repeat, async |channel| {
-                    let mut stub = Stub::new(channel).max_decoding_message_size(max);
-                    stub.$name(request.clone()).await.map(Response::into_inner)
-                })
-                .await
+            $visible async fn $name(&self, request: $request) -> Result<$response, CallError> {
+                let answer = self.exchange($call, calls::encode(&request)).await?;
+                Ok(calls::decode(answer)?)
             }
         )*
     };
 }
+pub(crate) use methods;
 
 impl AdminClient {
     /// Administration through these endpoints; `limit` is for each call.
@@ -90,102 +57,23 @@ impl AdminClient {
         }
     }
 
-    /// Disables or enables an account's logins.
-    pub async fn set_disabled(&self, request: SetDisabledRequest) -> Result<(), CallError> {
-        self.call(Repeat::Always, async |channel| {
-            let mut stub = AccountsClient::new(channel);
-            stub.set_disabled(request.clone()).await.map(drop)
-        })
-        .await
-    }
+    postino_proto::admin_client_calls!(methods);
 
-    /// The credential of an account, with `password_hash` and `import_id` only.
-    pub async fn password_hash(&self, address: &str) -> Result<Credential, CallError> {
-        let address = address.to_owned();
-        let request = GetPasswordHashRequest { address };
-        let found = self.call(Repeat::Always, async |channel| {
-            let mut stub = AccountsClient::new(channel);
-            stub.get_password_hash(request.clone())
-                .await
-                .map(Response::into_inner)
-        });
-        let found = found.await?;
-        Ok(Credential {
-            password_hash: found.password_hash,
-            import_id: found.import_id,
-            ..Credential::default()
-        })
-    }
-
-    calls! {
-        /// Adds a domain.
-        add_domain(AddDomainRequest) -> AddDomainResponse, Unsubmitted;
-        /// A page of domains.
-        list_domains(ListDomainsRequest) -> ListDomainsResponse, Always;
-        /// Removes a domain without accounts and aliases.
-        remove_domain(RemoveDomainRequest) -> RemoveDomainResponse, Unsubmitted;
-        /// Adds an account.
-        add_account(AddAccountRequest) -> AddAccountResponse, Always;
-        /// What a credential shall cost.
-        get_credential_cost(GetCredentialCostRequest) -> CredentialCost, Always;
-        /// A page of accounts.
-        list_accounts(ListAccountsRequest) -> ListAccountsResponse, Always;
-        /// Removes an account. From feature level 9, it can be restored within the recovery period.
-        remove_account(RemoveAccountRequest) -> RemoveAccountResponse, Unsubmitted;
-        /// Sets an account's credential.
-        set_password(SetPasswordRequest) -> SetPasswordResponse, Always;
-        /// Sets what an account may store.
-        set_quota(SetQuotaRequest) -> SetQuotaResponse, Always;
-        /// Makes an app password. Nobody can tell it again.
-        add_app_password(AddAppPasswordRequest) -> AddAppPasswordResponse, Unsubmitted;
-        /// An account's app passwords.
-        list_app_passwords(ListAppPasswordsRequest) -> ListAppPasswordsResponse, Always;
-        /// Takes an app password back.
-        revoke_app_password(RevokeAppPasswordRequest) -> RevokeAppPasswordResponse, Unsubmitted;
-        /// Begins to move an account to another shard.
-        move_account(MoveAccountRequest) -> MoveAccountResponse, Always;
-        /// Calls a move off.
-        call_off_account_move(CallOffAccountMoveRequest) -> CallOffAccountMoveResponse, Always;
-        /// Accounts that move.
-        list_account_moves(ListAccountMovesRequest) -> ListAccountMovesResponse, Always;
-        /// Adds an alias, or sets the targets of one.
-        add_alias(AddAliasRequest) -> AddAliasResponse, Always;
-        /// A page of aliases.
-        list_aliases(ListAliasesRequest) -> ListAliasesResponse, Always;
-        /// Removes an alias.
-        remove_alias(RemoveAliasRequest) -> RemoveAliasResponse, Unsubmitted;
-        /// One letter.
-        show_letter(ShowLetterRequest) -> ShowLetterResponse, Always;
-        /// All that is known of a letter, also once it has left the queue.
-        trace_letter(TraceLetterRequest) -> TraceLetterResponse, Always;
-        /// Makes deferred letters due now.
-        retry_queue(RetryQueueRequest) -> RetryQueueResponse, Always;
-        /// Takes letters out of the queue, a page at a time. If an answer gets lost, the repeated call does
-        /// not find, or count, what the first one removed.
-        remove_letters(RemoveLettersRequest) -> RemoveLettersResponse, Always;
-        /// Lets letters leave that are held since a restore.
-        release_queue(ReleaseQueueRequest) -> ReleaseQueueResponse, Always;
-    }
-
-    /// Letters that are not settled, in pages.
-    pub async fn list_queue(
-        &self,
-        request: ListQueueRequest,
-    ) -> Result<Items<ListQueueResponse>, CallError> {
-        let (max, limit) = (self.channels.max_message(), self.limit);
-        self.call(Repeat::Always, async |channel| {
-            let mut stub = Stub::new(channel).max_decoding_message_size(max);
-            let stream = stub.list_queue(request.clone()).await?.into_inner();
-            Ok(Items::new(stream, limit))
+    /// Makes a unary call with encoded messages, so all methods share this code.
+    #[postino_boxed::boxed]
+    async fn exchange(&self, call: &calls::Call, request: Bytes) -> Result<Bytes, CallError> {
+        let (path, max) = (call.path, self.channels.max_message());
+        self.call(call.repeat, |channel| {
+            calls::invoke(channel, path, Request::new(request.clone()), max)
         })
         .await
     }
 
     /// Makes a call until it is answered or the limit is over.
-    async fn call<R>(
+    async fn call<R, F: Future<Output = Result<R, tonic::Status>>>(
         &self,
         repeat: Repeat,
-        attempt: impl AsyncFn(Channel) -> Result<R, tonic::Status>,
+        attempt: impl Fn(Channel) -> F,
     ) -> Result<R, CallError> {
         let mut call = Call::new(self, repeat);
         loop {

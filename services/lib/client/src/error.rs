@@ -1,6 +1,6 @@
 //! What a call to another service fails with.
 
-use postino_proto::{Fault, FaultKind};
+use postino_proto::{Fault, FaultKind, Reason};
 use postino_types::Permanence;
 use tonic::{Code, Status};
 
@@ -67,9 +67,17 @@ impl CallError {
     /// Whether the peer is of an earlier release that lacks the method. With `grpc.tls` such a peer denies
     /// the call, because the method is not in its table of callers.
     pub fn is_unknown_method(&self) -> bool {
-        matches!(self, Self::Refused { code, text }
-            if *code == Code::Unimplemented
-                || (*code == Code::PermissionDenied && text.contains(" may not call /")))
+        self.code() == Some(Code::Unimplemented) || self.reason() == Some(Reason::NotPermitted)
+    }
+
+    /// Why the service refused, where its code does not say enough.
+    #[doc(hidden)]
+    pub fn reason(&self) -> Option<Reason> {
+        match self {
+            Self::Refused { code, text } => Reason::of(*code, text),
+            Self::Fault(fault) => Reason::of(Status::from(fault.clone()).code(), &fault.message),
+            Self::Unavailable(_) | Self::Unknown(_) => None,
+        }
     }
 
     /// Whether the same call may work later.

@@ -3,15 +3,16 @@
 use std::collections::HashMap;
 use std::future::Future;
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
+use dns_lookup::{LookupError, LookupErrorKind};
 use hyper_util::client::legacy::connect::dns::Name;
-use tokio::net::lookup_host;
 use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tower::Service;
 
@@ -60,9 +61,8 @@ impl Names {
             return;
         }
         for name in names {
-            let found = (name.as_str(), 0).to_socket_addrs();
-            if let Ok(found) = found {
-                self.remember(name, found.collect());
+            if let Ok(found) = look_up(&name) {
+                self.remember(name, found);
             }
         }
         *learned = Some(Instant::now());
@@ -86,17 +86,26 @@ impl Names {
             return asked.await.map_err(io::Error::other)?;
         };
         match timeout(PATIENCE, asked).await {
-            Ok(Ok(Err(error))) if !is_temporary(&error) => Err(error),
+            Ok(Ok(Err(error))) if error.kind() != io::ErrorKind::TimedOut => Err(error),
             Ok(Ok(Ok(found))) => Ok(found),
             _ => Ok(last),
         }
     }
 }
 
-/// Whether no name server has answered, and not one has said that there is no such name: getaddrinfo's
-/// `EAI_AGAIN`, which the standard library only has in words.
-fn is_temporary(error: &io::Error) -> bool {
-    error.to_string().contains("Temporary failure")
+/// Asks getaddrinfo, whose error codes the standard library does not give. Blocks its thread.
+fn look_up(name: &str) -> io::Result<Addresses> {
+    let found = dns_lookup::lookup_host(name).map_err(lookup_error)?;
+    // The connector sets the port.
+    Ok(found.map(|address| SocketAddr::new(address, 0)).collect())
+}
+
+/// `TimedOut` means that no name server has answered.
+fn lookup_error(error: LookupError) -> io::Error {
+    match error.kind() {
+        LookupErrorKind::Again => io::Error::new(io::ErrorKind::TimedOut, io::Error::from(error)),
+        _ => error.into(),
+    }
 }
 
 impl Service<Name> for Names {
@@ -111,8 +120,7 @@ impl Service<Name> for Names {
     fn call(&mut self, name: Name) -> Self::Future {
         let (names, name) = (self.clone(), name.as_str().to_owned());
         let asked = name.clone();
-        // The port is the connector's business.
-        let lookup = async move { Ok(lookup_host((asked, 0)).await?.collect()) };
+        let lookup = async move { spawn_blocking(move || look_up(&asked)).await? };
         Box::pin(async move { Ok(names.resolve(name, lookup).await?.into_iter()) })
     }
 }
@@ -149,10 +157,10 @@ mod tests {
             first
         );
         assert_eq!(resolve(silent()).await.expect("remembered"), first);
-        let failure = "failed to lookup address information: Temporary failure in name resolution";
-        let failed = says(Err(io::Error::other(failure)));
+        // EAI_AGAIN and EAI_NONAME on Linux.
+        let failed = says(Err(lookup_error(LookupError::new(-3))));
         assert_eq!(resolve(failed).await.expect("remembered"), first);
-        let gone = says(Err(io::Error::other("Name or service not known")));
+        let gone = says(Err(lookup_error(LookupError::new(-2))));
         assert!(resolve(gone).await.is_err());
         assert_eq!(
             resolve(says(Ok(second.clone()))).await.expect("known"),

@@ -3,19 +3,11 @@
 use std::error::Error;
 use std::time::Duration;
 
+pub(crate) use postino_proto::calls::Repeat;
 use postino_proto::{Fault, FaultKind};
 use tonic::{Code, ConnectError, Status};
 
 use crate::CallError;
-
-/// Whether a call may be made twice.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Repeat {
-    /// Doing it twice is doing it once: reads, and writes known by an id.
-    Always,
-    /// Only if the last attempt certainly changed nothing.
-    Unsubmitted,
-}
 
 /// What a failed attempt proves.
 #[derive(Debug, Clone, PartialEq, Eq)]

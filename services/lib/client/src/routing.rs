@@ -37,7 +37,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
 use tonic::{Response, Status};
 
-use crate::retry::{Backoff, Verdict, judge};
+use crate::retry::{Backoff, Repeat, Verdict, judge};
 use crate::{AdminToken, CallError, Channel, Channels};
 
 /// Section `[routing_client]`: connections from other roles to the routing service.
@@ -94,6 +94,7 @@ macro_rules! reads {
             $(#[$doc])*
             #[postino_boxed::boxed]
             pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
+                const { assert!(matches!($stub::CALLS.$name.repeat, Repeat::Always)) };
                 let max = self.channels.max_message();
                 self.call(|channel| {
                     let request = request.clone();

@@ -16,7 +16,6 @@ use postino_types::ShardId;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
-use crate::retry::Repeat;
 use crate::{CallError, Items, StoreClient};
 
 /// How long a shard is not asked again after its leader lacked the service.
@@ -248,7 +247,7 @@ async fn open(
     let (max, silence) = (store.max_message(), store.config().watch_timeout.get());
     let opened = store.call(
         shard,
-        Repeat::Always,
+        AccountWatchClient::CALLS.watch_accounts.repeat,
         store.quick(),
         |channel, _| async move {
             let (requests, later) = mpsc::unbounded_channel();

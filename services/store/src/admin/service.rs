@@ -28,8 +28,10 @@ use postino_store_state::model::directory::{self as rows, AddressRow};
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::{Code, Request, Response, Status};
 
-use super::admin_queue::{self, QueueAdmin};
-use super::{aliases, removal, trace};
+use super::people::aliases;
+use super::queue::admin_queue::{self, QueueAdmin};
+use super::queue::removal;
+use super::queue::trace;
 
 /// Domains, accounts or aliases in one answer.
 const PAGE: usize = 1_000;

@@ -12,8 +12,8 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::routing::{delete, get, post};
 use postino_client::CallError;
+use postino_proto::Reason;
 use postino_proto::account::v1::SessionProof;
-use postino_proto::login::{CODE_REQUIRED, INVALID_CODE, INVALID_TOKEN, SIGN_ON_REQUIRED};
 use tonic::Code;
 
 use crate::logins::{throttled, unauthenticated, wrong_password};
@@ -86,16 +86,16 @@ impl Owner {
 
 /// The problem of a failed call. `wrong` is the status for a wrong password or code.
 fn refusal(error: CallError, wrong: StatusCode) -> Problem {
-    match (error.code(), error.to_string().as_str()) {
-        (Some(Code::Unauthenticated), INVALID_TOKEN) => unauthenticated(),
-        (Some(Code::Unauthenticated), CODE_REQUIRED) => {
+    match (error.code(), error.reason()) {
+        (_, Some(Reason::InvalidToken)) => unauthenticated(),
+        (_, Some(Reason::CodeRequired)) => {
             let detail = "Enter a code from your authenticator app, or a recovery code.";
             Problem::new(wrong, detail).named("code-required")
         }
-        (Some(Code::Unauthenticated), INVALID_CODE) => {
+        (_, Some(Reason::InvalidCode)) => {
             Problem::new(wrong, "The code is wrong or was already used.").named("invalid-code")
         }
-        (Some(Code::Unauthenticated), SIGN_ON_REQUIRED) => {
+        (_, Some(Reason::SignOnRequired)) => {
             Problem::new(wrong, "Repeat the single sign-on first.").named("sign-on-required")
         }
         (Some(Code::Unauthenticated), _) => wrong_password(wrong),

@@ -1,6 +1,5 @@
 //! The calls for DKIM keys.
 
-use postino_proto::admin::v1::dkim_client::DkimClient;
 use postino_proto::admin::v1::{
     GenerateDkimKeyRequest, ImportDkimKeyRequest, ListDkimKeysRequest, PublicDkimKey,
     RetireDkimKeyRequest,
@@ -8,34 +7,32 @@ use postino_proto::admin::v1::{
 
 use super::AdminClient;
 use crate::CallError;
-use crate::retry::Repeat;
 
-macro_rules! dkim_calls {
-    ($($(#[$doc:meta])* $name:ident = $method:ident($request:ty), $repeat:ident;)*) => {
-        $(
-            $(#[$doc])*
-            pub async fn $name(&self, request: $request) -> Result<Vec<PublicDkimKey>, CallError> {
-                self.call(Repeat::$repeat, async |channel| {
-                    let mut stub = DkimClient::new(channel);
-                    Ok(stub.$method(request.clone()).await?.into_inner().keys)
-                })
-                .await
-            }
-        )*
-    };
-}
+type Keys = Result<Vec<PublicDkimKey>, CallError>;
 
 impl AdminClient {
-    dkim_calls! {
-        /// Creates a domain's first key of an algorithm, and returns it.
-        generate_dkim_key = generate_key(GenerateDkimKeyRequest), Unsubmitted;
-        /// Adds an existing key, and returns it.
-        import_dkim_key = import_key(ImportDkimKeyRequest), Unsubmitted;
-        /// Creates a pending key unless there is one, and returns it.
-        rotate_dkim_key = rotate_key(GenerateDkimKeyRequest), Always;
-        /// Deletes a key, and returns it.
-        retire_dkim_key = retire_key(RetireDkimKeyRequest), Unsubmitted;
-        /// All keys of a domain.
-        list_dkim_keys = list_keys(ListDkimKeysRequest), Always;
+    /// Creates a domain's first key of an algorithm, and returns it.
+    pub async fn generate_dkim_key(&self, request: GenerateDkimKeyRequest) -> Keys {
+        Ok(self.call_generate_key(request).await?.keys)
+    }
+
+    /// Adds an existing key, and returns it.
+    pub async fn import_dkim_key(&self, request: ImportDkimKeyRequest) -> Keys {
+        Ok(self.call_import_key(request).await?.keys)
+    }
+
+    /// Creates a pending key unless there is one, and returns it.
+    pub async fn rotate_dkim_key(&self, request: GenerateDkimKeyRequest) -> Keys {
+        Ok(self.call_rotate_key(request).await?.keys)
+    }
+
+    /// Deletes a key, and returns it.
+    pub async fn retire_dkim_key(&self, request: RetireDkimKeyRequest) -> Keys {
+        Ok(self.call_retire_key(request).await?.keys)
+    }
+
+    /// All keys of a domain.
+    pub async fn list_dkim_keys(&self, request: ListDkimKeysRequest) -> Keys {
+        Ok(self.call_list_keys(request).await?.keys)
     }
 }

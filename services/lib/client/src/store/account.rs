@@ -12,25 +12,23 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { AccountClient, quick:
     /// Changes the main password.
-    set_password(SetPasswordRequest) -> SetPasswordResponse, Unsubmitted,
-        Place::Shard(|_| Ok(ShardId::CONTROL));
+    set_password(SetPasswordRequest) -> SetPasswordResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Makes an app password.
-    add_app_password(AddAppPasswordRequest) -> AddAppPasswordResponse, Unsubmitted,
+    add_app_password(AddAppPasswordRequest) -> AddAppPasswordResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// All app passwords.
-    list_app_passwords(ListAppPasswordsRequest) -> ListAppPasswordsResponse, Always,
+    list_app_passwords(ListAppPasswordsRequest) -> ListAppPasswordsResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Takes an app password back.
-    revoke_app_password(RevokeAppPasswordRequest) -> RevokeAppPasswordResponse, Unsubmitted,
+    revoke_app_password(RevokeAppPasswordRequest) -> RevokeAppPasswordResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
 }
 
 unary! { RehashClient, quick:
     /// Has an imported password hash replaced with argon2id.
-    rehash_password(RehashPasswordRequest) -> RehashPasswordResponse, Unsubmitted,
+    rehash_password(RehashPasswordRequest) -> RehashPasswordResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
 }

@@ -5,12 +5,11 @@ use postino_proto::store::v1::{AppendAllBegin, CheckAppendAllRequest, CheckAppen
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 use crate::upload::{AppendAllUpload, Upload};
 
 unary! { MailAppendClient, quick:
     /// Fails unless the account's shard can do [`append_all`](Self::append_all).
-    check_append_all(CheckAppendAllRequest) -> CheckAppendAllResponse, Always,
+    check_append_all(CheckAppendAllRequest) -> CheckAppendAllResponse,
         Place::Account(|r| &mut r.account);
 }
 

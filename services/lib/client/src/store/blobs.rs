@@ -7,11 +7,10 @@ use postino_proto::store::v1::{
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { BlobsClient, quick:
     /// Appends a chunk to a blob.
-    write_blob(WriteBlobRequest) -> WriteBlobResponse, Always, Place::Account(|r| &mut r.account);
+    write_blob(WriteBlobRequest) -> WriteBlobResponse, Place::Account(|r| &mut r.account);
     /// One chunk of a blob.
-    read_blob(ReadBlobRequest) -> ReadBlobResponse, Always, Place::Account(|r| &mut r.account);
+    read_blob(ReadBlobRequest) -> ReadBlobResponse, Place::Account(|r| &mut r.account);
 }

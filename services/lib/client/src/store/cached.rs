@@ -27,7 +27,6 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::{Limits, StoreClient, StoreClientConfig, timed};
-use crate::retry::Repeat;
 use crate::{CallError, Channel};
 pub use colleagues::Colleagues;
 use known::{Answer, Cached, Known};
@@ -203,7 +202,8 @@ impl StoreClient {
                         return Ok(found);
                     }
                     Err(error) if error.is_unknown_method() => {
-                        let is_upgraded = error.to_string().contains("needs feature level");
+                        let is_upgraded =
+                            error.reason() == Some(postino_proto::Reason::LevelTooLow);
                         let pause = if is_upgraded { LOW_LEVEL } else { OLD_STORES };
                         *lock(&state.old_stores_until) = Some(Instant::now() + pause);
                         state.outage.end();
@@ -239,7 +239,12 @@ impl StoreClient {
         let attempt =
             |channel, limit| self.send_read(channel, timed(request(since, questions), limit));
         let response = self
-            .call(ShardId::CONTROL, Repeat::Always, limits, attempt)
+            .call(
+                ShardId::CONTROL,
+                postino_proto::calls::store::DIRECTORY_READS.read.repeat,
+                limits,
+                attempt,
+            )
             .await?;
         Ok(known.learn(asked, since, questions, response))
     }

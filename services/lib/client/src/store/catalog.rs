@@ -7,7 +7,6 @@ use postino_proto::store::v1::{
 };
 
 use super::{Place, StoreClient, streaming, timed, unary};
-use crate::retry::Repeat;
 use crate::{CallError, Items};
 
 streaming! { CatalogClient:
@@ -18,9 +17,7 @@ streaming! { CatalogClient:
 
 unary! { CatalogClient, patient:
     /// Changes emails. Not repeated once it may be done: the answer would miss destroyed emails.
-    update_emails(UpdateEmailsRequest) -> UpdateEmailsResponse, Unsubmitted,
-        Place::Account(|r| &mut r.account);
+    update_emails(UpdateEmailsRequest) -> UpdateEmailsResponse, Place::Account(|r| &mut r.account);
     /// Creates, changes or destroys a mailbox. Not repeated once it may be done.
-    edit_mailbox(EditMailboxRequest) -> EditMailboxResponse, Unsubmitted,
-        Place::Account(|r| &mut r.account);
+    edit_mailbox(EditMailboxRequest) -> EditMailboxResponse, Place::Account(|r| &mut r.account);
 }

@@ -11,30 +11,27 @@ use postino_proto::store::v1::{
 use postino_types::ShardId;
 
 use super::{Place, StoreClient, streaming, timed, unary};
-use crate::retry::Repeat;
 use crate::{CallError, Items};
 
 unary! { CollectionsClient, quick:
     /// The collections of an account that the caller may read.
-    list_collections(ListCollectionsRequest) -> ListCollectionsResponse, Always,
+    list_collections(ListCollectionsRequest) -> ListCollectionsResponse,
         Place::Account(|r| &mut r.account);
     /// A collection's ACL.
-    get_collection_acl(GetCollectionAclRequest) -> MailboxAcl, Always,
-        Place::Account(|r| &mut r.account);
+    get_collection_acl(GetCollectionAclRequest) -> MailboxAcl, Place::Account(|r| &mut r.account);
 }
 
 unary! { CollectionsClient, patient:
     /// A page of objects.
-    read_objects(ReadObjectsRequest) -> ReadObjectsResponse, Always,
-        Place::Account(|r| &mut r.account);
+    read_objects(ReadObjectsRequest) -> ReadObjectsResponse, Place::Account(|r| &mut r.account);
     /// Changes entries of a collection's ACL. The change is in force everywhere when the call returns.
-    set_collection_acl(SetCollectionAclRequest) -> SetAclResponse, Always,
+    set_collection_acl(SetCollectionAclRequest) -> SetAclResponse,
         Place::Account(|r| &mut r.account);
     /// A page of the deleted objects that the user can recover, latest first.
-    list_deleted_objects(ListDeletedObjectsRequest) -> ListDeletedObjectsResponse, Always,
+    list_deleted_objects(ListDeletedObjectsRequest) -> ListDeletedObjectsResponse,
         Place::Account(|r| &mut r.account);
     /// The same, with the objects that a legal hold keeps. For stores only.
-    list_kept_objects(ListDeletedObjectsRequest) -> ListDeletedObjectsResponse, Always,
+    list_kept_objects(ListDeletedObjectsRequest) -> ListDeletedObjectsResponse,
         Place::Account(|r| &mut r.account);
 }
 
@@ -62,11 +59,17 @@ impl StoreClient {
             request,
             Place::Account(|r| &mut r.account),
             |request, shard| async move {
-                self.call(shard, Repeat::Always, self.patient(), |channel, limit| {
-                    let request = timed(request.clone(), limit);
-                    let mut stub = CollectionsClient::new(channel).max_encoding_message_size(max);
-                    async move { Ok(stub.change_collections(request).await?.into_inner()) }
-                })
+                self.call(
+                    shard,
+                    CollectionsClient::CALLS.change_collections.repeat,
+                    self.patient(),
+                    |channel, limit| {
+                        let request = timed(request.clone(), limit);
+                        let mut stub =
+                            CollectionsClient::new(channel).max_encoding_message_size(max);
+                        async move { Ok(stub.change_collections(request).await?.into_inner()) }
+                    },
+                )
                 .await
             },
         )

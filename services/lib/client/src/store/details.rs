@@ -9,21 +9,17 @@ use postino_proto::store::v1::{
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { MailboxDetailsClient, quick:
     /// Thread ids and save dates of up to 4096 messages.
-    describe_messages(DescribeMessagesRequest) -> DescribeMessagesResponse, Always,
+    describe_messages(DescribeMessagesRequest) -> DescribeMessagesResponse,
         Place::Account(|r| &mut r.account);
     /// What an account stores, and its quota.
-    get_usage(GetUsageRequest) -> GetUsageResponse, Always, Place::Account(|r| &mut r.account);
+    get_usage(GetUsageRequest) -> GetUsageResponse, Place::Account(|r| &mut r.account);
     /// The metadata entries of a mailbox or of the account.
-    get_metadata(GetMetadataRequest) -> GetMetadataResponse, Always,
-        Place::Account(|r| &mut r.account);
+    get_metadata(GetMetadataRequest) -> GetMetadataResponse, Place::Account(|r| &mut r.account);
     /// A digest of every metadata entry of an account.
-    list_metadata(ListMetadataRequest) -> ListMetadataResponse, Always,
-        Place::Account(|r| &mut r.account);
+    list_metadata(ListMetadataRequest) -> ListMetadataResponse, Place::Account(|r| &mut r.account);
     /// Sets and removes metadata entries, all or none.
-    set_metadata(SetMetadataRequest) -> SetMetadataResponse, Always,
-        Place::Account(|r| &mut r.account);
+    set_metadata(SetMetadataRequest) -> SetMetadataResponse, Place::Account(|r| &mut r.account);
 }

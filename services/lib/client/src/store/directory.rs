@@ -10,16 +10,15 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { DirectoryClient, quick:
     /// What the directory holds for one folded address. See [`crate::DirectoryCache`].
-    lookup(LookupRequest) -> LookupResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
+    lookup(LookupRequest) -> LookupResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Tells that this process lives, and learns of its peers.
-    announce(AnnounceRequest) -> AnnounceResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
+    announce(AnnounceRequest) -> AnnounceResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
 }
 
 unary! { DomainsClient, quick:
     /// A page of the hosted domains.
-    list_hosted(ListHostedRequest) -> ListHostedResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
+    list_hosted(ListHostedRequest) -> ListHostedResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
 }

@@ -7,13 +7,11 @@ use postino_proto::store::v1::{
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { DocumentsClient, quick:
     /// Documents of one kind, and the states of all kinds.
-    get_documents(GetDocumentsRequest) -> GetDocumentsResponse, Always,
-        Place::Account(|r| &mut r.account);
+    get_documents(GetDocumentsRequest) -> GetDocumentsResponse, Place::Account(|r| &mut r.account);
     /// Writes and deletes documents, all or none.
-    write_documents(WriteDocumentsRequest) -> WriteDocumentsResponse, Always,
+    write_documents(WriteDocumentsRequest) -> WriteDocumentsResponse,
         Place::Account(|r| &mut r.account);
 }

@@ -11,28 +11,25 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { ExternalIdentitiesClient, quick:
     /// One user or group. Not cached.
-    get_external(GetExternalRequest) -> GetExternalResponse, Always,
-        Place::Shard(|_| Ok(ShardId::CONTROL));
+    get_external(GetExternalRequest) -> GetExternalResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
     /// A page of a domain's users or groups.
-    list_external(ListExternalRequest) -> ListExternalResponse, Always,
+    list_external(ListExternalRequest) -> ListExternalResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// A page of a group's direct members.
-    list_external_members(ListExternalMembersRequest) -> ListExternalMembersResponse, Always,
+    list_external_members(ListExternalMembersRequest) -> ListExternalMembersResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
 }
 
 unary! { ExternalIdentitiesClient, slow:
     /// Creates or updates up to 500 users or groups.
-    put_external(PutExternalRequest) -> PutExternalResponse, Always,
-        Place::Shard(|_| Ok(ShardId::CONTROL));
+    put_external(PutExternalRequest) -> PutExternalResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Deletes up to 500 links.
-    unlink_external(UnlinkExternalRequest) -> UnlinkExternalResponse, Always,
+    unlink_external(UnlinkExternalRequest) -> UnlinkExternalResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Adds and removes up to 500 members of a group.
-    change_external_members(ChangeExternalMembersRequest) -> ChangeExternalMembersResponse, Always,
+    change_external_members(ChangeExternalMembersRequest) -> ChangeExternalMembersResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
 }

@@ -6,9 +6,9 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { GreylistClient, quick:
     /// Records a delivery attempt, and says whether greylisting defers it.
-    record_attempt(RecordAttemptRequest) -> RecordAttemptResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
+    record_attempt(RecordAttemptRequest) -> RecordAttemptResponse,
+        Place::Shard(|r| Ok(ShardId::new(r.shard)));
 }

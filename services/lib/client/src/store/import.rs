@@ -7,16 +7,14 @@ use postino_proto::store::v1::{
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { MailImportClient, quick:
     /// Begins, resumes or finishes an import that keeps the source's UIDs.
-    import_mailbox(ImportMailboxRequest) -> ImportMailboxResponse, Always,
+    import_mailbox(ImportMailboxRequest) -> ImportMailboxResponse,
         Place::Account(|r| &mut r.account);
 }
 
 unary! { MailImportClient, slow:
     /// Appends messages in order, each once per upload id.
-    append_batch(AppendBatchRequest) -> AppendBatchResponse, Always,
-        Place::Account(|r| &mut r.account);
+    append_batch(AppendBatchRequest) -> AppendBatchResponse, Place::Account(|r| &mut r.account);
 }

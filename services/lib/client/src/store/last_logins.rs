@@ -5,11 +5,10 @@ use postino_proto::store::v1::{LastLogin, LastLoginRequest};
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { LastLoginsClient, quick:
     /// Records a login, unless one was recorded in the last hour. Returns the stored time.
-    record_login(LastLoginRequest) -> LastLogin, Always, Place::Account(|r| &mut r.account);
+    record_login(LastLoginRequest) -> LastLogin, Place::Account(|r| &mut r.account);
     /// The time of an account's last login. Only for store nodes.
-    get_last_login(LastLoginRequest) -> LastLogin, Always, Place::Account(|r| &mut r.account);
+    get_last_login(LastLoginRequest) -> LastLogin, Place::Account(|r| &mut r.account);
 }

@@ -6,9 +6,8 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { LoginsClient, quick:
     /// Whether a password counts. A wrong one that comes twice counts once, so this can be repeated.
-    judge(JudgeRequest) -> JudgeResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
+    judge(JudgeRequest) -> JudgeResponse, Place::Shard(|r| Ok(ShardId::new(r.shard)));
 }

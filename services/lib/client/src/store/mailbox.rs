@@ -19,50 +19,46 @@ use postino_proto::store::v1::{
 use postino_types::ShardId;
 
 use super::{BodyStream, Place, StoreClient, streaming, timed, unary};
-use crate::retry::Repeat;
 use crate::upload::{AppendUpload, Upload};
 use crate::{CallError, Items};
 
 unary! { MailStoreClient, quick:
     /// The credential of an account.
-    get_credential(GetCredentialRequest) -> GetCredentialResponse, Always,
+    get_credential(GetCredentialRequest) -> GetCredentialResponse,
         Place::Account(|r| &mut r.account);
     /// Whether a letter fits into an account's quota.
-    check_room(CheckRoomRequest) -> CheckRoomResponse, Always, Place::Account(|r| &mut r.account);
+    check_room(CheckRoomRequest) -> CheckRoomResponse, Place::Account(|r| &mut r.account);
     /// All mailboxes of an account.
-    list_mailboxes(ListMailboxesRequest) -> ListMailboxesResponse, Always,
+    list_mailboxes(ListMailboxesRequest) -> ListMailboxesResponse,
         Place::Account(|r| &mut r.account);
     /// Makes a mailbox. Not repeated once it may have been made.
-    create_mailbox(CreateMailboxRequest) -> CreateMailboxResponse, Unsubmitted,
+    create_mailbox(CreateMailboxRequest) -> CreateMailboxResponse,
         Place::Account(|r| &mut r.account);
     /// Removes a mailbox. Not repeated once it may be gone.
-    delete_mailbox(DeleteMailboxRequest) -> DeleteMailboxResponse, Unsubmitted,
+    delete_mailbox(DeleteMailboxRequest) -> DeleteMailboxResponse,
         Place::Account(|r| &mut r.account);
     /// Sets or removes a subscription.
-    set_subscription(SetSubscriptionRequest) -> SetSubscriptionResponse, Always,
+    set_subscription(SetSubscriptionRequest) -> SetSubscriptionResponse,
         Place::Account(|r| &mut r.account);
     /// State of a mailbox. A repeated SELECT may miss \Recent flags that its lost twin took.
-    open_mailbox(OpenMailboxRequest) -> MailboxState, Always, Place::Account(|r| &mut r.account);
+    open_mailbox(OpenMailboxRequest) -> MailboxState, Place::Account(|r| &mut r.account);
     /// All UIDs as runs.
-    list_uids(ListUidsRequest) -> ListUidsResponse, Always, Place::Account(|r| &mut r.account);
+    list_uids(ListUidsRequest) -> ListUidsResponse, Place::Account(|r| &mut r.account);
 }
 
 // These can be about any number of messages.
 unary! { MailStoreClient, patient:
     /// Renames a mailbox. Not repeated once it may have been renamed.
-    rename_mailbox(RenameMailboxRequest) -> RenameMailboxResponse, Unsubmitted,
+    rename_mailbox(RenameMailboxRequest) -> RenameMailboxResponse,
         Place::Account(|r| &mut r.account);
     /// Changes flags. Not repeated once they may have been changed.
-    store_flags(StoreFlagsRequest) -> StoreFlagsResponse, Unsubmitted,
-        Place::Account(|r| &mut r.account);
+    store_flags(StoreFlagsRequest) -> StoreFlagsResponse, Place::Account(|r| &mut r.account);
     /// Copies messages. Not repeated once they may have been copied.
-    copy_messages(CopyMessagesRequest) -> CopyMessagesResponse, Unsubmitted,
-        Place::Account(|r| &mut r.account);
+    copy_messages(CopyMessagesRequest) -> CopyMessagesResponse, Place::Account(|r| &mut r.account);
     /// Moves messages. Not repeated once they may have been moved.
-    move_messages(MoveMessagesRequest) -> MoveMessagesResponse, Unsubmitted,
-        Place::Account(|r| &mut r.account);
+    move_messages(MoveMessagesRequest) -> MoveMessagesResponse, Place::Account(|r| &mut r.account);
     /// Removes messages. Not repeated once they may be gone: the answer would miss them.
-    expunge(ExpungeRequest) -> ExpungeResponse, Unsubmitted, Place::Account(|r| &mut r.account);
+    expunge(ExpungeRequest) -> ExpungeResponse, Place::Account(|r| &mut r.account);
 }
 
 streaming! { MailStoreClient:
@@ -107,16 +103,21 @@ impl StoreClient {
         let (shard, max) = (ShardId::new(begin.shard), self.max_message());
         // Why the last attempt's body ended too early.
         let broken = Arc::new(Mutex::new(None));
-        let delivered = self.call(shard, Repeat::Always, self.slow(), |channel, limit| {
-            let steps = steps(begin.clone(), body(), Arc::clone(&broken));
-            let request = timed(steps, limit);
-            async move {
-                let mut stub = MailStoreClient::new(channel)
-                    .max_decoding_message_size(max)
-                    .max_encoding_message_size(max);
-                stub.deliver(request).await.map(tonic::Response::into_inner)
-            }
-        });
+        let delivered = self.call(
+            shard,
+            MailStoreClient::CALLS.deliver.repeat,
+            self.slow(),
+            |channel, limit| {
+                let steps = steps(begin.clone(), body(), Arc::clone(&broken));
+                let request = timed(steps, limit);
+                async move {
+                    let mut stub = MailStoreClient::new(channel)
+                        .max_decoding_message_size(max)
+                        .max_encoding_message_size(max);
+                    stub.deliver(request).await.map(tonic::Response::into_inner)
+                }
+            },
+        );
         let delivered = delivered.await;
         match broken.lock().unwrap_or_else(PoisonError::into_inner).take() {
             Some(error) => Err(error),

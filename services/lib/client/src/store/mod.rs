@@ -365,7 +365,7 @@ impl StoreClient {
 /// Unary calls of one service: each is made on the leader of its shard, within these limits.
 macro_rules! unary {
     ($stub:ident, $limits:ident: $($(#[$doc:meta])* $name:ident($request:ty) -> $response:ty,
-        $repeat:ident, $place:expr;)*) => {
+        $place:expr;)*) => {
         impl StoreClient {
             $(
                 $(#[$doc])*
@@ -373,7 +373,7 @@ macro_rules! unary {
                 pub async fn $name(&self, request: $request) -> Result<$response, CallError> {
                     let max = self.max_message();
                     self.placed(request, $place, |request, shard| async move {
-                        self.call(shard, Repeat::$repeat, self.$limits(), |channel, limit| {
+                        self.call(shard, $stub::CALLS.$name.repeat, self.$limits(), |channel, limit| {
                             let request = timed(request.clone(), limit);
                             async move {
                                 let mut stub = $stub::new(channel)
@@ -403,7 +403,7 @@ macro_rules! streaming {
                     let max = self.max_message();
                     let patience = self.config().$patience.get();
                     self.placed(request, $place, |request, shard| async move {
-                        self.call(shard, Repeat::Always, self.quick(), |channel, _| {
+                        self.call(shard, $stub::CALLS.$name.repeat, self.quick(), |channel, _| {
                             // No deadline of its own: that would be one for the whole stream.
                             let request = request.clone();
                             async move {

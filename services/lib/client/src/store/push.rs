@@ -5,7 +5,6 @@ use postino_proto::store::v1::{ChangedAccounts, TakeChangesRequest};
 use postino_types::ShardId;
 
 use super::{Place, StoreClient, streaming};
-use crate::retry::Repeat;
 use crate::{CallError, Items};
 
 streaming! { PushClient:

@@ -6,10 +6,9 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { ClientRatesClient, brief:
     /// Reports what clients have used of their rate limits, and learns the totals of all processes.
-    exchange_rates(ExchangeRatesRequest) -> ExchangeRatesResponse, Unsubmitted,
+    exchange_rates(ExchangeRatesRequest) -> ExchangeRatesResponse,
         Place::Shard(|r| Ok(ShardId::new(r.shard)));
 }

@@ -16,7 +16,6 @@ use postino_proto::store::v1::{
 use tokio::time::Instant;
 
 use super::{Place, StoreClient, timed};
-use crate::retry::Repeat;
 use crate::{CallError, Items};
 
 /// How long the service is not tried again after a store lacked it.
@@ -99,15 +98,20 @@ impl StoreClient {
         let max = self.max_message();
         let place = Place::Account(|r: &mut SelectRequest| &mut r.account);
         self.placed(request, place, |request, shard| async move {
-            self.call(shard, Repeat::Always, self.quick(), |channel, limit| {
-                let request = timed(request.clone(), limit);
-                async move {
-                    let mut stub = MailboxReadsClient::new(channel)
-                        .max_decoding_message_size(max)
-                        .max_encoding_message_size(max);
-                    stub.select(request).await.map(tonic::Response::into_inner)
-                }
-            })
+            self.call(
+                shard,
+                MailboxReadsClient::CALLS.select.repeat,
+                self.quick(),
+                |channel, limit| {
+                    let request = timed(request.clone(), limit);
+                    async move {
+                        let mut stub = MailboxReadsClient::new(channel)
+                            .max_decoding_message_size(max)
+                            .max_encoding_message_size(max);
+                        stub.select(request).await.map(tonic::Response::into_inner)
+                    }
+                },
+            )
             .await
         })
         .await
@@ -118,16 +122,21 @@ impl StoreClient {
         let (max, timeout) = (self.max_message(), self.config().read_timeout.get());
         let place = Place::Account(|r: &mut FetchRequest| &mut r.account);
         self.placed(request, place, |request, shard| async move {
-            self.call(shard, Repeat::Always, self.quick(), |channel, _| {
-                // A deadline would apply to the whole stream.
-                let request = request.clone();
-                async move {
-                    let mut stub = MailboxReadsClient::new(channel)
-                        .max_decoding_message_size(max)
-                        .max_encoding_message_size(max);
-                    Ok(Items::new(stub.fetch(request).await?.into_inner(), timeout))
-                }
-            })
+            self.call(
+                shard,
+                MailboxReadsClient::CALLS.fetch.repeat,
+                self.quick(),
+                |channel, _| {
+                    // A deadline would apply to the whole stream.
+                    let request = request.clone();
+                    async move {
+                        let mut stub = MailboxReadsClient::new(channel)
+                            .max_decoding_message_size(max)
+                            .max_encoding_message_size(max);
+                        Ok(Items::new(stub.fetch(request).await?.into_inner(), timeout))
+                    }
+                },
+            )
             .await
         })
         .await

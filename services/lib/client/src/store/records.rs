@@ -10,17 +10,16 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { RecordsClient, quick:
     /// One record. See [`StoreClient::record`].
-    get_record(GetRecordRequest) -> GetRecordResponse, Always,
+    get_record(GetRecordRequest) -> GetRecordResponse,
         Place::Shard(|it: &GetRecordRequest| Ok(record_shard(it.kind(), &it.key)));
     /// A page of records of one kind.
-    list_records(ListStoredRecordsRequest) -> ListStoredRecordsResponse, Always,
+    list_records(ListStoredRecordsRequest) -> ListStoredRecordsResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Writes or deletes one record, in a synced commit.
-    put_record(PutRecordRequest) -> PutRecordResponse, Always,
+    put_record(PutRecordRequest) -> PutRecordResponse,
         Place::Shard(|it: &PutRecordRequest| Ok(record_shard(it.kind(), &it.key)));
 }
 

@@ -7,28 +7,25 @@ use postino_proto::store::v1::{
 };
 
 use super::{Place, StoreClient, streaming, timed, unary};
-use crate::retry::Repeat;
 use crate::{CallError, Items};
 
 unary! { RecoveryClient, quick:
     /// A page of the deleted messages that the user can restore, latest first.
-    list_deleted(ListKeptRequest) -> ListKeptResponse, Always, Place::Account(|r| &mut r.account);
+    list_deleted(ListKeptRequest) -> ListKeptResponse, Place::Account(|r| &mut r.account);
     /// The same, with the messages that a legal hold keeps. For stores only.
-    list_kept(ListKeptRequest) -> ListKeptResponse, Always, Place::Account(|r| &mut r.account);
+    list_kept(ListKeptRequest) -> ListKeptResponse, Place::Account(|r| &mut r.account);
     /// The legal hold, and the amount of kept mail. For stores only.
-    get_recovery_status(GetRecoveryStatusRequest) -> RecoveryStatus, Always,
+    get_recovery_status(GetRecoveryStatusRequest) -> RecoveryStatus,
         Place::Account(|r| &mut r.account);
 }
 
 unary! { RecoveryClient, patient:
     /// Restores a page of the messages that [`Self::list_deleted`] shows.
-    restore_deleted(RestoreKeptRequest) -> RestoreKeptResponse, Always,
-        Place::Account(|r| &mut r.account);
+    restore_deleted(RestoreKeptRequest) -> RestoreKeptResponse, Place::Account(|r| &mut r.account);
     /// Restores a page of the messages that [`Self::list_kept`] shows. For stores only.
-    restore_kept(RestoreKeptRequest) -> RestoreKeptResponse, Always,
-        Place::Account(|r| &mut r.account);
+    restore_kept(RestoreKeptRequest) -> RestoreKeptResponse, Place::Account(|r| &mut r.account);
     /// Erases a page of kept messages. For stores only.
-    purge_kept(PurgeKeptRequest) -> PurgeKeptResponse, Always, Place::Account(|r| &mut r.account);
+    purge_kept(PurgeKeptRequest) -> PurgeKeptResponse, Place::Account(|r| &mut r.account);
 }
 
 streaming! { RecoveryClient:

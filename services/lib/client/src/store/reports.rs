@@ -9,14 +9,13 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 /// How long counts wait for their report to be sent.
 pub const REPORT_COUNTS_LIFETIME: Duration = Duration::from_secs(3 * 86_400);
 
 unary! { ReportIntakeClient, quick:
     /// Stores a received report.
-    add_report(AddReportRequest) -> AddReportResponse, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
+    add_report(AddReportRequest) -> AddReportResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
 }
 
 impl StoreClient {

@@ -8,14 +8,13 @@ use postino_proto::store::v1::{
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { ScriptsClient, quick:
     /// An account's scripts without their sources, and its vacation response.
-    list_scripts(ListScriptsRequest) -> ScriptSet, Always, Place::Account(|r| &mut r.account);
+    list_scripts(ListScriptsRequest) -> ScriptSet, Place::Account(|r| &mut r.account);
     /// One script with its source.
-    get_script(GetScriptRequest) -> GetScriptResponse, Always, Place::Account(|r| &mut r.account);
+    get_script(GetScriptRequest) -> GetScriptResponse, Place::Account(|r| &mut r.account);
     /// Changes scripts, all or none. The caller must look at the response's `refusal`.
-    change_scripts(ChangeScriptsRequest) -> ChangeScriptsResponse, Unsubmitted,
+    change_scripts(ChangeScriptsRequest) -> ChangeScriptsResponse,
         Place::Account(|r| &mut r.account);
 }

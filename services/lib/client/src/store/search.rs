@@ -5,7 +5,6 @@ use postino_proto::store::v1::{FindTextRequest, FindTextResponse};
 
 use super::{Place, StoreClient, timed};
 use crate::CallError;
-use crate::retry::Repeat;
 
 /// Calls of one search; each waits up to 2 s while a mailbox is being indexed.
 const MAX_CALLS: usize = 5;
@@ -32,17 +31,22 @@ impl StoreClient {
         let max = self.max_message();
         let place = Place::Account(|r: &mut FindTextRequest| &mut r.account);
         self.placed(request, place, |request, shard| async move {
-            self.call(shard, Repeat::Always, self.quick(), |channel, limit| {
-                let request = timed(request.clone(), limit);
-                async move {
-                    let mut stub = SearchIndexClient::new(channel)
-                        .max_decoding_message_size(max)
-                        .max_encoding_message_size(max);
-                    stub.find_text(request)
-                        .await
-                        .map(tonic::Response::into_inner)
-                }
-            })
+            self.call(
+                shard,
+                SearchIndexClient::CALLS.find_text.repeat,
+                self.quick(),
+                |channel, limit| {
+                    let request = timed(request.clone(), limit);
+                    async move {
+                        let mut stub = SearchIndexClient::new(channel)
+                            .max_decoding_message_size(max)
+                            .max_encoding_message_size(max);
+                        stub.find_text(request)
+                            .await
+                            .map(tonic::Response::into_inner)
+                    }
+                },
+            )
             .await
         })
         .await

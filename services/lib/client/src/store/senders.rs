@@ -8,15 +8,14 @@ use postino_proto::store::v1::{
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { SendersClient, quick:
     /// The allow list and the block list.
-    get_senders(GetSendersRequest) -> SenderLists, Always, Place::Account(|r| &mut r.account);
+    get_senders(GetSendersRequest) -> SenderLists, Place::Account(|r| &mut r.account);
     /// Sets and removes entries, all or none.
-    change_senders(ChangeSendersRequest) -> ChangeSendersResponse, Always,
+    change_senders(ChangeSendersRequest) -> ChangeSendersResponse,
         Place::Account(|r| &mut r.account);
     /// Records addresses that the account has written to.
-    add_correspondents(AddCorrespondentsRequest) -> ChangeSendersResponse, Always,
+    add_correspondents(AddCorrespondentsRequest) -> ChangeSendersResponse,
         Place::Account(|r| &mut r.account);
 }

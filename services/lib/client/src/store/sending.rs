@@ -6,10 +6,9 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { SendingClient, quick:
     /// Counts the remote recipients of a message against its account's limits.
-    count_recipients(CountRecipientsRequest) -> CountRecipientsResponse, Unsubmitted,
+    count_recipients(CountRecipientsRequest) -> CountRecipientsResponse,
         Place::Shard(|r| Ok(ShardId::new(r.shard)));
 }

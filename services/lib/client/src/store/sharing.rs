@@ -1,9 +1,9 @@
 //! Sharing: rights, ACLs, and the calls of a delegate.
 
 use futures::TryStreamExt;
+use postino_proto::Reason;
 use postino_proto::mail::v1::segment::Piece;
 use postino_proto::mail::v1::{Range, Segment};
-use postino_proto::sharing::FORBIDDEN;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::sharing_client::SharingClient;
 use postino_proto::store::v1::{
@@ -14,10 +14,9 @@ use postino_proto::store::v1::{
 };
 use postino_telemetry::Role;
 use postino_types::{EmailAddress, ShardId};
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::{Place, StoreClient, timed, unary};
-use crate::retry::Repeat;
 use crate::{CallError, Channel, EndpointError};
 
 /// The longest chain of aliases that leads to a principal.
@@ -25,26 +24,26 @@ const MAX_ALIASES: usize = 8;
 
 unary! { SharingClient, quick:
     /// The current rights of principals in an account.
-    get_rights(GetRightsRequest) -> GetRightsResponse, Always, Place::Account(|r| &mut r.account);
+    get_rights(GetRightsRequest) -> GetRightsResponse, Place::Account(|r| &mut r.account);
     /// Who may send from an owner's address.
-    get_send_grants(GetSendGrantsRequest) -> GetSendGrantsResponse, Always,
+    get_send_grants(GetSendGrantsRequest) -> GetSendGrantsResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// An account's ACLs. The caller checks who may see them.
-    get_acls(GetAclsRequest) -> GetAclsResponse, Always, Place::Account(|r| &mut r.account);
+    get_acls(GetAclsRequest) -> GetAclsResponse, Place::Account(|r| &mut r.account);
 }
 
 unary! { SharingClient, patient:
     /// Changes whether an account or group may send from an owner's address.
-    set_send_grant(SetSendGrantCommand) -> SetSendGrantResponse, Always,
+    set_send_grant(SetSendGrantCommand) -> SetSendGrantResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// Changes entries of one ACL. The change is in force everywhere when the call returns.
-    set_acl(SetAclRequest) -> SetAclResponse, Always, Place::Account(|r| &mut r.account);
+    set_acl(SetAclRequest) -> SetAclResponse, Place::Account(|r| &mut r.account);
 }
 
 impl CallError {
     /// Whether a delegate lacks a right on a mailbox that they can see.
     pub fn is_forbidden(&self) -> bool {
-        matches!(self, Self::Refused { code: Code::FailedPrecondition, text } if text == FORBIDDEN)
+        self.reason() == Some(Reason::Forbidden)
     }
 }
 

@@ -9,19 +9,17 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { SignOnClient, quick:
     /// What login pages and SASL offer.
-    get_sign_on_offer(GetSignOnOfferRequest) -> SignOnOffer, Always,
-        Place::Shard(|_| Ok(ShardId::CONTROL));
+    get_sign_on_offer(GetSignOnOfferRequest) -> SignOnOffer, Place::Shard(|_| Ok(ShardId::CONTROL));
 }
 
 unary! { SignOnClient, patient:
     /// Starts an authorization code flow.
-    begin_sign_on(BeginSignOnRequest) -> BeginSignOnResponse, Always, Place::Anywhere;
+    begin_sign_on(BeginSignOnRequest) -> BeginSignOnResponse, Place::Anywhere;
     /// Redeems the code, and starts a session.
-    finish_sign_on(FinishSignOnRequest) -> IssuedToken, Unsubmitted, Place::Anywhere;
+    finish_sign_on(FinishSignOnRequest) -> IssuedToken, Place::Anywhere;
     /// Tells whose access token it is.
-    check_access_token(AccessToken) -> AccessTokenHolder, Always, Place::Anywhere;
+    check_access_token(AccessToken) -> AccessTokenHolder, Place::Anywhere;
 }

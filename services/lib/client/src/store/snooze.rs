@@ -5,10 +5,8 @@ use postino_proto::store::v1::{SnoozeEmailsRequest, UpdateEmailsResponse};
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { SnoozeClient, quick:
     /// Moves emails out of INBOX until a time.
-    snooze_emails(SnoozeEmailsRequest) -> UpdateEmailsResponse, Always,
-        Place::Account(|r| &mut r.account);
+    snooze_emails(SnoozeEmailsRequest) -> UpdateEmailsResponse, Place::Account(|r| &mut r.account);
 }

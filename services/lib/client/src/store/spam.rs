@@ -8,13 +8,12 @@ use postino_proto::{CREATED_AT_LEVEL, spam};
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 unary! { SamplesClient, quick:
     /// Stores samples, in a synced commit.
-    add_samples(AddSamplesRequest) -> AddSamplesResponse, Always, Place::Shard(|_| Ok(spam::SHARD));
+    add_samples(AddSamplesRequest) -> AddSamplesResponse, Place::Shard(|_| Ok(spam::SHARD));
     /// A page of samples, oldest first.
-    list_samples(ListSamplesRequest) -> SamplePage, Always, Place::Shard(|_| Ok(spam::SHARD));
+    list_samples(ListSamplesRequest) -> SamplePage, Place::Shard(|_| Ok(spam::SHARD));
 }
 
 impl StoreClient {

@@ -14,37 +14,38 @@ use postino_proto::store::v1::{
 use postino_types::{QueueId, ShardId};
 
 use super::{BodyStream, Place, StoreClient, shard_of, streaming, timed, unary};
-use crate::retry::Repeat;
 use crate::upload::{AcceptUpload, Upload};
 use crate::{CallError, Items};
 
 unary! { SpoolClient, quick:
     /// Whether a letter was accepted; if not, it cannot be any more under this id.
-    resolve_accept(ResolveAcceptRequest) -> ResolveAcceptResponse, Always,
+    resolve_accept(ResolveAcceptRequest) -> ResolveAcceptResponse,
         Place::Shard(|r| shard_of(&r.queue_id));
     /// Records outcomes, all in one commit; repeatable, since recording them twice changes nothing.
-    settle(SettleRequest) -> SettleResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
+    settle(SettleRequest) -> SettleResponse, Place::Shard(|r| Ok(ShardId::new(r.shard)));
     /// A page of letters that are due.
-    list_due(ListDueRequest) -> ListDueResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
+    list_due(ListDueRequest) -> ListDueResponse, Place::Shard(|r| Ok(ShardId::new(r.shard)));
     /// One letter with the state of its recipients.
-    get_letter(GetLetterRequest) -> Letter, Always, Place::Shard(|r| shard_of(&r.queue_id));
+    get_letter(GetLetterRequest) -> Letter, Place::Shard(|r| shard_of(&r.queue_id));
     /// Takes a shard's lease, or tells who has it. The same holder gets it again.
-    acquire_lease(AcquireLeaseRequest) -> AcquireLeaseResponse, Always,
+    acquire_lease(AcquireLeaseRequest) -> AcquireLeaseResponse,
         Place::Shard(|r| Ok(ShardId::new(r.shard)));
     /// Keeps a lease.
-    renew_lease(RenewLeaseRequest) -> RenewLeaseResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
+    renew_lease(RenewLeaseRequest) -> RenewLeaseResponse,
+        Place::Shard(|r| Ok(ShardId::new(r.shard)));
     /// Gives a lease back.
-    release_lease(ReleaseLeaseRequest) -> ReleaseLeaseResponse, Always,
+    release_lease(ReleaseLeaseRequest) -> ReleaseLeaseResponse,
         Place::Shard(|r| Ok(ShardId::new(r.shard)));
     /// Letters of one shard, for operators.
-    list_letters(ListLettersRequest) -> ListLettersResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
+    list_letters(ListLettersRequest) -> ListLettersResponse,
+        Place::Shard(|r| Ok(ShardId::new(r.shard)));
     /// Makes deferred recipients due now.
-    retry_now(RetryNowRequest) -> RetryNowResponse, Always, Place::Shard(|r| Ok(ShardId::new(r.shard)));
+    retry_now(RetryNowRequest) -> RetryNowResponse, Place::Shard(|r| Ok(ShardId::new(r.shard)));
 }
 
 unary! { DispatchClient, quick:
     /// A message that is due, with its content if that is small and about to be relayed.
-    get_due(GetLetterRequest) -> GetDueResponse, Always, Place::Shard(|r| shard_of(&r.queue_id));
+    get_due(GetLetterRequest) -> GetDueResponse, Place::Shard(|r| shard_of(&r.queue_id));
 }
 
 streaming! { SpoolClient:

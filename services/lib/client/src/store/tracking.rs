@@ -12,7 +12,6 @@ use postino_types::ShardId;
 
 use super::{Limits, Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 /// The time limit of a call that another shard can take instead.
 const BRIEF: Duration = Duration::from_secs(2);
@@ -37,14 +36,14 @@ impl StoreClient {
 
 unary! { ShardEventsClient, brief:
     /// Appends events to a mail shard's part of the tracking history, in a synced commit.
-    append_shard_events(AppendShardEventsRequest) -> AppendEventsResponse, Always,
+    append_shard_events(AppendShardEventsRequest) -> AppendEventsResponse,
         Place::Shard(|r| Ok(ShardId::new(r.shard)));
 }
 
 unary! { TrackingLogClient, quick:
     /// Appends events to the control group's part of the tracking history, in a synced commit.
-    append_events(AppendEventsRequest) -> AppendEventsResponse, Always,
+    append_events(AppendEventsRequest) -> AppendEventsResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// A page of the tracking history.
-    read_events(ReadEventsRequest) -> EventPage, Always, Place::Shard(|_| Ok(ShardId::CONTROL));
+    read_events(ReadEventsRequest) -> EventPage, Place::Shard(|_| Ok(ShardId::CONTROL));
 }

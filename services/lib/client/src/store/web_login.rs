@@ -14,7 +14,6 @@ use postino_types::ShardId;
 
 use super::{Place, StoreClient, timed, unary};
 use crate::CallError;
-use crate::retry::Repeat;
 
 fn control<Q>() -> Place<Q> {
     Place::Shard(|_| Ok(ShardId::CONTROL))
@@ -22,38 +21,38 @@ fn control<Q>() -> Place<Q> {
 
 unary! { WebLoginClient, quick:
     /// Tells whose token it is.
-    check_token(CheckTokenRequest) -> TokenHolder, Always, Place::Anywhere;
+    check_token(CheckTokenRequest) -> TokenHolder, Place::Anywhere;
     /// An account's sessions, API tokens and app passwords.
-    list_logins(SessionProof) -> LoginList, Always, control();
+    list_logins(SessionProof) -> LoginList, control();
 }
 
 unary! { WebLoginClient, patient:
     /// Starts a session.
-    log_in(LogInRequest) -> IssuedToken, Unsubmitted, Place::Anywhere;
+    log_in(LogInRequest) -> IssuedToken, Place::Anywhere;
     /// Ends sessions or an API token.
-    revoke_tokens(RevokeTokensRequest) -> LoginsChanged, Unsubmitted, control();
+    revoke_tokens(RevokeTokensRequest) -> LoginsChanged, control();
     /// Makes an API token.
-    create_token(CreateTokenRequest) -> IssuedToken, Unsubmitted, control();
+    create_token(CreateTokenRequest) -> IssuedToken, control();
     /// Makes an app password from a session.
-    create_app_password(AppPasswordRequest) -> AddAppPasswordResponse, Unsubmitted, control();
+    create_app_password(AppPasswordRequest) -> AddAppPasswordResponse, control();
     /// Revokes an app password from a session.
-    delete_app_password(AppPasswordRequest) -> LoginsChanged, Unsubmitted, control();
+    delete_app_password(AppPasswordRequest) -> LoginsChanged, control();
     /// Changes the main password from a session.
-    change_password(ChangePasswordRequest) -> LoginsChanged, Unsubmitted, control();
+    change_password(ChangePasswordRequest) -> LoginsChanged, control();
     /// Makes a TOTP secret, which is not in force yet.
-    begin_totp(SessionProof) -> TotpSecret, Unsubmitted, control();
+    begin_totp(SessionProof) -> TotpSecret, control();
     /// Turns TOTP on.
-    confirm_totp(SessionProof) -> RecoveryCodes, Unsubmitted, control();
+    confirm_totp(SessionProof) -> RecoveryCodes, control();
     /// Makes new recovery codes.
-    replace_recovery_codes(SessionProof) -> RecoveryCodes, Unsubmitted, control();
+    replace_recovery_codes(SessionProof) -> RecoveryCodes, control();
     /// Turns TOTP off.
-    disable_totp(SessionProof) -> LoginsChanged, Unsubmitted, control();
+    disable_totp(SessionProof) -> LoginsChanged, control();
 }
 
 unary! { LoginStateClient, quick:
     /// A credential with its sessions and second factor. Only for store nodes.
-    get_stored_credential(GetCredentialRequest) -> GetCredentialResponse, Always,
+    get_stored_credential(GetCredentialRequest) -> GetCredentialResponse,
         Place::Account(|r| &mut r.account);
     /// An account's directory entry and grant. Only for store nodes.
-    get_login_account(GetLoginAccountRequest) -> GetLoginAccountResponse, Always, control();
+    get_login_account(GetLoginAccountRequest) -> GetLoginAccountResponse, control();
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use postino_proto::admin::v1::audit_event::Event;
 use postino_proto::admin::v1::{AuditAct, AuditArgument, AuditEvent, AuditOutcome};
+use postino_proto::store::v1::RecordActCommand;
 use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{Account, RecordActCommand};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
@@ -17,11 +17,10 @@ use postino_types::ShardId;
 use prost::Message as _;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Code, Status};
 
-use super::arguments::{Arguments, argument};
 use super::bulk::Bursts;
-use super::caller::{Caller, is_handed_on};
+use super::caller::Caller;
 use crate::admin::console::Person;
 
 /// How long something that is recorded once for each connection is not recorded again.
@@ -41,7 +40,7 @@ pub(in crate::admin) enum How {
 
 /// An act of an operator, from before it is done until its outcome is recorded; nothing, if it is not to
 /// be recorded here.
-pub(super) struct Act(Option<Open>);
+pub(in crate::admin) struct Act(Option<Open>);
 
 struct Open {
     context: AuditLog,
@@ -64,31 +63,43 @@ enum Row {
 }
 
 impl Act {
-    /// The act that a request asks for; `name` is the service and the method.
-    pub(super) fn new<T: Arguments>(
-        context: &AuditLog,
-        name: (&str, &str),
-        request: &Request<T>,
-        how: How,
-    ) -> Self {
-        if is_handed_on(request) {
-            return Self(None);
-        }
-        let method = format!("{}/{}", name.0, camel_case(name.1));
-        let arguments = request.get_ref().arguments();
-        Self::by(context, method, arguments, Caller::of(request), how)
+    pub(in crate::admin) fn unrecorded() -> Self {
+        Self(None)
     }
 
-    fn by(
+    /// An action under the address of a console administrator.
+    pub(in crate::admin) fn by_administrator(
         context: &AuditLog,
-        method: String,
+        method: &str,
+        arguments: Vec<AuditArgument>,
+        person: &Person,
+        how: How,
+    ) -> Self {
+        let caller = Caller {
+            from: person.client.to_string(),
+            program: "console".to_owned(),
+            ..person.process.clone()
+        };
+        let mut act = Self::by(context, method, arguments, caller, how);
+        if let Some(open) = &mut act.0 {
+            open.what.administrator.clone_from(&person.address);
+            if let Scope::Domains(domains) = &person.scope {
+                open.what.domains.clone_from(domains);
+            }
+        }
+        act
+    }
+
+    pub(in crate::admin) fn by(
+        context: &AuditLog,
+        method: &str,
         arguments: Vec<AuditArgument>,
         caller: Caller,
         how: How,
     ) -> Self {
         let node = context.shards.node().ok();
         let what = AuditAct {
-            method,
+            method: method.to_owned(),
             arguments,
             parties: caller.parties,
             certificate: caller.certificate,
@@ -108,7 +119,7 @@ impl Act {
     }
 
     /// Records that somebody wants it. What cannot be recorded must not be done.
-    pub(super) async fn begin(mut self) -> Result<Self, Status> {
+    pub(in crate::admin) async fn begin(mut self) -> Result<Self, Status> {
         if let Some(open) = &mut self.0 {
             open.row = Row::Perhaps;
             let noted = &open.context.noted;
@@ -123,25 +134,25 @@ impl Act {
                 Ok(Some(true)) => open.row = Row::Waits,
                 Ok(Some(false)) => open.row = Row::None,
                 Ok(None) => self.0 = None,
-                Err(status) => return self.end::<()>(Err(status)).map(|_| Self(None)),
+                Err(status) => return self.end(Err(status)),
             }
         }
         Ok(self)
     }
 
     /// Records how it ended, which the caller does not wait for.
-    pub(super) fn end<T>(
-        mut self,
-        outcome: Result<Response<T>, Status>,
-    ) -> Result<Response<T>, Status> {
+    pub(in crate::admin) fn end<T>(self, outcome: Result<T, Status>) -> Result<T, Status> {
+        self.close(outcome.as_ref().err());
+        outcome
+    }
+
+    fn close(mut self, refused: Option<&Status>) {
         if let Some(open) = self.0.take() {
-            let refused = outcome.as_ref().err();
             open.close(AuditOutcome {
                 code: refused.map_or(0, |status| code(status.code())),
                 reason: refused.map_or_else(String::new, |status| status.message().to_owned()),
             });
         }
-        outcome
     }
 }
 
@@ -210,7 +221,7 @@ impl Open {
             program = what.program,
             outcome,
             reason,
-            "an operator's act"
+            "admin action"
         );
     }
 
@@ -299,49 +310,6 @@ impl AuditLog {
             bursts: Arc::default(),
         }
     }
-
-    /// Records an action under the address of a console administrator, and then does `work`.
-    pub(in crate::admin) async fn record_for<T>(
-        &self,
-        person: &Person,
-        (method, arguments): (&str, Vec<AuditArgument>),
-        how: How,
-        work: impl Future<Output = Result<T, Status>>,
-    ) -> Result<T, Status> {
-        let caller = Caller {
-            from: person.client.to_string(),
-            program: "console".to_owned(),
-            ..person.process.clone()
-        };
-        let mut act = Act::by(self, method.to_owned(), arguments, caller, how);
-        if let Some(open) = &mut act.0 {
-            open.what.administrator.clone_from(&person.address);
-            if let Scope::Domains(domains) = &person.scope {
-                open.what.domains.clone_from(domains);
-            }
-        }
-        let act = act.begin().await?;
-        let outcome = work.await.map(Response::new);
-        act.end(outcome).map(Response::into_inner)
-    }
-
-    /// Records, once for each connection, that an operator uses the mailboxes of an account.
-    pub(in crate::admin) async fn record_use(
-        &self,
-        caller: Caller,
-        method: &str,
-        account: Option<Account>,
-    ) -> Result<(), Status> {
-        let Account { account, shard } = account.unwrap_or_default();
-        let arguments = vec![
-            argument("account", &account.to_string()),
-            argument("shard", &shard.to_string()),
-        ];
-        let method = format!("Mailboxes/{method}");
-        let act = Act::by(self, method, arguments, caller, How::Once);
-        act.begin().await?.end(Ok(Response::new(())))?;
-        Ok(())
-    }
 }
 
 /// What was recorded that is recorded once for each connection.
@@ -396,26 +364,11 @@ fn code(code: Code) -> u32 {
     u32::try_from(i32::from(code)).unwrap_or(u32::MAX)
 }
 
-/// `add_domain` as gRPC has it: `AddDomain`.
-fn camel_case(name: &str) -> String {
-    let word = |word: &str| {
-        let (first, rest) = word.split_at(word.len().min(1));
-        first.to_ascii_uppercase() + rest
-    };
-    name.split('_').map(word).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use tokio::task::yield_now;
 
     use super::*;
-
-    #[test]
-    fn methods_have_their_names_of_grpc() {
-        assert_eq!(camel_case("call_off_account_move"), "CallOffAccountMove");
-        assert_eq!(camel_case("join"), "Join");
-    }
 
     /// Whether an act is recorded that comes from there.
     async fn is_new(noted: &Noted, from: &str, now: Instant) -> bool {

@@ -1,15 +1,12 @@
-//! What a request asks for, as the audit log keeps it.
+//! What a request asks for, as the audit log keeps it. The gate generates this for requests without a
+//! `summary`.
 
-use postino_proto::admin::v1::AdoptRequest;
 use postino_proto::admin::v1::*;
-use postino_proto::cluster::v1::*;
-use postino_proto::console::v1::{ChangeQueueRequest, NewPassword};
 use postino_proto::store::v1::script_change::Change;
 use postino_proto::store::v1::script_key::Key;
-use postino_proto::store::v1::{ReadEventsRequest, ScriptChange, ScriptKey};
-use tonic::Streaming;
+use postino_proto::store::v1::{Account, ScriptChange, ScriptKey};
 
-use crate::admin::holds::{CONDITIONS, NAME_LIMIT};
+use crate::admin::retention::holds::{CONDITIONS, NAME_LIMIT};
 
 /// Characters of one argument that are kept.
 pub(in crate::admin) const LIMIT: usize = 500;
@@ -18,143 +15,20 @@ pub(in crate::admin) const LIMIT: usize = 500;
 pub(in crate::admin) trait Arguments {
     /// Its arguments, without secrets.
     fn arguments(&self) -> Vec<AuditArgument>;
+
+    /// Whether it begins an action. Later pages share the first one's record.
+    fn is_first_page(&self) -> bool {
+        true
+    }
 }
 
-/// Names each field of a message, and whether it is shown or a secret: a new field does not compile
-/// until somebody has said which.
-macro_rules! arguments {
-    ($($message:ident { $($shown:ident),* } $(secret { $($secret:ident),* })?;)*) => {
-        $(
-            impl Arguments for $message {
-                fn arguments(&self) -> Vec<AuditArgument> {
-                    let Self { $($shown,)* $($($secret: _,)*)? } = self;
-                    vec![$(argument(stringify!($shown), &$shown.shown())),*]
-                }
-            }
-        )*
-    };
-}
-
-arguments! {
-    AddDomainRequest { domain };
-    RemoveDomainRequest { domain };
-    RenewCertificateRequest {};
-    UnpinRequest { backup, location };
-    AdoptRequest {};
-    ReadPackedRequest {} secret { pack, bodies };
-    GenerateDkimKeyRequest { domain, algorithm, selector };
-    ImportDkimKeyRequest { domain, selector, when_published } secret { key_file };
-    RetireDkimKeyRequest { domain, selector, force };
-    AddAccountRequest { address } secret { credential };
-    RemoveAccountRequest { address };
-    EraseAccountRequest { address };
-    RemovedAccountRequest { address, account };
-    // No secrets, but all pages and messages share one record.
-    ListDeletedMailRequest { address, since_ms, mailbox, all_reasons } secret { cursor };
-    ReadDeletedMailRequest { address } secret { id };
-    RecoverMailRequest { address, since_ms, mailbox, into } secret { cursor };
-    PurgeDeletedMailRequest { address } secret { continued };
-    ReadAccountObjectsRequest { address } secret { read };
-    ListRecoverableObjectsRequest { address, held } secret { kind, after };
-    SetRetentionRequest { domain, role, age_ms };
-    RemoveRetentionRequest { domain, role };
-    AddHoldRequest { address, reason };
-    LiftHoldRequest { address };
-    AddShareRequest { owner, grantee, mailbox, rights, send_as, send_on_behalf, calendar, address_book };
-    RemoveShareRequest { owner, grantee, mailbox, account_rights, send_as, send_on_behalf, calendar, address_book };
-    RemoveDirectoryRequest { domain };
-    SyncDirectoryRequest { domain, dry_run, force };
-    AddNamedAccountRequest { address, name, shared, room } secret { credential };
-    SetAccountNameRequest { address, name };
-    RenameAccountRequest { address, new_address };
-    RenameDomainRequest { domain, new_domain };
-    ChangeGroupRequest { address, name, senders, add, remove };
-    RemoveGroupRequest { address };
-    SetSpamFilterRequest { enabled };
-    ResetSpamFilterRequest {};
-    TrainSpamFilterRequest {} secret { samples };
-    SetPasswordRequest { address, revoke_app_passwords } secret { credential };
-    SetQuotaRequest { address, octets, messages };
-    SetDisabledRequest { address, disabled };
-    GetPasswordHashRequest { address };
-    GrantAdministratorRequest { address, global, domains };
-    RevokeAdministratorRequest { address };
-    CreateAdminTokenRequest { address, name, lifetime_ms };
-    ResetTotpRequest { address };
-    SsoProvider { issuer, client_id, name, address_claim, audiences, create_accounts }
-        secret { client_secret, ca_pem };
-    RemoveProviderRequest { domain };
-    RequireStrongLoginsRequest { required };
-    UnlinkAccountRequest { address, allow_link };
-    AddAppPasswordRequest { address, name };
-    RevokeAppPasswordRequest { address, name };
-    MoveAccountRequest { address, shard };
-    CallOffAccountMoveRequest { address };
-    AddAliasRequest { address, targets };
-    ChangeAliasRequest { address, add, remove };
-    SetForwardRequest { address, targets, no_copy };
-    AddDomainAliasRequest { domain, target };
-    RemoveDomainAliasRequest { domain };
-    RemoveAliasRequest { address };
-    GetAccountScriptRequest { address, script };
-    ChangeAccountScriptsRequest { address, changes, if_version };
-    RetryQueueRequest { queue_id };
-    ReleaseQueueRequest {};
-    // No secret, but the pages of one removal are one act.
-    RemoveLettersRequest { queue_ids, sender, domain, bounce } secret { after_queue_id };
-    ControlMessagesRequest { queue_ids, filter, next_hop } secret { after_queue_id };
-    SuspensionRequest { sender, domain } secret { after_queue_id };
-    QueueFilter { sender, domain, older_than_ms, reply };
-    ShowLetterRequest { queue_id };
-    TraceLetterRequest { queue_id };
-    SearchHistoryRequest { to, from, message_id, client, queue_id, since_ms, until_ms, limit };
-    ReadEventsRequest { after, since_ms };
-    HoldRequest { cut };
-    CompleteRequest { taken_ms, bytes };
-    // Left out, so that all calls of a backup share one record.
-    ReadBodiesRequest {} secret { shard, after, seals };
-    NewPassword { address, revoke_app_passwords } secret { password };
-    // The action is the method's name.
-    ChangeQueueRequest { queue_ids, sender, domain, bounce } secret { action, after };
-    JoinRequest { endpoint };
-    DrainRequest { node, undo, force };
-    RemoveRequest { node };
-    MoveReplicaRequest { shard, from, to };
-    RepairReplicaRequest { shard, node };
-    RebalanceRequest {};
-    AddShardsRequest { count };
-    RestoreAccountRequest { backup, address, to, mailbox, into };
-    // No secrets, but not readable.
-    BeginRestoreRequest { node } secret { plan };
-    StartRestoredRequest {} secret { cluster_id };
-    InitRequest { shard_count };
-    AddMemberRequest { endpoint };
-}
-
-/// A request for one page of an action.
-pub(super) trait Paged {
-    fn is_first_page(&self) -> bool;
-}
-
-/// Names the field that is unset on the first page.
-macro_rules! paged {
-    ($($message:ident.$cursor:ident;)*) => {
-        $(
-            impl Paged for $message {
-                fn is_first_page(&self) -> bool {
-                    self.$cursor == Self::default().$cursor
-                }
-            }
-        )*
-    };
-}
-
-paged! {
-    RemoveLettersRequest.after_queue_id;
-    ControlMessagesRequest.after_queue_id;
-    SuspensionRequest.after_queue_id;
-    RecoverMailRequest.cursor;
-    PurgeDeletedMailRequest.continued;
+/// The arguments of a call on an account's mailboxes.
+pub(in crate::admin) fn account_arguments(account: Option<Account>) -> Vec<AuditArgument> {
+    let Account { account, shard } = account.unwrap_or_default();
+    vec![
+        argument("account", &account.to_string()),
+        argument("shard", &shard.to_string()),
+    ]
 }
 
 impl Arguments for DiscoveryRequest {
@@ -169,7 +43,10 @@ impl Arguments for DiscoveryRequest {
 
 impl Arguments for AddAccountsRequest {
     fn arguments(&self) -> Vec<AuditArgument> {
-        let addresses = self.accounts.iter().take(super::super::bulk::ACCOUNTS);
+        let addresses = self
+            .accounts
+            .iter()
+            .take(crate::admin::people::bulk::ACCOUNTS);
         let addresses = addresses.map(|account| argument("", &account.address).value);
         // The record names every account.
         let all = AuditArgument {
@@ -211,13 +88,6 @@ impl Arguments for SetDomainScriptRequest {
     }
 }
 
-/// What comes in a stream is not known when it begins.
-impl<T> Arguments for Streaming<T> {
-    fn arguments(&self) -> Vec<AuditArgument> {
-        Vec::new()
-    }
-}
-
 /// An argument, cut to what is kept.
 pub(in crate::admin) fn argument(name: &str, value: &str) -> AuditArgument {
     let mut kept: String = value.chars().take(LIMIT).collect();
@@ -231,7 +101,7 @@ pub(in crate::admin) fn argument(name: &str, value: &str) -> AuditArgument {
 }
 
 /// How a field is written.
-trait Shown {
+pub(in crate::admin) trait Shown {
     fn shown(&self) -> String;
 }
 

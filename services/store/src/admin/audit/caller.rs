@@ -46,7 +46,7 @@ impl Caller {
 
 /// Whether another node has taken the call, and recorded it. Anybody can say so: only a certificate proves
 /// that it is a node.
-pub(super) fn is_handed_on<T>(request: &Request<T>) -> bool {
+pub(in crate::admin) fn is_handed_on<T>(request: &Request<T>) -> bool {
     let peer = request.extensions().get::<Peer>();
     let is_node = peer.is_some_and(|peer| peer.parties.contains(Party::Role(Role::Store)));
     is_node && request.metadata().contains_key(FORWARDED)

@@ -3,7 +3,7 @@
 use postino_proto::admin::v1::{AuditArgument, ChangeAccountCollectionsRequest};
 use postino_proto::store::v1::collection_change::Change;
 
-use super::arguments::{Arguments, Paged, argument};
+use super::arguments::{Arguments, argument};
 
 impl Arguments for ChangeAccountCollectionsRequest {
     fn arguments(&self) -> Vec<AuditArgument> {
@@ -24,10 +24,8 @@ impl Arguments for ChangeAccountCollectionsRequest {
             argument("changes", &changes.join(", ")),
         ]
     }
-}
 
-/// The batches of an import or a recovery share one record.
-impl Paged for ChangeAccountCollectionsRequest {
+    /// The batches of an import or a recovery share one record.
     fn is_first_page(&self) -> bool {
         let mut changes = self.changes.iter().flat_map(|it| &it.change);
         !changes.all(|it| matches!(it, Change::Put(_) | Change::Recover(_)))

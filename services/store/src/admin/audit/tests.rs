@@ -3,17 +3,24 @@
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::audit_event::Event;
-use postino_proto::store::v1::{Account, Credential};
+use postino_proto::admin::v1::audit_server::Audit;
+use postino_proto::admin::v1::backup_server::Backup;
+use postino_proto::admin::v1::formation_server::Formation;
+use postino_proto::admin::v1::*;
+use postino_proto::calls::admin::{ADMIN, MAILBOXES};
+use postino_proto::store::v1::{Account, Credential, ReadMessageRequest};
 use postino_store_cluster::config::{AuditConfig, StoreConfig};
 use postino_store_state::levels::AUDIT;
 use postino_telemetry::Role;
 use postino_tls::{Parties, Party, Peer};
 use postino_types::{QueueId, ShardId};
 use tokio::time::{sleep, timeout};
-use tonic::Code;
+use tonic::{Code, Request, Status};
 
 use super::*;
+use crate::admin::gate::{self, Audited, Entry, Principal};
 use crate::store::Store;
 
 /// Nothing here takes this long unless it hangs.
@@ -61,6 +68,12 @@ impl Bench {
         timeout(DEADLINE, risen).await.expect("the level rises");
     }
 
+    /// Passes the gate as this process.
+    async fn enter(&self, entry: Entry) -> Result<Act, Status> {
+        let principal = Principal::of(&Request::new(()));
+        gate::enter(&self.audited.0.audit, principal, entry).await
+    }
+
     async fn log(&self) -> Vec<AuditEvent> {
         let request = Request::new(ListRecordsRequest::default());
         let answer = Audit::list_records(&self.audited, request).await.unwrap();
@@ -87,6 +100,18 @@ impl Bench {
         assert_eq!(log.len(), count, "{log:#?}");
         log
     }
+}
+
+fn reading(account: Account) -> Entry {
+    let request = ReadMessageRequest {
+        account: Some(account),
+        ..ReadMessageRequest::default()
+    };
+    Entry::stated(&MAILBOXES.read_message, &request)
+}
+
+fn release() -> Entry {
+    Entry::stated(&ADMIN.release_queue, &ReleaseQueueRequest {})
 }
 
 fn asked(event: &AuditEvent) -> (&str, String) {
@@ -159,12 +184,7 @@ async fn acts_are_recorded_before_they_are_done_and_after() {
         shard: added.shard,
     };
     for _ in 0..2 {
-        let caller = Caller::of(&Request::new(()));
-        let recorded = admin
-            .0
-            .audit
-            .record_use(caller, "ReadMessage", Some(account));
-        recorded.await.unwrap();
+        bench.enter(reading(account)).await.unwrap();
     }
     let log = bench.log_of(8).await;
     let read = log[6..]
@@ -174,14 +194,7 @@ async fn acts_are_recorded_before_they_are_done_and_after() {
     assert_eq!(asked(read.unwrap()), ("Mailboxes/ReadMessage", account));
 
     // Somebody who does not wait for the answer is recorded all the same.
-    let request = Request::new(ReleaseQueueRequest {});
-    let act = Act::new(
-        &admin.0.audit,
-        ("Admin", "release_queue"),
-        &request,
-        How::EachTime,
-    );
-    drop(act.begin().await.unwrap());
+    drop(bench.enter(release()).await.unwrap());
     let log = bench.log_of(10).await;
     let gone = outcome(&log, log[8].act);
     assert_eq!(gone.code, 1, "{gone:?}");
@@ -259,11 +272,8 @@ async fn who_looks_at_a_letter_or_reports_a_backup_is_recorded() {
 async fn an_act_has_an_outcome_also_if_the_caller_goes_while_it_is_recorded() {
     let bench = Bench::start().await;
     bench.form().await;
-    let request = Request::new(ReleaseQueueRequest {});
-    let name = ("Admin", "release_queue");
-    let act = Act::new(&bench.audited.0.audit, name, &request, How::EachTime);
     // Asked once, and dropped: the record is on its way.
-    assert!(act.begin().now_or_never().is_none());
+    assert!(bench.enter(release()).now_or_never().is_none());
     let log = bench.log_of(2).await;
     assert_eq!(asked(&log[0]), ("Admin/ReleaseQueue", String::new()));
     assert_eq!(outcome(&log, log[0].act).code, 1);
@@ -282,16 +292,14 @@ async fn what_cannot_be_recorded_is_not_done_the_second_time_either() {
     // Nobody leads any more.
     bench.store.shutdown(Duration::from_secs(1)).await;
     for _ in 0..2 {
-        let caller = Caller::of(&Request::new(()));
-        let context = &bench.audited.0.audit;
         let show = ShowLetterRequest {
             queue_id: "x".into(),
         };
         let (read, shown) = tokio::join!(
-            context.record_use(caller, "ReadMessage", Some(Account::default())),
+            bench.enter(reading(Account::default())),
             bench.audited.show_letter(Request::new(show)),
         );
-        for refused in [read.unwrap_err(), shown.unwrap_err()] {
+        for refused in [read.map(drop).unwrap_err(), shown.unwrap_err()] {
             let why = refused.message();
             assert!(why.contains("cannot be recorded"), "{why}");
         }

@@ -4,7 +4,8 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use postino_proto::admin::v1::audit_event::Event;
-use postino_proto::admin::v1::{AuditAct, AuditEvent};
+use postino_proto::admin::v1::{AuditAct, AuditArgument, AuditEvent};
+use postino_proto::calls::{Call, FieldPolicy, Reach};
 use postino_proto::console::v1::{Action, ActionPage, ListActionsRequest};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
@@ -13,64 +14,13 @@ use tonic::Status;
 
 use super::view::{Side, View};
 use super::{Session, bad_cursor, cut, page_size, until_past};
+use crate::admin::audit::argument;
 
 /// How long after the end of a page the outcomes of its actions are looked for.
 const OUTCOME_MS: u64 = 600_000;
 
-/// Actions whose argument `address`, `owner` or `domain` is all that they concern.
-const OF_ONE_DOMAIN: &[&str] = &[
-    "Admin/AddDomain",
-    "Admin/AddAccount",
-    "Admin/RemoveAccount",
-    "Admin/SetPassword",
-    "Admin/SetQuota",
-    "Admin/AddAppPassword",
-    "Admin/RevokeAppPassword",
-    "Admin/AddAlias",
-    "Admin/RemoveAlias",
-    "Accounts/SetDisabled",
-    "Administrators/ResetTotp",
-    "Aliases/ChangeAlias",
-    "Forwards/SetForward",
-    "Forwards/AddDomainAlias",
-    "Forwards/RemoveDomainAlias",
-    "Sieve/ChangeAccountScripts",
-    "Sieve/SetDomainScript",
-    "Dkim/GenerateKey",
-    "Dkim/ImportKey",
-    "Dkim/RotateKey",
-    "Dkim/RetireKey",
-    "DeletedMail/RecoverMail",
-    "DeletedMail/PurgeDeletedMail",
-    "RemovedAccounts/RestoreRemovedAccount",
-    "RemovedAccounts/PurgeRemovedAccount",
-    "RemovedAccounts/EraseAccount",
-    "Retention/SetRetention",
-    "Retention/RemoveRetention",
-    "Names/AddNamedAccount",
-    "Names/SetAccountName",
-    "Names/RenameAccount",
-    "Groups/AddGroup",
-    "Groups/ChangeGroup",
-    "Groups/RemoveGroup",
-    "Shares/AddShare",
-    "Shares/RemoveShare",
-    "Scim/PutResource",
-    "Scim/DeleteResource",
-];
-
-/// Arguments with addresses that may be in other domains.
-const ADDRESSES: &[&str] = &[
-    "targets",
-    "add",
-    "remove",
-    "senders",
-    "grantee",
-    "new_address",
-];
-
 /// Calls `each` with the id of each action up to `until_ms` and the action, newest first.
-pub(super) fn visit(
+pub(in crate::admin) fn visit(
     (rows, space): (&impl Rows, Space),
     until_ms: u64,
     mut each: impl FnMut(u64, Action) -> Flow,
@@ -100,9 +50,64 @@ pub(super) fn visit(
     })
 }
 
+/// The arguments that a domain administrator sees of another person's action; `None` unless it concerns
+/// their domains. `address_of` gives an account's address.
+fn own_arguments(
+    view: &View,
+    call: &Call,
+    mut arguments: Vec<AuditArgument>,
+    address_of: &dyn Fn(u64) -> Option<String>,
+) -> Option<Vec<AuditArgument>> {
+    if call.visible != Some(Reach::Domain) {
+        return None;
+    }
+    // A call on mailboxes names only the account's id.
+    if call.arguments.is_empty() {
+        let id = arguments.iter().find(|it| it.name == "account")?;
+        let address = address_of(id.value.parse().ok()?)?;
+        return (view.side(&address) == Side::Own).then(|| vec![argument("address", &address)]);
+    }
+    let mut concerns_own = false;
+    arguments.retain_mut(|argument| match call.policy_of(&argument.name) {
+        FieldPolicy::Shown => true,
+        FieldPolicy::Restricted => false,
+        FieldPolicy::OwnDomain | FieldPolicy::OwnDomainAlias => {
+            let is_own = view.side_of_domain(&argument.value) == Side::Own;
+            concerns_own |= is_own;
+            is_own
+        }
+        FieldPolicy::OwnAddress
+        | FieldPolicy::OwnAlias
+        | FieldPolicy::OwnAccount
+        | FieldPolicy::OwnPrincipal
+        | FieldPolicy::OwnGrantor => {
+            keep(argument, |address| view.side(address) == Side::Own);
+            concerns_own |= !argument.value.is_empty();
+            !argument.value.is_empty()
+        }
+        FieldPolicy::Targets | FieldPolicy::Principals => {
+            keep(argument, |address| view.side(address) != Side::Other);
+            true
+        }
+    });
+    concerns_own.then_some(arguments)
+}
+
+/// Filters a list of addresses. The domain of one that was cut off is not known.
+fn keep(addresses: &mut AuditArgument, is_shown: impl Fn(&str) -> bool) {
+    let all = addresses.value.split(' ');
+    let shown = Vec::from_iter(all.filter(|it| is_shown(it) && !it.ends_with('…')));
+    addresses.value = shown.join(" ");
+}
+
 /// What the administrator `reader` sees of an action: all that administrators of the same domains asked
 /// for, and what others changed in these domains.
-fn visible(view: &View, reader: &str, mut action: Action) -> Option<Action> {
+fn visible(
+    view: &View,
+    reader: &str,
+    mut action: Action,
+    address_of: &dyn Fn(u64) -> Option<String>,
+) -> Option<Action> {
     if view.domains().is_none() {
         return Some(action);
     }
@@ -112,22 +117,8 @@ fn visible(view: &View, reader: &str, mut action: Action) -> Option<Action> {
     let mut arguments = act.arguments;
     if !is_peer {
         let is_done = action.outcome.as_ref().is_some_and(|it| it.code == 0);
-        let concerns_own = arguments.iter().any(|it| match it.name.as_str() {
-            "address" | "owner" => view.side(&it.value) == Side::Own,
-            "domain" => is_own(&it.value),
-            _ => false,
-        });
-        if !(is_done && concerns_own && OF_ONE_DOMAIN.contains(&act.method.as_str())) {
-            return None;
-        }
-        arguments.retain(|it| it.name != "target" || is_own(&it.value));
-        let lists = arguments.iter_mut();
-        for targets in lists.filter(|it| ADDRESSES.contains(&it.name.as_str())) {
-            // The domain of a target that was cut off is not known.
-            let is_shown = |to: &&str| view.side(to) != Side::Other && !to.ends_with('…');
-            let shown: Vec<&str> = targets.value.split(' ').filter(is_shown).collect();
-            targets.value = shown.join(" ");
-        }
+        let call = Call::recorded_as(&act.method).filter(|_| is_done)?;
+        arguments = own_arguments(view, call, arguments, address_of)?;
     }
     let mut shown = AuditAct {
         method: act.method,
@@ -160,7 +151,7 @@ fn parse_cursor(text: &str) -> Option<(u64, u64)> {
 
 impl Session {
     /// The work is bounded by `store.audit.records`.
-    pub(super) async fn list_actions(
+    pub(in crate::admin) async fn list_actions(
         &self,
         request: ListActionsRequest,
     ) -> Result<ActionPage, Status> {
@@ -178,6 +169,7 @@ impl Session {
         let shards = &self.context.shards;
         let page = shards.read(&self.group, move |snapshot, space| {
             let mut found = Vec::new();
+            let address_of = |id| Some(directory::find_account(snapshot, space, id).ok()??.address);
             let visited = visit((snapshot, space), until_ms, |id, action| {
                 if action.at_ms < request.since_ms {
                     return Flow::Break(());
@@ -186,7 +178,8 @@ impl Session {
                     after = after.filter(|_| id != last);
                     return Flow::Continue(());
                 }
-                let action = visible(&view, &reader, action).filter(|it| has_text(it, &text));
+                let action = visible(&view, &reader, action, &address_of);
+                let action = action.filter(|it| has_text(it, &text));
                 found.extend(action.map(|action| (id, action)));
                 until_past(found.len(), limit)
             });

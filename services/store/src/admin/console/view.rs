@@ -20,7 +20,7 @@ struct Domains {
 
 /// Whose an address is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Side {
+pub(in crate::admin) enum Side {
     Own,
     /// In a hosted domain outside the view.
     Other,
@@ -29,10 +29,10 @@ pub(super) enum Side {
 }
 
 /// A queued message without the recipients that are outside the view.
-pub(super) struct Queued {
-    pub(super) letter: Letter,
+pub(in crate::admin) struct Queued {
+    pub(in crate::admin) letter: Letter,
     /// Whether some of those are pending.
-    pub(super) is_shared: bool,
+    pub(in crate::admin) is_shared: bool,
 }
 
 impl View {
@@ -62,17 +62,17 @@ impl View {
     }
 
     /// The domain of a view that has exactly one; otherwise empty.
-    pub(super) fn only_domain(&self) -> String {
+    pub(in crate::admin) fn only_domain(&self) -> String {
         let one = self.domains().filter(|domains| domains.len() == 1);
         one.and_then(BTreeSet::first).cloned().unwrap_or_default()
     }
 
-    pub(super) fn side(&self, address: &str) -> Side {
+    pub(in crate::admin) fn side(&self, address: &str) -> Side {
         let domain = address.rsplit_once('@').map_or("", |(_, domain)| domain);
         self.side_of_domain(domain)
     }
 
-    pub(super) fn side_of_domain(&self, domain: &str) -> Side {
+    pub(in crate::admin) fn side_of_domain(&self, domain: &str) -> Side {
         let Some(domains) = &self.0 else {
             return Side::Own;
         };
@@ -143,7 +143,7 @@ impl View {
     }
 
     /// A queued message with the states of its visible recipients only.
-    pub(super) fn queued(&self, mut letter: Letter) -> Queued {
+    pub(in crate::admin) fn queued(&self, mut letter: Letter) -> Queued {
         let mut is_shared = false;
         if let (Some(_), Some(envelope)) = (&self.0, &mut letter.envelope) {
             let origin = envelope.origin.as_ref();
@@ -162,6 +162,17 @@ impl View {
         }
         Queued { letter, is_shared }
     }
+}
+
+/// Removes the targets in hosted domains outside the view, and returns their number.
+pub(in crate::admin) fn hide(view: &View, targets: &mut Vec<String>) -> u32 {
+    let all = targets.len();
+    // A Sieve script may write `Name <address>`.
+    targets.retain(|target| {
+        let mut words = target.split(['<', '>', '(', ')', ' ']);
+        !words.any(|word| view.side(word) == Side::Other)
+    });
+    u32::try_from(all - targets.len()).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

@@ -12,7 +12,6 @@ use postino_proto::store::v1::{
 use postino_types::ShardId;
 
 use crate::CallError;
-use crate::retry::Repeat;
 use crate::store::{Place, StoreClient, timed, unary};
 
 impl StoreClient {
@@ -45,12 +44,11 @@ impl StoreClient {
 
 unary! { GroupReadsClient, quick:
     /// A page of a group's direct members. Not cached.
-    read_members(ReadMembersRequest) -> ReadMembersResponse, Always,
-        Place::Shard(|_| Ok(ShardId::CONTROL));
+    read_members(ReadMembersRequest) -> ReadMembersResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
     /// A page of a domain's accounts and groups. Not cached.
-    list_principals(ListPrincipalsRequest) -> ListPrincipalsResponse, Always,
+    list_principals(ListPrincipalsRequest) -> ListPrincipalsResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
     /// The accounts and groups of a domain whose local part has a prefix. Not cached.
-    search_principals(SearchPrincipalsRequest) -> SearchPrincipalsResponse, Always,
+    search_principals(SearchPrincipalsRequest) -> SearchPrincipalsResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));
 }

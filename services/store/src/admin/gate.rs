@@ -1,0 +1,73 @@
+//! The gate that every admin call passes before its handler runs. It records the action, and checks an
+//! administrator's scope, as the call's policy in its `.proto` file says.
+//!
+//! The access table has already checked the roles of a certificate. `served` has the services that such
+//! callers reach, and `console` those that take a token.
+
+mod entry;
+mod served;
+
+use postino_proto::calls::{Audit, Reach};
+use tonic::{Request, Status};
+
+use super::audit::{Act, AuditLog, Caller, is_handed_on};
+use super::console::Session;
+pub(super) use entry::{Claim, Entry, Stated};
+pub(super) use served::Audited;
+
+/// Who makes a call.
+pub(super) enum Principal<'a> {
+    /// A process, with a certificate if the cluster has `grpc.tls`.
+    Process(Caller),
+    /// A store that has recorded the call, and forwards it.
+    Forwarder,
+    /// An administrator with a valid token.
+    Administrator(&'a Session),
+}
+
+impl Principal<'static> {
+    /// The process that has sent a request.
+    pub(super) fn of<T>(request: &Request<T>) -> Self {
+        match is_handed_on(request) {
+            true => Self::Forwarder,
+            false => Self::Process(Caller::of(request)),
+        }
+    }
+}
+
+/// Admits a call. The caller runs the handler, and passes its outcome to [`Act::end`].
+///
+/// Fields are checked after the action is recorded, so the audit log also has attempts on other domains.
+pub(super) async fn enter(
+    log: &AuditLog,
+    principal: Principal<'_>,
+    entry: Entry,
+) -> Result<Act, Status> {
+    let (call, arguments) = (entry.call, entry.arguments);
+    let is_global_only = call.scope == Some(Reach::Global);
+    let act = match (&principal, entry.how) {
+        (Principal::Administrator(session), _) if is_global_only && !session.is_global() => {
+            let why = "this needs a global administrator";
+            return Err(Status::permission_denied(why));
+        }
+        (Principal::Forwarder, _) | (_, None) => Act::unrecorded(),
+        (Principal::Process(caller), Some(how)) => {
+            Act::by(log, call.name, arguments, caller.clone(), how)
+        }
+        (Principal::Administrator(session), Some(how)) => {
+            Act::by_administrator(log, call.name, arguments, &session.person, how)
+        }
+    };
+    let act = act.begin().await?;
+    if let Principal::Administrator(session) = principal
+        && !is_global_only
+        && let Err(refusal) = session.check(&entry.claims).await
+    {
+        return act.end(Err(refusal));
+    }
+    match call.audit {
+        // The record stands for all calls on the account, so the outcome of this one is not its outcome.
+        Some(Audit::PerAccount) => act.end(Ok(Act::unrecorded())),
+        _ => Ok(act),
+    }
+}

@@ -1,0 +1,4 @@
+//! The console's calls that filter by the administrator's domains, or check more than the gate does.
+
+mod reports;
+mod spam;

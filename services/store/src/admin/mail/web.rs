@@ -1,0 +1,94 @@
+//! `Domains`, `Web` and `Acme`: the web listeners learn the hosted domains; operators learn what the
+//! listeners serve, and have their certificate renewed.
+
+use postino_client::Channel;
+use postino_proto::admin::v1::acme_client::AcmeClient;
+use postino_proto::admin::v1::acme_server::Acme;
+use postino_proto::admin::v1::admin_server::Admin;
+use postino_proto::admin::v1::web_client::WebClient;
+use postino_proto::admin::v1::web_server::Web;
+use postino_proto::admin::v1::{
+    GetWebSiteRequest, GetWebSiteResponse, ListDomainsRequest, RenewCertificateRequest,
+    RenewCertificateResponse, SmartHostList, WebSite,
+};
+use postino_proto::store::v1::domains_server::Domains;
+use postino_proto::store::v1::{
+    ListHostedRequest, ListHostedResponse, PutRecordRequest, RecordKind,
+};
+use postino_proto::{ACME_CERTIFICATE, ACME_RENEWAL, SMART_HOSTS, WEB_SITE};
+use postino_store_cluster::control_or_forward;
+use postino_store_cluster::shards::internal;
+use postino_store_request::records::SharedRecords;
+use prost::Message as _;
+use tonic::{Request, Response, Status};
+
+use crate::admin::service::DirectoryAdmin;
+
+impl DirectoryAdmin {
+    fn acme_at(&self, endpoint: &str) -> Result<AcmeClient<Channel>, Status> {
+        Ok(AcmeClient::new(self.shards.channel_to(endpoint)?))
+    }
+
+    fn web_at(&self, endpoint: &str) -> Result<WebClient<Channel>, Status> {
+        Ok(WebClient::new(self.shards.channel_to(endpoint)?))
+    }
+}
+
+#[tonic::async_trait]
+impl Domains for DirectoryAdmin {
+    async fn list_hosted(
+        &self,
+        request: Request<ListHostedRequest>,
+    ) -> Result<Response<ListHostedResponse>, Status> {
+        let request = Request::new(ListDomainsRequest {
+            after_domain: request.into_inner().after,
+            limit: 0,
+        });
+        let page = Admin::list_domains(self, request).await?.into_inner();
+        Ok(Response::new(ListHostedResponse {
+            domains: page.domains,
+            more: page.more,
+        }))
+    }
+}
+
+#[tonic::async_trait]
+impl Web for DirectoryAdmin {
+    async fn get_site(
+        &self,
+        request: Request<GetWebSiteRequest>,
+    ) -> Result<Response<GetWebSiteResponse>, Status> {
+        control_or_forward!(self, request, web_at.get_site);
+        let records = SharedRecords(self.shards.clone());
+        let record = records.get(RecordKind::Web, WEB_SITE.to_owned()).await?;
+        let site = record.map(|record| WebSite::decode(record.value));
+        let site = site.transpose().map_err(internal)?;
+        let record = records.get(RecordKind::Web, SMART_HOSTS.to_owned()).await?;
+        let list = SmartHostList::decode(record.unwrap_or_default().value);
+        let smart_hosts = list.map_err(internal)?.smart_hosts;
+        Ok(Response::new(GetWebSiteResponse { site, smart_hosts }))
+    }
+}
+
+#[tonic::async_trait]
+impl Acme for DirectoryAdmin {
+    async fn renew_certificate(
+        &self,
+        request: Request<RenewCertificateRequest>,
+    ) -> Result<Response<RenewCertificateResponse>, Status> {
+        control_or_forward!(self, request, acme_at.renew_certificate);
+        let records = SharedRecords(self.shards.clone());
+        let current = records.get(RecordKind::Acme, ACME_CERTIFICATE.to_owned());
+        let why = "there is no ACME certificate to renew; acme.enabled orders the first one";
+        let current = current.await?;
+        let current = current.ok_or_else(|| Status::failed_precondition(why))?;
+        let request = PutRecordRequest {
+            kind: RecordKind::Acme.into(),
+            key: ACME_RENEWAL.to_owned(),
+            value: current.version.to_string().into(),
+            ..PutRecordRequest::default()
+        };
+        records.put(request).await?;
+        Ok(Response::new(RenewCertificateResponse {}))
+    }
+}

@@ -1,0 +1,11 @@
+//! Accounts, aliases, forwarding and the directories that they come from.
+
+pub(super) mod aliases;
+pub(super) mod bulk;
+mod console;
+pub(super) mod directories;
+pub(super) mod disabling;
+pub(super) mod external;
+pub(super) mod forwards;
+pub(super) mod names;
+pub(super) mod usage;

@@ -1,0 +1,11 @@
+//! The console's calls that filter by the administrator's domains, or check more than the gate does.
+
+mod account;
+mod changes;
+mod import;
+mod lists;
+mod lockout;
+mod naming;
+mod scim;
+mod scripts;
+mod targets;

@@ -1,0 +1,41 @@
+//! Accounts with a display name, and shared ones.
+
+use postino_proto::admin::v1::AddNamedAccountRequest;
+use postino_proto::admin::v1::names_server::Names;
+use postino_proto::calls::admin::NAMES;
+use postino_proto::console::v1::{Empty, NewNamedAccount};
+use postino_types::Secret;
+use tonic::Status;
+
+use crate::admin::console::{Session, local};
+use crate::admin::gate::Entry;
+
+impl Session {
+    pub(in crate::admin) async fn add_named_account(
+        &self,
+        request: NewNamedAccount,
+    ) -> Result<Empty, Status> {
+        let account = request.account.unwrap_or_default();
+        let shown = AddNamedAccountRequest {
+            address: account.address,
+            credential: None,
+            name: request.name,
+            shared: request.shared || request.room,
+            room: request.room,
+        };
+        let password = Secret::new(account.password);
+        let work = async {
+            let mut add = shown.clone();
+            if !add.shared {
+                let credential = self.passwords.credential_for(&shown.address, password);
+                add.credential = Some(credential.await?);
+            } else if !password.expose().is_empty() {
+                return Err(Status::invalid_argument("a shared account has no password"));
+            }
+            Names::add_named_account(&self.context.directory, local(add)).await
+        };
+        self.pass(Entry::stated(&NAMES.add_named_account, &shown), work)
+            .await?;
+        Ok(Empty {})
+    }
+}

@@ -1,0 +1,6 @@
+//! The console's calls that filter by the administrator's domains, or check more than the gate does.
+
+mod deleted_mail;
+mod holds;
+mod policies;
+mod removed;

@@ -1,0 +1,33 @@
+//! Legal holds, which only global administrators see.
+
+use postino_proto::admin::v1::legal_holds_server::LegalHolds;
+use postino_proto::admin::v1::{HeldAccount, ListHoldsRequest};
+use postino_proto::console::v1::{HoldPage, Listing};
+use tonic::Status;
+
+use crate::admin::console::view::Side;
+use crate::admin::console::{SEARCHED_PAGES, Session, cut_by_id, id_cursor, local, page_size};
+
+impl Session {
+    pub(in crate::admin) async fn list_holds(&self, listing: Listing) -> Result<HoldPage, Status> {
+        let view = self.view(&listing.domain).await?;
+        let (text, limit) = (listing.text.to_lowercase(), page_size(listing.limit));
+        let has_text = |value: &str| value.to_lowercase().contains(&text);
+        let is_shown = |it: &HeldAccount| {
+            view.side(&it.address) == Side::Own && (has_text(&it.address) || has_text(&it.reason))
+        };
+        let (mut after, mut holds) = (id_cursor(&listing.after)?, Vec::new());
+        for _ in 0..SEARCHED_PAGES {
+            let request = local(ListHoldsRequest { after });
+            let page = LegalHolds::list_holds(&self.context.directory, request);
+            let page = page.await?.into_inner();
+            holds.extend(page.holds.into_iter().filter(is_shown));
+            after = page.next;
+            if after == 0 || holds.len() > limit {
+                break;
+            }
+        }
+        let next = cut_by_id(&mut holds, limit, after, |it| it.account);
+        Ok(HoldPage { holds, next })
+    }
+}
