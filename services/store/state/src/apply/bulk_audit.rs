@@ -11,9 +11,6 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::commit::Commit;
 use crate::model::{Range, Rows, decode, directory, last_u64};
 
-const COUNTS: u8 = 210;
-const BULK: u8 = 211;
-
 /// The stored records of each class.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub(super) struct Counts {
@@ -34,7 +31,7 @@ struct BulkRow {
 }
 
 fn key(space: Space, number: u64) -> Key {
-    space.key().u8(BULK).u64(number)
+    space.key().u8(directory::BULK_RECORD).u64(number)
 }
 
 /// Whether the record with this number is a bulk record.
@@ -52,7 +49,7 @@ pub(super) fn mark(commit: &mut Commit<'_>, at_ms: u64, number: u64) {
 impl Counts {
     /// `None` if the log has never had a bulk record.
     pub(super) fn load(commit: &Commit<'_>) -> Result<Option<Self>, DbError> {
-        let key = commit.space().key().u8(COUNTS);
+        let key = commit.space().key().u8(directory::BULK_COUNTS);
         commit.rows.row(Family::Directory, key)
     }
 
@@ -65,7 +62,7 @@ impl Counts {
     }
 
     pub(super) fn save(self, commit: &mut Commit<'_>) {
-        let key = commit.space().key().u8(COUNTS);
+        let key = commit.space().key().u8(directory::BULK_COUNTS);
         commit.put(Family::Directory, key, &self);
     }
 
@@ -83,7 +80,8 @@ impl Counts {
             return Ok(());
         }
         let space = commit.space();
-        let marks = Range::prefix(space.key().u8(BULK)).from(key(space, self.first_bulk));
+        let marks =
+            Range::prefix(space.key().u8(directory::BULK_RECORD)).from(key(space, self.first_bulk));
         for (key, row) in commit.rows.page(Family::Directory, &marks, most)? {
             let (number, row) = (last_u64(&key)?, decode::<BulkRow>(row)?);
             let record = directory::audit(space, row.at_ms, number);

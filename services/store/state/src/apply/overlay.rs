@@ -55,9 +55,12 @@ impl<'a> Overlay<'a> {
 
     pub(crate) fn put(&mut self, family: Family, key: Key, value: Bytes) {
         debug_assert!(
-            family == Family::Directory || {
+            {
                 let tail = &key.as_slice()[self.space.key().as_slice().len()..];
-                RowType::of(family, tail).is_some()
+                match family {
+                    Family::Directory => crate::model::is_directory_row(tail),
+                    _ => RowType::of(family, tail).is_some(),
+                }
             },
             "this kind of row is missing in model/kinds.rs: {family:?}, {key:?}"
         );

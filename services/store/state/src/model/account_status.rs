@@ -19,12 +19,12 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::directory::{self, AccountRow};
 use super::{Range, Rows, decode, last_u64};
 
-const STATUS: u8 = 230;
-const PENDING: u8 = 231;
-const BY_TIME: u8 = 232;
-const BY_ADDRESS: u8 = 233;
-const DOMAIN_START: u8 = 234;
-const APPLIED: u8 = 235;
+pub(super) const STATUS: u8 = 230;
+pub(super) const PENDING: u8 = 231;
+pub(super) const BY_TIME: u8 = 232;
+pub(super) const BY_ADDRESS: u8 = 233;
+pub(super) const DOMAIN_START: u8 = 234;
+pub(super) const APPLIED: u8 = 235;
 
 pub(crate) fn key(space: Space, account: u64) -> Key {
     space.key().u8(STATUS).u64(account)

@@ -31,13 +31,15 @@ use super::{Flow, Range, Rows, decode, last_u32, last_u64};
 pub(crate) const DOMAIN: u8 = 1;
 pub(crate) const ADDRESS: u8 = 2;
 pub(crate) const ACCOUNT: u8 = 3;
-const LOAD: u8 = 4;
-const SAGA: u8 = 5;
+pub(super) const LOAD: u8 = 4;
+pub(super) const SAGA: u8 = 5;
 pub const CONTROL: u8 = 6;
 pub const NODE: u8 = 7;
 pub const REPLICAS: u8 = 8;
 pub const MOVE: u8 = 9;
 pub const AUDIT: u8 = 10;
+pub(crate) const BULK_COUNTS: u8 = 210;
+pub(crate) const BULK_RECORD: u8 = 211;
 
 /// A domain of ours.
 #[derive(Clone, PartialEq, prost::Message)]

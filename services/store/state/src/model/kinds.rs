@@ -1,10 +1,11 @@
-//! Every kind of row in a mail shard, and what it belongs to.
+//! Every kind of row in a mail shard, and what it belongs to. `directory` lists that family's tags.
 //!
 //! Account moves and removals take their key ranges from this table, and a backup's check of bodies
 //! matches on it exhaustively. In builds with debug assertions, apply panics on a row that is not
 //! listed. So a new kind of row fails its first test until it has a line here.
 
 mod bodies;
+pub(super) mod directory;
 pub(super) mod released;
 
 use postino_store_db::{Family, Space};

@@ -72,6 +72,7 @@ pub mod tracking;
 pub mod uidl;
 
 pub use kinds::RowType;
+pub(crate) use kinds::directory::is_listed as is_directory_row;
 pub use kinds::released::RowKind;
 pub(crate) use rows::Visitor;
 pub use rows::{Flow, Range, Rows, decode, encode, fixed};

@@ -14,8 +14,8 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::directory::{self, AddressRow};
 use super::{Flow, Range, Rows, decode, last_u64};
 
-const PROFILE: u8 = 80;
-const RENAME: u8 = 81;
+pub(super) const PROFILE: u8 = 80;
+pub(super) const RENAME: u8 = 81;
 
 pub fn profile_key(space: Space, account: u64) -> Key {
     space.key().u8(PROFILE).u64(account)

@@ -11,7 +11,7 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::{Flow, Range, Rows, decode};
 
 pub(crate) const RECORD: u8 = 11;
-const EXPIRY: u8 = 12;
+pub(super) const EXPIRY: u8 = 12;
 
 /// Bytes of values after which a page ends.
 const PAGE_BYTES: usize = 1 << 20;

@@ -16,13 +16,13 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Flow, Range, Rows, decode};
 
-const SUMMARY: u8 = 40;
-const SAMPLE: u8 = 41;
-const MESSAGE: u8 = 42;
-const BY_LABEL: u8 = 43;
-const BY_ACCOUNT: u8 = 44;
-const SHARE: u8 = 45;
-const DAY: u8 = 46;
+pub(super) const SUMMARY: u8 = 40;
+pub(super) const SAMPLE: u8 = 41;
+pub(super) const MESSAGE: u8 = 42;
+pub(super) const BY_LABEL: u8 = 43;
+pub(super) const BY_ACCOUNT: u8 = 44;
+pub(super) const SHARE: u8 = 45;
+pub(super) const DAY: u8 = 46;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 /// The days for which corrections are counted.
