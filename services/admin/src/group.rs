@@ -6,7 +6,7 @@ mod listing;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use postino_proto::admin::v1::RemoveGroupRequest;
+use postino_proto::admin::v1::{RemoveGroupRequest, RenameGroupRequest};
 use serde_json::json;
 
 use crate::target::Target;
@@ -65,6 +65,14 @@ pub enum GroupAction {
         #[arg(long)]
         yes: bool,
     },
+    /// Give a group another address. Members, shares and senders stay, and the old address becomes an alias.
+    #[non_exhaustive]
+    Rename {
+        /// The group's address.
+        address: String,
+        /// Its new address, in any hosted domain.
+        new_address: String,
+    },
 }
 
 /// The subcommands of `postino group member`.
@@ -117,8 +125,24 @@ pub async fn run(action: GroupAction, target: Target) -> Result<(), AdminError> 
             }
             remove(&target, address).await
         }
+        GroupAction::Rename {
+            address,
+            new_address,
+        } => rename(&target, &address, &new_address).await,
     };
     done.map_err(|error| error.or_see(EXISTING, EXISTING))
+}
+
+async fn rename(target: &Target, old: &str, new: &str) -> Result<(), AdminError> {
+    let request = RenameGroupRequest {
+        address: old.to_owned(),
+        new_address: new.to_owned(),
+    };
+    target.admin()?.rename_group(request).await?;
+    let sentence = format!("renamed the group {old} to {new}; the old address still receives mail");
+    let result = json!({ "address": new, "old_address": old });
+    output::done(target.json, &sentence, &result);
+    Ok(())
 }
 
 async fn remove(target: &Target, address: String) -> Result<(), AdminError> {

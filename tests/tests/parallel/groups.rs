@@ -2,6 +2,7 @@
 
 mod fan_out;
 mod policies;
+mod renames;
 
 use std::collections::BTreeMap;
 

@@ -89,6 +89,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::RestoreKept(_)
         | Kind::SetAccountName(_)
         | Kind::RenameAccount(_)
+        | Kind::RenameGroup(_)
         | Kind::RenameDomain(_)
         | Kind::ImportRows(_) => false,
         Kind::EditMailbox(command) => command.edit.as_ref().is_some_and(|edit| edit.mailbox != 0),
@@ -288,6 +289,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::DeleteGroup(_)
         | Kind::SetAccountName(_)
         | Kind::RenameAccount(_)
+        | Kind::RenameGroup(_)
         | Kind::RenameDomain(_)
         | Kind::LinkExternal(_)
         | Kind::SetDisabled(_) => None,

@@ -10,7 +10,7 @@
 //! | 6     | a removed mailbox knows how far it is emptied                     |
 //! | 7     | `RemoveLetters`: operators take letters out of the queue          |
 //! | 8     | `PutRecord`: shared records, such as DKIM keys; delivery to Junk; `ControlRecipients`, `SetSuspension`; `SetForward`, `SetDomainAlias`; `SetDisabled`; `SetWebLogins`, `SetGrant`; imported password hashes; `ImportMailbox`, `AppendImported`; `AppendAll`; mailbox names with `%` and `*`; the catalog of emails, with threads: `BackfillCatalog`; save dates; `SetMetadata`; `WriteBlob`; `ChangeScripts`, and deliveries with a `FilterPlan` |
-//! | 9     | the constants below that name it                                 |
+//! | 9, 10 | the constants below that name them                               |
 //!
 //! A build supports some levels and reports which. Each shard stores its level, which only rises:
 //! by a command, once every node supports more (`placement/levels`). A command that needs more than
@@ -30,7 +30,7 @@ use crate::model::{RowType, Rows, documents};
 /// The lowest level of a shard that this build can go on from.
 const LOWEST: u32 = 1;
 /// The highest level that this build knows.
-const HIGHEST: u32 = 9;
+const HIGHEST: u32 = 10;
 /// The level that brings marks for checksums.
 pub const MARKS: u32 = 2;
 /// The level at which a mark can leave out the latest bodies.
@@ -99,6 +99,8 @@ pub const SPAM: u32 = 9;
 pub const ORGANISATIONS: u32 = 9;
 /// The level that brings calendars, address books and invitations.
 pub const CALENDARS: u32 = 9;
+/// The level at which operators can rename groups.
+const GROUP_RENAMES: u32 = 10;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -272,6 +274,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::WriteDocuments(_) | Kind::WriteBlob(_) => DOCUMENTS,
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
         Kind::PutGroup(_) | Kind::DeleteGroup(_) => ORGANISATIONS,
+        Kind::RenameGroup(_) => GROUP_RENAMES,
         Kind::PutRecord(put) if crate::model::layout::is_shard_count(put) => GROWTH,
         Kind::ChangeAccountStatus(_) | Kind::SetAccountStatus(_) => RECOVERY,
         Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Retention => {

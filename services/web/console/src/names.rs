@@ -1,7 +1,9 @@
-//! Display names, and renames of accounts and domains.
+//! Display names, and renames of accounts, groups and domains.
 
 use axum::http::StatusCode;
-use postino_proto::admin::v1::{RenameAccountRequest, RenameDomainRequest, SetAccountNameRequest};
+use postino_proto::admin::v1::{
+    RenameAccountRequest, RenameDomainRequest, RenameGroupRequest, SetAccountNameRequest,
+};
 use postino_web_login::Json;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -64,6 +66,23 @@ pub(crate) async fn rename_account(
         new_address: body.to,
     };
     admin.rename_account(request).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Rename a group. The old address becomes an alias.
+#[utoipa::path(post, path = "/api/admin/groups/{address}/rename",
+    params(("address" = String, Path)), request_body = Rename,
+    responses((status = 204, description = "Renamed")))]
+pub(crate) async fn rename_group(
+    Admin(admin): Admin,
+    Named(address): Named,
+    Json(body): Json<Rename>,
+) -> Done {
+    let request = RenameGroupRequest {
+        address,
+        new_address: body.to,
+    };
+    admin.rename_group(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

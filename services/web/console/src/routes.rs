@@ -107,6 +107,7 @@ routes! {
     get "/api/admin/groups/{address}" => groups::get_group;
     patch "/api/admin/groups/{address}" => groups::change_group;
     delete "/api/admin/groups/{address}" => groups::remove_group;
+    post "/api/admin/groups/{address}/rename" => names::rename_group;
     get "/api/admin/groups/{address}/members" => groups::list_members;
     get "/api/admin/shares" => shares::list_shares;
     get "/api/admin/shares/{address}" => shares::list_owner_shares;

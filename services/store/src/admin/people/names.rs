@@ -27,8 +27,8 @@ use postino_store_state::model::{Rows, names};
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
-use crate::admin::service::{DirectoryAdmin, credential};
 use crate::admin::queue::suspensions;
+use crate::admin::service::{DirectoryAdmin, credential};
 
 /// How long one call works on a domain's rename.
 const SLICE: Duration = Duration::from_secs(2);
@@ -57,7 +57,7 @@ impl DirectoryAdmin {
     }
 
     /// Proposes a rename, and suspends the new address of each suspended sender.
-    async fn propose_rename(
+    pub(in crate::admin) async fn propose_rename(
         &self,
         group: &Group,
         command: Kind,

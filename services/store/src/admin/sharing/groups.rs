@@ -8,15 +8,17 @@ use postino_proto::admin::v1::groups_client::GroupsClient;
 use postino_proto::admin::v1::groups_server::Groups;
 use postino_proto::admin::v1::{
     ChangeGroupRequest, ChangeGroupResponse, GetGroupRequest, GetGroupResponse, ListGroupsRequest,
-    ListGroupsResponse, RemoveGroupRequest, RemoveGroupResponse,
+    ListGroupsResponse, RemoveGroupRequest, RemoveGroupResponse, RenameGroupRequest,
+    RenameGroupResponse,
 };
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::{DeleteGroupCommand, PutGroupCommand};
+use postino_proto::store::v1::{DeleteGroupCommand, PutGroupCommand, RenameGroupCommand};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::{broken, unexpected};
 use postino_store_raft::Group;
-use postino_store_request::lookup::{addition_in_force, existing_domain};
+use postino_store_request::lookup::{addition_in_force, existing_domain, in_force};
+use postino_store_request::names::address;
 use postino_store_state::model::groups;
 use tonic::{Request, Response, Status};
 
@@ -75,6 +77,34 @@ impl Groups for DirectoryAdmin {
             change::command(rows, space, group, &request)
         });
         self.commit_group(&control, command.await?).await
+    }
+
+    async fn rename_group(
+        &self,
+        request: Request<RenameGroupRequest>,
+    ) -> Result<Response<RenameGroupResponse>, Status> {
+        let (control, request) = control_or_forward!(self, request, groups_at.rename_group);
+        let (old, new) = (address(&request.address)?, address(&request.new_address)?);
+        // A repeated call finds the alias that the first one has left.
+        let row = self.address_row(&control, &old).await?;
+        let current = match row.is_some_and(|row| row.targets == [new.address.as_str()]) {
+            true => new.address.clone(),
+            false => old.address.clone(),
+        };
+        let found = self.shards.read(&control, move |rows, space| {
+            listing::find(rows, space, &current)
+        });
+        let command = Kind::RenameGroup(RenameGroupCommand {
+            group: found.await?.id,
+            address: new.address.clone(),
+            domain: new.domain,
+            local_part: new.local_part,
+        });
+        let is_old = |sender: &str| sender.eq_ignore_ascii_case(&old.address);
+        let renamed = |sender: &str| is_old(sender).then(|| new.address.clone());
+        self.propose_rename(&control, command, &renamed).await?;
+        in_force().await;
+        Ok(Response::new(RenameGroupResponse {}))
     }
 
     async fn remove_group(

@@ -4,6 +4,7 @@ use postino_proto::groups::MAX_MEMBERS;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     DeleteGroupCommand, Done, GroupChanged, GroupEntry, GroupMember, PutGroupCommand, RefusalKind,
+    RemoveAliasCommand, RenameGroupCommand,
 };
 use postino_store_db::Family;
 
@@ -15,10 +16,9 @@ use crate::model::{Rows, fixed, groups};
 /// Creates or changes a group.
 pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome<GroupChanged> {
     let space = commit.space();
-    let missing = || refuse(RefusalKind::NotFound, "there is no such group");
     let mut group = match command.group {
         0 => create(commit)?,
-        id => groups::find(&commit.rows, space, id)?.ok_or_else(missing)?,
+        id => existing(commit, id)?,
     };
     if command.group == 0 || !command.address.is_empty() {
         set_address(commit, &mut group, command)?;
@@ -54,6 +54,32 @@ pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome
         added,
         removed,
     })
+}
+
+pub(super) fn rename(commit: &mut Commit<'_>, command: RenameGroupCommand) -> Outcome {
+    let group = existing(commit, command.group)?;
+    commit.check_not_renaming(&group.domain)?;
+    let (domain, local_part) = (command.domain, command.local_part);
+    if let Some(taken) = commit.address(&domain, &local_part)?
+        && matches!(&taken.targets[..], [only] if only.eq_ignore_ascii_case(&group.address))
+    {
+        let (domain, local_part) = (domain.clone(), local_part.clone());
+        super::directory::remove_alias(commit, &RemoveAliasCommand { domain, local_part })?;
+    }
+    let change = PutGroupCommand {
+        group: group.id,
+        address: command.address,
+        domain,
+        local_part,
+        ..PutGroupCommand::default()
+    };
+    put(commit, &change)?;
+    Ok(Answer::Done(Done {}))
+}
+
+fn existing(commit: &Commit<'_>, id: u64) -> Outcome<GroupEntry> {
+    let group = groups::find(&commit.rows, commit.space(), id)?;
+    group.ok_or_else(|| refuse(RefusalKind::NotFound, "there is no such group"))
 }
 
 fn create(commit: &mut Commit<'_>) -> Outcome<GroupEntry> {

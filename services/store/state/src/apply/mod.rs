@@ -283,6 +283,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::RenameDomain(command) => domain_rename::rename(commit, &command),
         Kind::SetAlias(command) => directory::set_alias(commit, command),
         Kind::PutGroup(command) => groups::put(commit, &command).map(Answer::Group),
+        Kind::RenameGroup(command) => groups::rename(commit, command),
         Kind::DeleteGroup(command) => groups::remove(commit, &command),
         Kind::SetForward(command) => forwards::set_forward(commit, command),
         Kind::SetDomainAlias(command) => forwards::set_domain_alias(commit, command),

@@ -1121,6 +1121,15 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01 ba1302 0801",
         ),
         (
+            Kind::RenameGroup(proto::RenameGroupCommand {
+                group: 1,
+                address: "A@b".into(),
+                domain: "b".into(),
+                local_part: "a".into(),
+            }),
+            "01 c2130d 0801 1203414062 1a0162 220161",
+        ),
+        (
             Kind::SetAccountStatus(proto::SetAccountStatusCommand {
                 account: 1,
                 version: 2,

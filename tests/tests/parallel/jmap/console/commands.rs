@@ -81,6 +81,7 @@ group show: GET /groups/{address}, GET /groups/{address}/members
 group set: PATCH /groups/{address}
 group member add: PATCH /groups/{address}
 group member remove: PATCH /groups/{address}
+group rename: POST /groups/{address}/rename
 group remove: DELETE /groups/{address}
 hold add: PUT /holds/{address}
 hold list: GET /holds

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use postino_tests::cluster::Cluster;
+use postino_tests::status::{HIGHEST, list, until_status};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB};
 use serde_json::{Value, json};
@@ -32,6 +33,12 @@ async fn names_groups_and_shares_stay_within_the_grant() -> Result<()> {
     let grant = ["admin", "grant", ALICE, "--global"];
     let granted = async || cluster.command(&grant).await.ok()?.success().ok();
     until("the feature level has risen", seconds(60), granted).await?;
+    until_status(&cluster, "store-1", "the highest level", |status| {
+        list(status, "shards")
+            .first()
+            .is_some_and(|it| it["level"] == HIGHEST)
+    })
+    .await?;
     let server = cluster.address("access-1", "web")?;
     let log_in = async || Api::log_in(server, ALICE).await.ok();
     let alice = until("a session", seconds(30), log_in).await?;
@@ -148,6 +155,19 @@ async fn groups(alice: &Api, olga: &Api) -> Result<()> {
 
     olga.call(&patch, json!({"remove": [DESK]})).await?;
     assert_eq!(alice.get(&path).await?["members"], 3);
+
+    let rename = |address: &str| format!("POST /groups/{address}/rename");
+    for (from, to, status) in [
+        (TEAM, "team@example.org", 403),
+        (alias, "mine@other.test", 403),
+        (TEAM, OLGA, 409),
+    ] {
+        refused(olga, &rename(from), json!({"to": to}), status).await?;
+    }
+    for (from, to) in [(TEAM, "crew@other.test"), ("crew@other.test", TEAM)] {
+        olga.call(&rename(from), json!({"to": to})).await?;
+        assert_eq!(olga.column("/groups", "address").await?, [to]);
+    }
     Ok(())
 }
 

@@ -154,6 +154,10 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         ("POST /groups", json!({"address": "new@example.org"})),
         ("PATCH /groups/{address}", json!({"add": [OLGA]})),
         (
+            "POST /groups/{address}/rename",
+            json!({"to": "taken@other.test"}),
+        ),
+        (
             "POST /shares/{address}",
             json!({"grantee": OLGA, "rights": "full"}),
         ),

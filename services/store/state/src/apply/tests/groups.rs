@@ -107,3 +107,39 @@ fn group_rows_are_golden() {
     };
     assert_eq!(hex(&encode(&state)), "01b2130161");
 }
+
+#[test]
+fn a_renamed_group_keeps_its_former_addresses_and_can_take_one_back() {
+    let rename = |local_part: &str| {
+        Kind::RenameGroup(RenameGroupCommand {
+            group: 1,
+            address: format!("{local_part}@a"),
+            domain: "a".into(),
+            local_part: local_part.into(),
+        })
+    };
+    assert_eq!(crate::levels::needed(&rename("two")), 10);
+    let mut bench = Bench::empty(ShardId::CONTROL);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 10 }));
+    bench.done(Kind::AddDomain(AddDomainCommand { domain: "a".into() }));
+    assert_eq!(bench.refused(rename("two")), RefusalKind::NotFound);
+    bench.apply(put(0, "one", &[member(0, "x@b")]));
+    bench.apply(put(0, "other", &[]));
+    for local_part in ["two", "two", "three", "one"] {
+        bench.done(rename(local_part));
+    }
+    assert_eq!(bench.refused(rename("other")), RefusalKind::AlreadyExists);
+    let space = bench.space;
+    let group = groups::find(&bench.db, space, 1).unwrap().unwrap();
+    assert_eq!((group.address.as_str(), group.members), ("one@a", 1));
+    let mut former = crate::model::aliases::of(&bench.db, space, "one@a", 9).unwrap();
+    former.sort();
+    assert_eq!(former, ["three@a", "two@a"]);
+    // No address is left or miscounted.
+    for group in [1, 2] {
+        bench.done(Kind::DeleteGroup(DeleteGroupCommand { group }));
+    }
+    bench.done(Kind::RemoveDomain(RemoveDomainCommand {
+        domain: "a".into(),
+    }));
+}
