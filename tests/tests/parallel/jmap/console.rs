@@ -1,6 +1,7 @@
 //! The admin console's API.
 
 mod account;
+mod audit;
 mod commands;
 mod global;
 mod import;
