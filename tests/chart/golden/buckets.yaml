@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -106,10 +106,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -168,10 +168,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -255,10 +255,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -317,10 +317,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -389,10 +389,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -476,10 +476,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -568,10 +568,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -680,10 +680,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   selector:
@@ -703,10 +703,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -728,10 +728,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -753,10 +753,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -778,10 +778,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -803,10 +803,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: postino/templates/objects.yaml
@@ -820,10 +820,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/backup
 automountServiceAccountToken: false
@@ -839,10 +839,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1135,10 +1135,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1330,10 +1330,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1356,10 +1356,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   selector:
@@ -1381,10 +1381,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -1406,8 +1406,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1436,8 +1436,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1466,8 +1466,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1493,8 +1493,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1523,8 +1523,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1543,7 +1543,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 2b01e2252b03a34d002247be8624c7d51bfdbbf86c764273ecf7d46177d73475
     spec:
@@ -1583,7 +1583,7 @@ spec:
               app.kubernetes.io/component: routing
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1669,8 +1669,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1689,7 +1689,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: b85aadfb2e6535992eed31dbbe99b4c0657a40df44d096534ce4d9e7534f8084
     spec:
@@ -1729,7 +1729,7 @@ spec:
               app.kubernetes.io/component: queue
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1815,8 +1815,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1835,7 +1835,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 34129737831d6c8edb6a0277903ac7e3172eb28fa7468558cec910c7eb1dfd6c
     spec:
@@ -1875,7 +1875,7 @@ spec:
               app.kubernetes.io/component: ingress
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1956,8 +1956,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1976,7 +1976,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 342d0635e3e35964cddab99a7a4b729e0b122d60a6dedf0436ad0abb411dacee
     spec:
@@ -2016,7 +2016,7 @@ spec:
               app.kubernetes.io/component: access
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, access, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -2098,8 +2098,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   serviceName: mail-postino-store
   replicas: 3
@@ -2128,7 +2128,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 5e61a36d41057c133dcf96dd82a5e43482ec70b99532c05f72321ab7582ad376
     spec:
@@ -2168,7 +2168,7 @@ spec:
               app.kubernetes.io/component: store
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, store, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -2402,10 +2402,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -2417,7 +2417,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
     spec:
       restartPolicy: OnFailure
       serviceAccountName: mail-postino-backup
@@ -2433,7 +2433,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: cluster-init
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           command: [bash, /scripts/cluster-init.sh]
           securityContext:
@@ -2509,10 +2509,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   schedule: "17 2 * * *"
   concurrencyPolicy: Forbid
@@ -2535,7 +2535,7 @@ spec:
             app.kubernetes.io/managed-by: Helm
             app.kubernetes.io/name: postino
             app.kubernetes.io/part-of: postino
-            app.kubernetes.io/version: 0.2.0
+            app.kubernetes.io/version: 0.3.0
         spec:
           restartPolicy: Never
           serviceAccountName: mail-postino-backup
@@ -2551,7 +2551,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: "localhost/postino:0.2.0"
+              image: "localhost/postino:0.3.0"
               imagePullPolicy: IfNotPresent
               command: [bash, /scripts/backup.sh]
               securityContext:
@@ -2629,10 +2629,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-authority
   issuerRef: {name: mail-postino-grpc-root, kind: Issuer, group: cert-manager.io}
@@ -2658,10 +2658,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-store
   issuerRef:
@@ -2690,10 +2690,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-routing
   issuerRef:
@@ -2722,10 +2722,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-queue
   issuerRef:
@@ -2754,10 +2754,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-ingress
   issuerRef:
@@ -2786,10 +2786,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-access
   issuerRef:
@@ -2818,10 +2818,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-admin
   issuerRef:
@@ -2851,10 +2851,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selfSigned: {}
 ---
@@ -2869,10 +2869,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   ca:
     secretName: mail-postino-grpc-authority
@@ -2888,10 +2888,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2912,7 +2912,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "localhost/postino:0.2.0"
+      image: "localhost/postino:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [bash, /scripts/check.sh]
       securityContext:
@@ -2969,10 +2969,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2994,7 +2994,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: guard
-      image: "localhost/postino:0.2.0"
+      image: "localhost/postino:0.3.0"
       imagePullPolicy: IfNotPresent
       command:
         - bash

@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -172,10 +172,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -231,10 +231,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -324,10 +324,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -383,10 +383,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -498,10 +498,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -603,10 +603,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -713,10 +713,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -836,10 +836,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -930,10 +930,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -963,10 +963,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -995,10 +995,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   selector:
@@ -1018,10 +1018,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1043,10 +1043,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1068,10 +1068,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1093,10 +1093,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -1118,10 +1118,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   selector:
@@ -1141,10 +1141,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     example.org/role: mail
 automountServiceAccountToken: false
@@ -1160,10 +1160,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1667,10 +1667,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1863,9 +1863,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     grafana_dashboard: "1"
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   postino.json: |
     {
@@ -2251,10 +2251,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   jaeger.yaml: |
     service:
@@ -2297,10 +2297,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   actions.conf: reject = 20;
   classifier-bayes.conf: expire = 8640000;
@@ -2319,10 +2319,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   logging.inc: |
     type = "console";
@@ -2367,10 +2367,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     # `helm uninstall` leaves it, and Argo CD once the chart no longer makes it: it may be all that is left.
     argocd.argoproj.io/sync-options: Prune=false
@@ -2395,10 +2395,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false
@@ -2421,10 +2421,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -2447,10 +2447,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   selector:
@@ -2472,10 +2472,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2496,10 +2496,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2521,8 +2521,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2549,8 +2549,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
     protocol: imap
 spec:
   type: LoadBalancer
@@ -2581,8 +2581,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2609,8 +2609,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2640,8 +2640,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     example.org/address: 192.0.2.25
 spec:
@@ -2673,8 +2673,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -2704,8 +2704,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -2729,10 +2729,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -2756,10 +2756,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2780,10 +2780,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2804,10 +2804,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -2829,8 +2829,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   strategy:
     type: RollingUpdate
@@ -2848,7 +2848,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
         team: mail
       annotations:
         checksum/config: 1d1e7bf1085a07cc688154b3548cf3d6a264d93af0542343638930b008b0c4f3
@@ -2984,8 +2984,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   strategy:
     type: RollingUpdate
@@ -3003,7 +3003,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
         team: mail
       annotations:
         checksum/config: 7f03a89c501caf70335dbd67aacaee2b5a4a44b0053761a3b090b11f403689d2
@@ -3139,9 +3139,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     edge: "yes"
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     example.org/owner: edge
 spec:
@@ -3161,7 +3161,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
         team: mail
       annotations:
         checksum/config: fdb4235568760bfb920ec93e3deba8e83c033549193660560e72635aab30c1c0
@@ -3314,8 +3314,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   strategy:
     type: RollingUpdate
@@ -3333,7 +3333,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
         team: mail
       annotations:
         checksum/config: fda5156deb8f57c598df22ac2844552c7c2aa16956251579bee92d2192caf6ad
@@ -3482,10 +3482,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: jaeger
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -3502,7 +3502,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 60734f174b2035e5b2ba85fef8c648cc0cb18c5995b419d3cd1c025c5b09d0c7
     spec:
@@ -3559,10 +3559,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: rspamd
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -3581,7 +3581,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 13a33b6c76583d942ca980edb684f15973907808156ca12f364dfcace8cb9b0e
     spec:
@@ -3687,10 +3687,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: valkey
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -3707,7 +3707,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/password: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
     spec:
@@ -3776,8 +3776,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
   name: mail-postino-store
   namespace: post
 spec:
@@ -3804,7 +3804,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
         team: mail
     spec:
       affinity:
@@ -4079,10 +4079,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -4094,7 +4094,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
         team: mail
     spec:
       restartPolicy: OnFailure
@@ -4178,10 +4178,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   activeDeadlineSeconds: 600
   template:
@@ -4192,7 +4192,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
         team: mail
     spec:
       restartPolicy: Never
@@ -4244,10 +4244,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   schedule: "17 2 * * *"
   timeZone: Europe/Vienna
@@ -4271,7 +4271,7 @@ spec:
             app.kubernetes.io/managed-by: Helm
             app.kubernetes.io/name: postino
             app.kubernetes.io/part-of: postino
-            app.kubernetes.io/version: 0.2.0
+            app.kubernetes.io/version: 0.3.0
             team: mail
         spec:
           restartPolicy: Never
@@ -4364,10 +4364,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     example.org/owner: mail
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
@@ -4425,10 +4425,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: tls
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-tls
   issuerRef:
@@ -4465,10 +4465,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-store
   issuerRef:
@@ -4497,10 +4497,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-routing
   issuerRef:
@@ -4529,10 +4529,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-queue
   issuerRef:
@@ -4561,10 +4561,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-ingress
   issuerRef:
@@ -4593,10 +4593,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-access
   issuerRef:
@@ -4625,10 +4625,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-admin
   issuerRef:
@@ -4659,8 +4659,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
     release: prometheus
 spec:
   selector:
@@ -4691,8 +4691,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
     release: prometheus
 spec:
   groups:
@@ -5167,10 +5167,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   scaleTargetRef:
     name: mail-postino-routing
@@ -5207,10 +5207,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   scaleTargetRef:
     name: mail-postino-queue
@@ -5247,10 +5247,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   scaleTargetRef:
     name: mail-postino-ingress
@@ -5293,10 +5293,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   scaleTargetRef:
     name: mail-postino-access
@@ -5333,10 +5333,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5357,10 +5357,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5381,10 +5381,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5405,10 +5405,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5429,10 +5429,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5453,10 +5453,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5477,10 +5477,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5501,10 +5501,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5525,10 +5525,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   parentRefs:
     - name: edge
@@ -5549,10 +5549,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -5639,10 +5639,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -106,10 +106,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -193,10 +193,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -252,10 +252,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -324,10 +324,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -411,10 +411,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -503,10 +503,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -607,10 +607,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   selector:
@@ -630,10 +630,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -655,10 +655,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -680,10 +680,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -705,10 +705,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -730,10 +730,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: postino/templates/objects.yaml
@@ -747,10 +747,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1027,10 +1027,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1222,10 +1222,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1248,10 +1248,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   selector:
@@ -1273,10 +1273,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -1298,8 +1298,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1328,8 +1328,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1358,8 +1358,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1385,8 +1385,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -1415,8 +1415,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1435,7 +1435,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 2b01e2252b03a34d002247be8624c7d51bfdbbf86c764273ecf7d46177d73475
     spec:
@@ -1475,7 +1475,7 @@ spec:
               app.kubernetes.io/component: routing
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1561,8 +1561,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1581,7 +1581,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: b85aadfb2e6535992eed31dbbe99b4c0657a40df44d096534ce4d9e7534f8084
     spec:
@@ -1621,7 +1621,7 @@ spec:
               app.kubernetes.io/component: queue
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1707,8 +1707,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1727,7 +1727,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 34129737831d6c8edb6a0277903ac7e3172eb28fa7468558cec910c7eb1dfd6c
     spec:
@@ -1767,7 +1767,7 @@ spec:
               app.kubernetes.io/component: ingress
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1848,8 +1848,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1868,7 +1868,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 342d0635e3e35964cddab99a7a4b729e0b122d60a6dedf0436ad0abb411dacee
     spec:
@@ -1908,7 +1908,7 @@ spec:
               app.kubernetes.io/component: access
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, access, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1990,8 +1990,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   serviceName: mail-postino-store
   replicas: 3
@@ -2020,7 +2020,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: efb96d906c37acf60e834012701c85f3912b52c93bfce6cebb91fefe3bd71cab
     spec:
@@ -2060,7 +2060,7 @@ spec:
               app.kubernetes.io/component: store
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, store, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -2267,10 +2267,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -2282,7 +2282,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
     spec:
       restartPolicy: OnFailure
       serviceAccountName: mail-postino
@@ -2298,7 +2298,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: cluster-init
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           command: [bash, /scripts/cluster-init.sh]
           securityContext:
@@ -2356,10 +2356,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-authority
   issuerRef: {name: mail-postino-grpc-root, kind: Issuer, group: cert-manager.io}
@@ -2385,10 +2385,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-store
   issuerRef:
@@ -2417,10 +2417,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-routing
   issuerRef:
@@ -2449,10 +2449,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-queue
   issuerRef:
@@ -2481,10 +2481,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-ingress
   issuerRef:
@@ -2513,10 +2513,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-access
   issuerRef:
@@ -2545,10 +2545,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   secretName: mail-postino-grpc-admin
   issuerRef:
@@ -2578,10 +2578,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selfSigned: {}
 ---
@@ -2596,10 +2596,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: grpc
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   ca:
     secretName: mail-postino-grpc-authority
@@ -2615,10 +2615,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2639,7 +2639,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "localhost/postino:0.2.0"
+      image: "localhost/postino:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [bash, /scripts/check.sh]
       securityContext:
@@ -2696,10 +2696,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2721,7 +2721,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: guard
-      image: "localhost/postino:0.2.0"
+      image: "localhost/postino:0.3.0"
       imagePullPolicy: IfNotPresent
       command:
         - bash

@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -32,10 +32,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -102,10 +102,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -143,10 +143,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -212,10 +212,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -253,10 +253,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -321,10 +321,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -404,10 +404,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -492,10 +492,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: network
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -597,10 +597,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   selector:
@@ -620,10 +620,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -645,10 +645,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -670,10 +670,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: ingress
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -695,10 +695,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: access
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that never became ready must not hold up a node's drain. A store's must: it has the mail.
@@ -720,10 +720,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: postino/templates/objects.yaml
@@ -737,10 +737,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: tls
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 type: kubernetes.io/tls
 stringData:
   tls.crt: |
@@ -763,10 +763,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "64"
@@ -1050,10 +1050,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -1245,10 +1245,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1271,10 +1271,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   selector:
@@ -1296,10 +1296,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: mta
@@ -1321,8 +1321,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: NodePort
   externalTrafficPolicy: Cluster
@@ -1351,8 +1351,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1378,8 +1378,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1406,8 +1406,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: NodePort
   externalTrafficPolicy: Local
@@ -1438,8 +1438,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1458,7 +1458,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: e1a8a97feb676f921c6ffda5d439ea5708f7bd5a9c964e4e5846c1c32218ca21
     spec:
@@ -1584,8 +1584,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   strategy:
     type: RollingUpdate
@@ -1603,7 +1603,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 2642199a1989a121e7c3d0c246e006c8c97c56ea8b828368e87b579c4392acf2
     spec:
@@ -1729,8 +1729,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1749,7 +1749,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 208cc4da127e535b2a7e78d64af91181b352c53d426752723c418e4f78c69f99
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
@@ -1878,8 +1878,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 2
   strategy:
@@ -1898,7 +1898,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: a28a48eda6bb92218579bad1883d4b1c80afee0d85983b9972218fa7d8b8ba6f
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
@@ -2026,10 +2026,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: queue
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     # So that KEDA takes a ScaledObject in its place: Helm makes that one before it removes this one.
     validations.keda.sh/hpa-ownership: "false"
@@ -2074,8 +2074,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mta
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   serviceName: mail-mta-store
   replicas: 3
@@ -2104,7 +2104,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 3dbc24d846e012f97c9b788ecdde272dc07b4291a904f1c9a4a414ddb9cf06db
     spec:
@@ -2351,10 +2351,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: cluster-init
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   backoffLimit: 10
   activeDeadlineSeconds: 900
@@ -2366,7 +2366,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mta
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
     spec:
       restartPolicy: OnFailure
       serviceAccountName: mail-mta
@@ -2447,10 +2447,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: backup
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   schedule: "17 2 * * *"
   concurrencyPolicy: Forbid
@@ -2473,7 +2473,7 @@ spec:
             app.kubernetes.io/managed-by: Helm
             app.kubernetes.io/name: mta
             app.kubernetes.io/part-of: postino
-            app.kubernetes.io/version: 0.2.0
+            app.kubernetes.io/version: 0.3.0
         spec:
           restartPolicy: Never
           serviceAccountName: mail-mta
@@ -2556,10 +2556,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2637,10 +2637,10 @@ metadata:
     app.kubernetes.io/name: mta
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

@@ -10,10 +10,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     # What an upgrade is checked against.
     postino/shards: "16"
@@ -263,10 +263,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: config
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 data:
   cluster-init.sh: |
     #!/usr/bin/env bash
@@ -458,10 +458,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -484,10 +484,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: store
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   clusterIP: None
   selector:
@@ -509,10 +509,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: routing
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: postino
@@ -534,8 +534,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: ClusterIP
   selector:
@@ -560,8 +560,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: ClusterIP
   selector:
@@ -589,8 +589,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: ClusterIP
   selector:
@@ -615,8 +615,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   type: ClusterIP
   selector:
@@ -641,8 +641,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 1
   strategy:
@@ -661,7 +661,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 81872bebdcd527e00d2820cee2e45d10fa1c90718fbc628b02299adde83bf202
     spec:
@@ -701,7 +701,7 @@ spec:
               app.kubernetes.io/component: routing
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, routing, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -777,8 +777,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 1
   strategy:
@@ -797,7 +797,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: 96339567d54e40b3895ea644776c9d49dde2960f025518f508516b4797082693
     spec:
@@ -837,7 +837,7 @@ spec:
               app.kubernetes.io/component: queue
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, queue, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -913,8 +913,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 1
   strategy:
@@ -933,7 +933,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: de5b4f6fdc4490f03ff8ca6227a4888084e66107d8b0de0a7ea3483e0026dc02
     spec:
@@ -973,7 +973,7 @@ spec:
               app.kubernetes.io/component: ingress
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, ingress, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1051,8 +1051,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   replicas: 1
   strategy:
@@ -1071,7 +1071,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: ab899df59c265bcebc3af586f58a8a512008018d0956a28923c30384e63a7050
     spec:
@@ -1111,7 +1111,7 @@ spec:
               app.kubernetes.io/component: access
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, access, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1191,8 +1191,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: postino
     app.kubernetes.io/part-of: postino
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: postino-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: postino-0.3.0
 spec:
   serviceName: mail-store
   replicas: 1
@@ -1221,7 +1221,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: postino
         app.kubernetes.io/part-of: postino
-        app.kubernetes.io/version: 0.2.0
+        app.kubernetes.io/version: 0.3.0
       annotations:
         checksum/config: d681403f0e11c670efaf1a809a534ff5e9db30a921ca83c922c50a9caf9979fe
     spec:
@@ -1261,7 +1261,7 @@ spec:
               app.kubernetes.io/component: store
       containers:
         - name: postino
-          image: "localhost/postino:0.2.0"
+          image: "localhost/postino:0.3.0"
           imagePullPolicy: IfNotPresent
           args: [serve, --roles, store, --config, /etc/postino/postino.toml]
           # So that `kubectl exec POD -- postino …` finds the data directory by itself.
@@ -1357,10 +1357,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1381,7 +1381,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "localhost/postino:0.2.0"
+      image: "localhost/postino:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [bash, /scripts/check.sh]
       securityContext:
@@ -1427,10 +1427,10 @@ metadata:
     app.kubernetes.io/name: postino
     app.kubernetes.io/instance: mail
     app.kubernetes.io/component: check
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: postino
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: postino-0.2.0
+    helm.sh/chart: postino-0.3.0
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1452,7 +1452,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: guard
-      image: "localhost/postino:0.2.0"
+      image: "localhost/postino:0.3.0"
       imagePullPolicy: IfNotPresent
       command:
         - bash
