@@ -50,7 +50,10 @@ fn description(call: &Call) -> String {
          arguments: &[{}], scope: {} }}",
         call.path(),
         variant(call.repeat.as_deref().unwrap_or("UNSUBMITTED")),
-        optional("Audit", &call.audit),
+        optional(
+            "Audit",
+            &call.audit.clone().filter(|_| !call.is_recorded_as_others())
+        ),
         call.name,
         optional("Reach", &call.visible),
         String::from_iter(call.arguments.iter().map(argument)),

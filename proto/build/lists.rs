@@ -171,7 +171,7 @@ fn requests<'a>(
         match source {
             Source::Fields => fields += &format!("{name} {};\n", audited_fields(&request)?),
             Source::Account => accounts += &format!("{name};\n"),
-            Source::Summary => {}
+            Source::Summary => drop(audited_fields(&request)?),
         }
         let claim = |(field, policy): (String, String)| format!("{field}: {},", variant(&policy));
         let own = String::from_iter(policy::claims(&request).into_iter().map(claim));

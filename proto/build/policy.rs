@@ -89,19 +89,25 @@ impl Call {
     fn flaw(&self) -> Option<&'static str> {
         let is = |value: &Option<String>, name| value.as_deref() == Some(name);
         let has_owner = self.arguments.iter().any(|(_, it)| it.starts_with("OWN_"));
+        let claims_owner = claims(&self.request())
+            .iter()
+            .any(|(_, it)| it.starts_with("OWN_"));
         let mut fields = self.request().fields().collect::<Vec<_>>().into_iter();
         let has_cursor = fields.any(|it| is(&field_policy(&it), "CURSOR"));
-        let is_admin = self.method.parent_service().package_name() == "postino.admin.v1";
-        let is_console = self.method.parent_service().package_name() == "postino.console.v1";
+        let service = self.method.parent_service();
+        // The gate serves all calls of a service, or none.
+        let is_gated = service.package_name() == "postino.admin.v1"
+            || service.methods().any(|it| states_audit(&it));
+        let is_console = service.package_name() == "postino.console.v1";
         let names_account = is(&self.audit, "PER_ACCOUNT") || self.method.is_client_streaming();
         let flaws = [
             (self.callers.is_empty(), "it has no `callers`"),
             (
-                is_admin && self.audit.is_some() == self.unaudited,
+                is_gated && self.runs.is_none() && self.audit.is_some() == self.unaudited,
                 "it needs either `audit` or `unaudited`",
             ),
             (
-                self.audit.is_some() && self.visible.is_none(),
+                self.audit.is_some() && self.visible.is_none() && !self.is_recorded_as_others(),
                 "it is audited, so it needs `visible`",
             ),
             (
@@ -121,7 +127,7 @@ impl Call {
                 "`runs` needs `scope`",
             ),
             (
-                self.runs.is_some() && is(&self.scope, "DOMAIN") && claims(&self.request()) == [],
+                self.runs.is_some() && is(&self.scope, "DOMAIN") && !claims_owner,
                 "`scope: DOMAIN` needs an OWN_ field in the request",
             ),
             (
@@ -133,6 +139,13 @@ impl Call {
             ),
         ];
         flaws.into_iter().find(|it| it.0).map(|it| it.1)
+    }
+
+    /// Whether its handler passes the gate as other calls, which have their own visibility.
+    pub(crate) fn is_recorded_as_others(&self) -> bool {
+        self.scope.is_some()
+            && self.audit.as_deref() == Some("BY_HANDLER")
+            && self.visible.is_none()
     }
 
     /// The request that the handler gets.
@@ -197,6 +210,13 @@ fn arguments(
         }
     }
     all
+}
+
+fn states_audit(method: &MethodDescriptor) -> bool {
+    let option = extension(&method.options(), "postino.call");
+    let option = option.as_ref().and_then(|(value, _)| value.as_message());
+    let has = |name| option.is_some_and(|it| it.has_field_by_name(name));
+    has("audit") || has("unaudited") || has("scope")
 }
 
 fn admin_method(pool: &DescriptorPool, name: &str) -> Option<MethodDescriptor> {

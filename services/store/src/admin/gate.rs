@@ -12,7 +12,7 @@ use tonic::{Request, Status};
 
 use super::audit::{Act, AuditLog, Caller, is_handed_on};
 use super::console::Session;
-pub(super) use entry::{Claim, Entry, Stated};
+pub(super) use entry::{Claim, Entry};
 pub(super) use served::Audited;
 
 /// Who makes a call.
@@ -20,7 +20,7 @@ pub(super) enum Principal<'a> {
     /// A process, with a certificate if the cluster has `grpc.tls`.
     Process(Caller),
     /// A store that has recorded the call, and forwards it.
-    Forwarder,
+    Forwarder(Caller),
     /// An administrator with a valid token.
     Administrator(&'a Session),
 }
@@ -29,7 +29,7 @@ impl Principal<'static> {
     /// The process that has sent a request.
     pub(super) fn of<T>(request: &Request<T>) -> Self {
         match is_handed_on(request) {
-            true => Self::Forwarder,
+            true => Self::Forwarder(Caller::of(request)),
             false => Self::Process(Caller::of(request)),
         }
     }
@@ -45,13 +45,16 @@ pub(super) async fn enter(
 ) -> Result<Act, Status> {
     let (call, arguments) = (entry.call, entry.arguments);
     let is_global_only = call.scope == Some(Reach::Global);
+    // No store forwards these, so the flag cannot hide that mail is read.
+    let is_on_mailboxes = matches!(call.audit, Some(Audit::PerAccount | Audit::ByHandler));
     let act = match (&principal, entry.how) {
         (Principal::Administrator(session), _) if is_global_only && !session.is_global() => {
             let why = "this needs a global administrator";
             return Err(Status::permission_denied(why));
         }
-        (Principal::Forwarder, _) | (_, None) => Act::unrecorded(),
-        (Principal::Process(caller), Some(how)) => {
+        (_, None) => Act::unrecorded(),
+        (Principal::Forwarder(_), _) if !is_on_mailboxes => Act::unrecorded(),
+        (Principal::Process(caller) | Principal::Forwarder(caller), Some(how)) => {
             Act::by(log, call.name, arguments, caller.clone(), how)
         }
         (Principal::Administrator(session), Some(how)) => {

@@ -5,10 +5,12 @@ use std::collections::{HashMap, HashSet};
 use bytes::Bytes;
 use postino_proto::admin::v1::audit_event::Event;
 use postino_proto::admin::v1::{AuditAct, AuditArgument, AuditEvent};
+use postino_proto::calls::admin::ADMIN;
 use postino_proto::calls::{Call, FieldPolicy, Reach};
 use postino_proto::console::v1::{Action, ActionPage, ListActionsRequest};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
+use postino_store_request::names;
 use postino_store_state::model::{Flow, Rows, decode, directory};
 use tonic::Status;
 
@@ -133,6 +135,14 @@ fn visible(
     Some(action)
 }
 
+/// The domain that an action has removed, or may have.
+fn removed_domain(action: &Action) -> Option<String> {
+    let is_refused = action.outcome.as_ref().is_some_and(|it| it.code != 0);
+    let act = action.act.as_ref().filter(|_| !is_refused)?;
+    let is_removal = act.method == ADMIN.remove_domain.name;
+    names::domain(&act.arguments.first().filter(|_| is_removal)?.value).ok()
+}
+
 /// Whether an action has a text, which is in lower case.
 fn has_text(action: &Action, text: &str) -> bool {
     let has = |value: &String| value.to_lowercase().contains(text);
@@ -164,13 +174,24 @@ impl Session {
             (None, 0) => u64::MAX,
             (None, until_ms) => until_ms,
         };
-        let (view, reader) = (self.view("").await?, self.person.address.clone());
+        let (mut view, reader) = (self.view("").await?, self.person.address.clone());
         let (text, limit) = (request.text.to_lowercase(), page_size(request.limit));
         let shards = &self.context.shards;
         let page = shards.read(&self.group, move |snapshot, space| {
             let mut found = Vec::new();
             let address_of = |id| Some(directory::find_account(snapshot, space, id).ok()??.address);
-            let visited = visit((snapshot, space), until_ms, |id, action| {
+            // A domain that was removed and added again may have had another owner. So a domain
+            // administrator's view ends at the removal, also on later pages.
+            let start_ms = view.domains().map_or(until_ms, |_| u64::MAX);
+            let visited = visit((snapshot, space), start_ms, |id, action| {
+                if let Some(domain) = removed_domain(&action)
+                    && view.domains().is_some_and(|own| own.contains(&domain))
+                {
+                    view = view.without(&domain);
+                }
+                if action.at_ms > until_ms {
+                    return Flow::Continue(());
+                }
                 if action.at_ms < request.since_ms {
                     return Flow::Break(());
                 }

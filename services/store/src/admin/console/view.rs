@@ -42,6 +42,16 @@ impl View {
         Self(Some(Arc::new(Domains { own, hosted })))
     }
 
+    /// The same view, in which `domain` belongs to somebody else.
+    pub(in crate::admin) fn without(&self, domain: &str) -> Self {
+        let Some(domains) = &self.0 else {
+            return Self::default();
+        };
+        let (mut own, mut hosted) = (domains.own.clone(), domains.hosted.clone());
+        hosted.extend(own.take(domain));
+        Self(Some(Arc::new(Domains { own, hosted })))
+    }
+
     /// The view for another node; `None` if it shows everything.
     pub(in crate::admin) fn to_message(&self) -> Option<DomainView> {
         self.0.as_ref().map(|domains| DomainView {

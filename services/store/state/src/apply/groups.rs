@@ -3,15 +3,15 @@
 use postino_proto::groups::MAX_MEMBERS;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    DeleteGroupCommand, Done, GroupChanged, GroupEntry, GroupMember, PutGroupCommand, RefusalKind,
-    RemoveAliasCommand, RenameGroupCommand,
+    DeleteGroupCommand, Done, ExternalSource, GroupChanged, GroupEntry, GroupMember,
+    PutGroupCommand, RefusalKind, RemoveAliasCommand, RenameGroupCommand,
 };
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::names::former;
 use crate::model::directory::{self, AddressRow};
-use crate::model::{Rows, fixed, groups};
+use crate::model::{Rows, external, fixed, groups};
 
 /// Creates or changes a group.
 pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome<GroupChanged> {
@@ -59,6 +59,15 @@ pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome
 pub(super) fn rename(commit: &mut Commit<'_>, command: RenameGroupCommand) -> Outcome {
     let group = existing(commit, command.group)?;
     commit.check_not_renaming(&group.domain)?;
+    // Its source would create a second group, and the other domain's source would delete this one.
+    for source in [ExternalSource::Ldap, ExternalSource::Scim] {
+        if command.domain != group.domain
+            && external::find(&commit.rows, commit.space(), group.id, source)?.is_some()
+        {
+            let why = "the group comes from LDAP or SCIM, so it cannot leave its domain";
+            return Err(refuse(RefusalKind::FailedPrecondition, why));
+        }
+    }
     let (domain, local_part) = (command.domain, command.local_part);
     if let Some(taken) = commit.address(&domain, &local_part)?
         && matches!(&taken.targets[..], [only] if only.eq_ignore_ascii_case(&group.address))

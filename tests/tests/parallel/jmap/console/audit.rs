@@ -40,12 +40,25 @@ async fn imports_and_restores_are_in_their_domains_log_and_holds_are_not() -> Re
     .await?;
     let run = async |line: &str| command(&cluster, line).await?.success();
     run(&format!("admin grant {ALICE} --global")).await?;
+    for line in [
+        "domain add other.test",
+        "alias add former@other.test a@far.test",
+        "alias remove former@other.test",
+        "domain remove other.test",
+    ] {
+        run(line).await?;
+    }
     let server = cluster.address("access-1", "web")?;
     let log_in = async || Api::log_in(server, ALICE).await.ok();
     let olga = add_olga(&until("a session", seconds(30), log_in).await?).await?;
 
     let hash = "{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=";
-    let accounts = format!("dan@other.test:{hash}\neve@example.org:{hash}\n");
+    // Enough for the call that adds accounts in bulk.
+    let others = String::from_iter((0..300).map(|n| format!("u{n}@example.org:{hash}
+")));
+    let accounts = format!("dan@other.test:{hash}
+eve@example.org:{hash}
+{others}");
     std::fs::write(cluster.path().join("passwd"), accounts)?;
     let mbox = "From a@far.test Thu Jan  1 00:00:00 2026\nSubject: old\n\ntext\n";
     std::fs::write(cluster.path().join("old.mbox"), mbox)?;
@@ -61,6 +74,7 @@ async fn imports_and_restores_are_in_their_domains_log_and_holds_are_not() -> Re
         "calendar remove dan@other.test Trips",
         "backup create ~/nightly",
         "restore ~/nightly --account dan@other.test",
+        &format!("restore ~/nightly --account dan@other.test --to {BOB} --into Case"),
         "group add team@example.org",
         "group rename team@example.org team@other.test",
     ] {
@@ -81,8 +95,18 @@ async fn imports_and_restores_are_in_their_domains_log_and_holds_are_not() -> Re
         assert!(is_there, "{expected}: {seen:#?}");
     }
     let all = seen.concat();
-    for hidden in ["example.org", "nightly", "Hold", "Discovery", "ReadMessage"] {
+    for hidden in [
+        "example.org",
+        "nightly",
+        "Hold",
+        "Discovery",
+        "ReadMessage",
+        "Case",
+        "former",
+    ] {
         assert!(!all.contains(hidden), "{hidden}: {seen:#?}");
     }
+    // Later pages end at the removal, too.
+    assert_eq!(olga.column("/audit", "action").await?.len(), seen.len());
     cluster.down().await
 }

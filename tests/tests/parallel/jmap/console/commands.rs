@@ -27,6 +27,7 @@ account add: POST /accounts
 account name: PUT /accounts/{address}/name
 account rename: POST /accounts/{address}/rename
 account list: GET /accounts
+account show: GET /accounts/{address}, GET /accounts/{address}/details
 account remove: DELETE /accounts/{address}
 account removed: GET /removed-accounts
 account restore: POST /removed-accounts/{address}/restore
@@ -63,6 +64,7 @@ directory remove: DELETE /directories/{domain}
 directory sync: POST /directories/{domain}/syncs, GET /directories/{domain}/syncs/{id}
 domain add: POST /domains
 domain list: GET /domains
+domain show: GET /domains/{domain}
 domain remove: DELETE /domains/{domain}
 domain rename: POST /domains/{domain}/rename
 domain dns: GET /domains/{domain}/dns
