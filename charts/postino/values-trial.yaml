@@ -27,6 +27,7 @@ config:
     database: {block_cache: 16 MiB, write_buffer: 16 MiB, reserve: 128 MiB}
   access:
     imap: {cache: 16 MiB}
+  # letter_memory is the alias of message_memory. Your values can override it under either name.
   ingress: {max_size: 10 MiB, letter_memory: 48 MiB}
   web: {jaeger_url: "http://localhost:16686"}
 

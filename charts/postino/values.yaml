@@ -153,7 +153,7 @@ cluster:
 # Postino's settings, by section and with units as `postino config default` prints them: "50 MiB", "5d". The chart sets
 # addresses, endpoints, hostname, TLS, shards and drain itself. It does not trust loopback by default: auth.plaintext is
 # "never", and auth.throttle.exempt, ingress.rates.exempt, ingress.authentication.exempt, ingress.spam.allow_networks
-# and access.rates.exempt are empty.
+# and access.rates.exempt are empty. If a setting is given under both its name and its alias, the name wins.
 config: {}
 #  ingress:
 #    max_size: 25 MiB

@@ -27,9 +27,16 @@ SHAPES = {
 }
 
 
-def settings(sample):
+def settings(sample, aliases):
     """The schema of the settings in a configuration file; those without a default are texts."""
-    return setting(tomllib.loads(re.sub(r"(?m)^# (\w+) =$", r'\1 = ""', sample)), "")
+    defaults = tomllib.loads(re.sub(r"(?m)^# (\w+) =$", r'\1 = ""', sample))
+    for path, alias in aliases.items():
+        *sections, name = path.split(".")
+        section = defaults
+        for part in sections:
+            section = section[part]
+        section[alias] = section[name]
+    return setting(defaults, "")
 
 
 def setting(value, path):

@@ -17,6 +17,7 @@ pub struct AccessConfig {
     /// Memory for all messages that clients are appending. Messages of up to 32 KiB share a
     /// separate 128 MiB. When memory runs out, APPEND fails temporarily. One network may use half
     /// of what the others leave free; networks in `access.rates.exempt` may use all of it.
+    #[serde(alias = "message_memory")]
     pub letter_memory: ByteSize,
     /// The longest time that an IMAP or POP3 session continues after its password is changed or
     /// revoked. Each active connection checks with the store at this interval.
@@ -79,7 +80,7 @@ impl AccessConfig {
     pub fn check(&self) -> Result<(), SettingError> {
         let rules = [(
             self.letter_memory >= LetterMemory::LEAST,
-            "letter_memory must be at least 32 MiB",
+            "message_memory must be at least 32 MiB",
         )];
         postino_config::check("access", &rules)?;
         self.imap.check()?;

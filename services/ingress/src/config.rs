@@ -25,6 +25,7 @@ pub struct IngressConfig {
     /// Omit the client's address and hello name from the `Received` field of a logged-in user.
     pub hide_client: bool,
     /// Longest line of a message. 0: no limit, or 64 KiB if `syntax` is "strict".
+    #[serde(alias = "max_message_line")]
     pub max_letter_line: ByteSize,
     /// Maximum number of `Received:` fields. More indicate a mail loop (RFC 5321 section 6.3).
     pub max_received: u32,
@@ -50,6 +51,7 @@ pub struct IngressConfig {
     /// 5 minutes).
     pub idle_timeout: Duration,
     /// Time limit for receiving one message.
+    #[serde(alias = "message_timeout")]
     pub letter_timeout: Duration,
     /// Time limit for a session without an accepted message, even if the client is active. A
     /// message in transfer may finish.
@@ -63,6 +65,7 @@ pub struct IngressConfig {
     /// Memory for all incoming messages. Messages of up to 32 KiB share a separate 128 MiB. When
     /// memory runs out, messages are deferred. One network may use half of what the others leave
     /// free; networks in `ingress.rates.exempt` may use all of it.
+    #[serde(alias = "message_memory")]
     pub letter_memory: ByteSize,
     /// The addresses allowed in the `From:` field of a submitted message: "owned" (those that
     /// deliver to the user, including aliases, groups and any `+tag`) or "any". The envelope sender
@@ -155,10 +158,12 @@ pub struct RatesConfig {
     /// Connections from one network: an IPv4 address or an IPv6 /64.
     pub network_connections: u32,
     /// Messages from one network, not counting those of authenticated users.
+    #[serde(alias = "network_messages")]
     pub network_letters: u32,
     /// Logins of one user.
     pub user_logins: u32,
     /// Messages from one user.
+    #[serde(alias = "user_messages")]
     pub user_letters: u32,
     /// Remote recipients of one user in an hour. The store counts them, so this holds for all processes
     /// together.
@@ -272,7 +277,7 @@ impl IngressConfig {
             // Section 4.5.3.1.6, the CRLF included.
             (
                 !(1..1000).contains(&self.max_letter_line.get()),
-                "max_letter_line must be at least 1000 bytes",
+                "max_message_line must be at least 1000 bytes",
             ),
             // Section 4.5.3.1.4, the CRLF included.
             (
@@ -303,7 +308,7 @@ impl IngressConfig {
                 "max_failed_logins must not be 0",
             ),
             (self.idle_timeout > zero, "idle_timeout must not be 0"),
-            (self.letter_timeout > zero, "letter_timeout must not be 0"),
+            (self.letter_timeout > zero, "message_timeout must not be 0"),
             (self.session_timeout > zero, "session_timeout must not be 0"),
             (self.write_timeout > zero, "write_timeout must not be 0"),
             (
@@ -313,7 +318,7 @@ impl IngressConfig {
             (self.chunk.get() > 0, "chunk must not be 0"),
             (
                 self.letter_memory >= LetterMemory::LEAST,
-                "letter_memory must be at least 32 MiB",
+                "message_memory must be at least 32 MiB",
             ),
             (
                 self.authentication.timeout > zero,

@@ -1,5 +1,6 @@
 //! All settings: the services' own sections put together, and the layers they come from.
 
+pub(crate) mod aliases;
 mod docs;
 mod files;
 mod fit;
@@ -115,6 +116,11 @@ impl Config {
         Ok(config)
     }
 
+    /// Whether `dev` runs with its own log filter, because the settings name none.
+    pub(crate) fn has_dev_log_filter(&self) -> bool {
+        self.telemetry.log == TelemetryConfig::default().log + DEV_QUIET
+    }
+
     fn take_flags(&mut self, arguments: &RunArgs) {
         let listen = &mut self.listen;
         for (flag, setting) in [
@@ -226,8 +232,16 @@ impl Config {
     }
 }
 
+/// The defaults, with both names of each renamed setting.
+fn layers() -> Layers {
+    let aliases = aliases::all().into_iter();
+    aliases.fold(Layers::new(), |layers, (key, field)| {
+        layers.alias(&key, field)
+    })
+}
+
 fn layered(file: Option<&Path>, set: &[String]) -> Result<Config> {
-    let mut layers = Layers::new();
+    let mut layers = layers();
     if let Some(file) = file {
         layers = layers.file(file)?;
     }

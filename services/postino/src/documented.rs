@@ -200,6 +200,10 @@ fn known_settings() -> Result<BTreeSet<String>> {
         let name = name.map(|(name, _)| name).or(line.strip_prefix("## "));
         known.extend(name.map(str::to_owned));
     }
+    for (key, field) in crate::config::aliases::all() {
+        let section = key.rsplit_once('.').map(|(section, _)| section);
+        known.extend(section.map(|section| format!("{section}.{field}")));
+    }
     add_values(&serde_json::from_str(&files[1].1)?, "", &mut known);
     Ok(known)
 }

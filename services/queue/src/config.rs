@@ -48,8 +48,10 @@ pub struct QueueConfig {
     /// Messages per read of the due-time index.
     pub page: u32,
     /// Maximum waiting messages in memory, per shard.
+    #[serde(alias = "waiting_messages")]
     pub waiting_letters: usize,
     /// Maximum messages in delivery at once, per process.
+    #[serde(alias = "active_messages")]
     pub active_letters: usize,
     /// Maximum concurrent deliveries to local mailboxes.
     pub local_deliveries: usize,
@@ -69,6 +71,7 @@ pub struct QueueConfig {
     pub webhook: WebhookConfig,
 
     /// Maximum messages whose delivery results are recorded in one commit.
+    #[serde(alias = "settle_messages")]
     pub settle_letters: usize,
     /// Maximum size of the delivery results in one commit.
     pub settle_size: ByteSize,
@@ -78,6 +81,7 @@ pub struct QueueConfig {
 
     /// A DSN includes a whole message up to this size if the sender requests it. Otherwise it
     /// includes the header.
+    #[serde(alias = "returned_message")]
     pub returned_letter: ByteSize,
     /// Maximum size of the header that a DSN includes.
     pub returned_header: ByteSize,
@@ -100,7 +104,7 @@ pub struct RemoteConfig {
     /// The maximum pause of deliveries to a site that is down.
     pub site_max_pause: Duration,
     /// Maximum active messages that wait for a connection to one site. Further ones wait in the
-    /// queue, so that a few slow sites cannot use up `queue.active_letters`.
+    /// queue, so that a few slow sites cannot use up `queue.active_messages`.
     pub site_waiting: usize,
     /// Limits per destination, by name. Each is a table with the keys recipients, connections, messages
     /// and period; see queue.md.
@@ -120,6 +124,7 @@ pub struct RemoteConfig {
     /// How long an idle connection is kept for reuse.
     pub idle: Duration,
     /// Maximum messages per connection.
+    #[serde(alias = "connection_messages")]
     pub connection_letters: u32,
     /// Maximum age of a connection.
     pub connection_age: Duration,
@@ -292,11 +297,11 @@ impl QueueConfig {
             ),
             (self.horizon > zero, "horizon must not be 0"),
             (self.page > 0, "page must not be 0"),
-            (self.waiting_letters > 0, "waiting_letters must not be 0"),
-            (self.active_letters > 0, "active_letters must not be 0"),
+            (self.waiting_letters > 0, "waiting_messages must not be 0"),
+            (self.active_letters > 0, "active_messages must not be 0"),
             (self.local_deliveries > 0, "local_deliveries must not be 0"),
             (self.internal_retry > zero, "internal_retry must not be 0"),
-            (self.settle_letters > 0, "settle_letters must not be 0"),
+            (self.settle_letters > 0, "settle_messages must not be 0"),
             (
                 self.remote.connections > 0,
                 "remote.connections must not be 0",
@@ -316,7 +321,7 @@ impl QueueConfig {
             (self.remote.addresses > 0, "remote.addresses must not be 0"),
             (
                 self.remote.connection_letters > 0,
-                "remote.connection_letters must not be 0",
+                "remote.connection_messages must not be 0",
             ),
         ];
         self.webhook.check()?;

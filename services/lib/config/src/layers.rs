@@ -6,8 +6,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use toml::{Table, Value};
 
+use crate::aliases::Aliases;
+use crate::reader::unknown_key;
+
 /// Environment variables that start with this are settings: `POSTINO__QUEUE__EXPIRY=5d`.
 pub const ENVIRONMENT_PREFIX: &str = "POSTINO__";
+
+/// All `--set` arguments form one layer.
+const COMMAND_LINE: usize = 0;
 
 /// Why settings cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -48,6 +54,8 @@ enum Input {
 }
 
 struct Assignment {
+    /// The number of its file or environment, or [`COMMAND_LINE`].
+    layer: usize,
     origin: String,
     path: Vec<String>,
     input: Input,
@@ -57,6 +65,9 @@ struct Assignment {
 #[derive(Default)]
 pub struct Layers {
     assignments: Vec<Assignment>,
+    /// The number of the latest file or environment.
+    layer: usize,
+    aliases: Aliases,
 }
 
 impl Layers {
@@ -65,9 +76,19 @@ impl Layers {
         Self::default()
     }
 
+    /// Declares that the dotted key `alias` is a serde alias of `field` in the same section. A later
+    /// layer then wins under either name, and a layer that uses both is an error.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn alias(mut self, alias: &str, field: &str) -> Self {
+        self.aliases.add(alias, field);
+        self
+    }
+
     /// Adds a TOML file.
     pub fn file(self, path: &Path) -> Result<Self, ConfigError> {
-        match std::fs::read_to_string(path) {
+        let bytes = std::fs::read(path);
+        match bytes.and_then(|bytes| Ok(postino_textfile::decode_exact(&bytes)?.into_owned())) {
             Ok(text) => self.text(&path.display().to_string(), &text),
             Err(error) => Err(ConfigError::Read {
                 path: path.to_owned(),
@@ -84,6 +105,7 @@ impl Layers {
                 origin: origin.to_owned(),
                 message: error.to_string(),
             })?;
+        self.layer += 1;
         self.add_table(origin, &mut Vec::new(), table);
         Ok(self)
     }
@@ -98,10 +120,12 @@ impl Layers {
             .filter(|(name, _)| name.starts_with(ENVIRONMENT_PREFIX))
             .collect();
         named.sort();
+        self.layer += 1;
         for (name, value) in named {
             let key = &name[ENVIRONMENT_PREFIX.len()..];
             let path = key.split("__").map(str::to_ascii_lowercase).collect();
             self.assignments.push(Assignment {
+                layer: self.layer,
                 origin: name,
                 path,
                 input: Input::Text(value),
@@ -122,6 +146,7 @@ impl Layers {
         let path = parse_key(key).ok_or_else(|| syntax(format!("{key:?} is not a key")))?;
         let origin = format!("--set {key}");
         self.assignments.push(Assignment {
+            layer: COMMAND_LINE,
             origin,
             path,
             input: Input::Text(value.to_owned()),
@@ -131,18 +156,25 @@ impl Layers {
 
     /// The settings: `T`'s defaults with every layer on top. A key that `T` does not have, and a
     /// value of the wrong type, are errors that name it.
-    pub fn build<T: Serialize + DeserializeOwned + Default>(self) -> Result<T, ConfigError> {
+    pub fn build<T: Serialize + DeserializeOwned + Default>(mut self) -> Result<T, ConfigError> {
         let defaults = Value::try_from(T::default()).map_err(|error| {
             ConfigError::Value(format!("the defaults cannot be written: {error}"))
         })?;
         let mut merged = Table::new();
         for assignment in self.assignments {
-            let value = match assignment.input {
+            let Assignment {
+                layer,
+                origin,
+                path: written,
+                input,
+            } = assignment;
+            let mut value = match input {
                 Input::Typed(value) => value,
-                Input::Text(text) => typed(text, at(&defaults, &assignment.path)),
+                Input::Text(text) => typed(text, at(&defaults, &self.aliases.field(&written))),
             };
-            check::<T>(&assignment.origin, &assignment.path, &value)?;
-            insert(&mut merged, &assignment.path, value);
+            let path = self.aliases.resolve(layer, &origin, &written, &mut value)?;
+            check::<T>(&origin, &written, &value)?;
+            insert(&mut merged, &path, value);
         }
         merged
             .try_into()
@@ -155,6 +187,7 @@ impl Layers {
             match value {
                 Value::Table(inner) => self.add_table(origin, path, inner),
                 value => self.assignments.push(Assignment {
+                    layer: self.layer,
                     origin: origin.to_owned(),
                     path: path.clone(),
                     input: Input::Typed(value),
@@ -173,19 +206,15 @@ fn check<T: DeserializeOwned>(
 ) -> Result<(), ConfigError> {
     let mut alone = Table::new();
     insert(&mut alone, path, value.clone());
-    match alone.try_into::<T>() {
-        Ok(_) => Ok(()),
-        Err(error) => {
-            let (message, key) = (one_line(&error), path.join("."));
-            match message.contains("unknown field") {
-                true => Err(ConfigError::UnknownKey {
-                    origin: origin.to_owned(),
-                    key,
-                }),
-                false => Err(ConfigError::Value(format!("{origin}: {key}: {message}"))),
-            }
-        }
-    }
+    let Err(error) = alone.clone().try_into::<T>() else {
+        return Ok(());
+    };
+    let (origin, key) = (origin.to_owned(), path.join("."));
+    // An unknown key within the value, as in an inline table, makes the value wrong.
+    Err(match unknown_key::<T>(alone) {
+        Some(unknown) if path.contains(&unknown) => ConfigError::UnknownKey { origin, key },
+        _ => ConfigError::Value(format!("{origin}: {key}: {}", one_line(&error))),
+    })
 }
 
 fn one_line(error: &toml::de::Error) -> String {
@@ -371,6 +400,41 @@ mod tests {
             .and_then(Layers::build::<Settings>)
             .expect_err("unknown");
         assert!(error.to_string().contains("POSTINO__QUEU__NAME"), "{error}");
+    }
+
+    #[test]
+    fn an_unknown_key_is_told_from_a_bad_value() {
+        #[derive(Debug, Default, Serialize, Deserialize)]
+        #[serde(default, deny_unknown_fields)]
+        struct Both {
+            queue: Queue,
+            outbound: crate::smart_host::OutboundSection,
+        }
+        for (assignment, is_unknown) in [
+            ("queue.limits=1", true),
+            ("outbound.ca_files=x", true),
+            ("outbound.smart_hosts.a.hosts=x", true),
+            ("outbound.smart_hosts.a.oauth.tenant=x", true),
+            ("queue.attempts=unknown field", false),
+            ("queue={limits=1}", false),
+        ] {
+            let built = Layers::new()
+                .set(assignment)
+                .and_then(Layers::build::<Both>);
+            let error = built.expect_err(assignment);
+            let found = matches!(error, ConfigError::UnknownKey { .. });
+            assert_eq!(found, is_unknown, "{assignment}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_file_may_be_utf16() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let text = "\u{feff}[queue]\r\nname = 'ä'\r\n".encode_utf16();
+        std::fs::write(&file, Vec::from_iter(text.flat_map(u16::to_le_bytes))).expect("written");
+        let built = Layers::new().file(file.path());
+        let settings: Settings = built.and_then(Layers::build).expect("valid");
+        assert_eq!(settings.queue.name, "ä");
     }
 
     #[test]

@@ -4,11 +4,13 @@
 //! down ([`SecretRef`]); [`Layers`] puts defaults, file, environment and command line on top of
 //! each other and refuses every key that nobody knows.
 
+mod aliases;
 mod byte_size;
 mod duration;
 mod grpc;
 mod layers;
 pub mod outbound;
+mod reader;
 pub mod reports;
 mod rule;
 mod secret;

@@ -8,10 +8,11 @@ use std::num::NonZeroU32;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 use toml::{Table, Value};
 
 use crate::outbound::{OutboundConfig, OutboundConfigError};
+use crate::reader::read;
 
 /// The keys of [`SmartHostOptions`], except for `username`.
 const KEYS: [&str; 4] = ["sign", "max_recipients", "spf_include", "oauth"];
@@ -196,7 +197,6 @@ fn smart_hosts(section: &mut Table) -> impl Iterator<Item = (&String, &mut Table
 
 impl<'de> Deserialize<'de> for OutboundSection {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let invalid = |error: toml::de::Error| de::Error::custom(error.message());
         let mut section = Table::deserialize(deserializer)?;
         let mut options = BTreeMap::new();
         for (name, host) in smart_hosts(&mut section) {
@@ -205,10 +205,10 @@ impl<'de> Deserialize<'de> for OutboundSection {
             let own = keys.filter_map(|key| Some((key.to_owned(), host.remove(key)?)));
             let own: Table = own.collect();
             if !own.is_empty() {
-                options.insert(name.clone(), own.try_into().map_err(invalid)?);
+                options.insert(name.clone(), read::<_, D::Error>(own)?);
             }
         }
-        let config = section.try_into().map_err(invalid)?;
+        let config = read::<_, D::Error>(section)?;
         Ok(Self { config, options })
     }
 }

@@ -40,6 +40,7 @@ pub struct ThrottleConfig {
     /// webmail server.
     pub exempt: Vec<IpNet>,
     /// Timeout for reading the counts from the store. After it, the login proceeds without them.
+    #[serde(alias = "timeout")]
     pub patience: Duration,
 }
 
@@ -132,7 +133,7 @@ impl ThrottleConfig {
                 (1..=128).contains(&self.ipv6_prefix),
                 "ipv6_prefix must be between 1 and 128",
             ),
-            (self.patience > zero, "patience must not be 0"),
+            (self.patience > zero, "timeout must not be 0"),
         ];
         check("auth.throttle", &rules)
     }

@@ -57,10 +57,19 @@ pub(super) struct Section {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Field {
     pub(super) name: &'static str,
+    /// Its serde alias, which is the documented name. Serialization keeps the released `name`.
+    pub(super) alias: Option<&'static str>,
     /// Its type as it is written.
     pub(super) kind: &'static str,
     /// Its lines of documentation.
     pub(super) doc: Vec<&'static str>,
+}
+
+impl Field {
+    /// The name that the manual and the sample use.
+    pub(super) fn documented(&self) -> &'static str {
+        self.alias.unwrap_or(self.name)
+    }
 }
 
 /// All structs of settings by their name.
@@ -72,6 +81,7 @@ pub(super) fn sections() -> BTreeMap<&'static str, Section> {
 fn parse(source: &'static str) -> Vec<(&'static str, Section)> {
     let mut found: Vec<(&'static str, Section)> = Vec::new();
     let (mut doc, mut marked, mut within) = (Vec::new(), false, false);
+    let mut alias = None;
     for line in source.lines() {
         let text = line.trim();
         if let Some(comment) = text.strip_prefix("///") {
@@ -80,6 +90,8 @@ fn parse(source: &'static str) -> Vec<(&'static str, Section)> {
         }
         if text.starts_with("#[") {
             marked |= text == MARK;
+            let named = text.strip_prefix("#[serde(alias = \"");
+            alias = alias.or(named.and_then(|rest| rest.strip_suffix("\")]")));
             continue;
         }
         let item = text
@@ -105,12 +117,17 @@ fn parse(source: &'static str) -> Vec<(&'static str, Section)> {
                     "OutboundSection" => "OutboundConfig",
                     kind => kind,
                 };
-                section.fields.push(Field { name, kind, doc });
+                section.fields.push(Field {
+                    name,
+                    alias,
+                    kind,
+                    doc,
+                });
             }
             _ => within &= line != "}",
         }
         doc.clear();
-        marked = false;
+        (marked, alias) = (false, None);
     }
     found
 }
@@ -134,6 +151,7 @@ pub struct Other {
 #[serde(default, deny_unknown_fields)]
 pub struct A {
     /// The first.
+    #[serde(alias = \"one\")]
     #[serde(skip_serializing_if = \"Option::is_none\")]
     pub first: Option<Duration>,
 
@@ -147,12 +165,17 @@ impl A {
     }
 }
 ";
-        let field = |name, kind, doc| Field { name, kind, doc };
+        let field = |name, alias, kind, doc| Field {
+            name,
+            alias,
+            kind,
+            doc,
+        };
         let expected = Section {
             doc: vec!["Section `[a]`:", "two lines."],
             fields: vec![
-                field("first", "Option<Duration>", vec!["The first."]),
-                field("second", "Vec<String>", vec![]),
+                field("first", Some("one"), "Option<Duration>", vec!["The first."]),
+                field("second", None, "Vec<String>", vec![]),
             ],
         };
         assert_eq!(parse(source), [("A", expected)]);

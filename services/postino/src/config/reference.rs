@@ -30,7 +30,10 @@ struct Group {
 /// One setting.
 #[derive(Serialize)]
 pub(super) struct Setting {
+    /// The key in `config default --json`, which every release accepts.
     setting: String,
+    /// The documented name. It differs from `setting` if the setting was renamed.
+    name: String,
     /// None: it is unset.
     default: Option<Value>,
     meaning: String,
@@ -55,8 +58,11 @@ pub(super) fn reference() -> Result<String> {
                 None if one.kind.contains("Duration") => "unset (a duration)".to_owned(),
                 None => "unset".to_owned(),
             };
-            let meaning = cell(&one.meaning);
-            let _ = writeln!(text, "| `{}` | {default} | {meaning} |", one.setting);
+            let mut meaning = cell(&one.meaning);
+            if one.name != one.setting {
+                let _ = write!(meaning, " Alias: `{}`.", one.setting);
+            }
+            let _ = writeln!(text, "| `{}` | {default} | {meaning} |", one.name);
         }
     }
     Ok(text)
@@ -88,12 +94,13 @@ fn collect(
     };
     let is_section = |field: &&Field| sections.contains_key(field.kind);
     let (inner, own): (Vec<&Field>, Vec<&Field>) = section.fields.iter().partition(is_section);
-    let name = |field: &Field| match path {
-        "" => field.name.to_owned(),
-        path => format!("{path}.{}", field.name),
+    let key = |name: &str| match path {
+        "" => name.to_owned(),
+        path => format!("{path}.{name}"),
     };
     let setting = |field: &Field| Setting {
-        setting: name(field),
+        setting: key(field.name),
+        name: key(field.documented()),
         default: defaults.get(field.name).cloned(),
         meaning: field.doc.join(" "),
         kind: field.kind,
@@ -109,7 +116,7 @@ fn collect(
     for field in inner {
         let defaults = defaults.get(field.name).and_then(Value::as_table);
         let defaults = defaults.unwrap_or(&empty);
-        collect(found, sections, &name(field), field.kind, defaults);
+        collect(found, sections, &key(field.name), field.kind, defaults);
     }
 }
 

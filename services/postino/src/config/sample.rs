@@ -45,8 +45,8 @@ impl Sample {
             comment(&mut text, &field.doc, unit(field.kind));
             // One without a default has no value that could be written.
             let _ = match defaults.get(field.name) {
-                Some(value) => writeln!(text, "{} = {value}", field.name),
-                None => writeln!(text, "# {} =", field.name),
+                Some(value) => writeln!(text, "{} = {value}", field.documented()),
+                None => writeln!(text, "# {} =", field.documented()),
             };
         }
         self.text += &text;
@@ -128,7 +128,16 @@ mod tests {
         let sample = sample()?;
         // As text, with nothing left out that a default would fill in again ...
         let read: Table = sample.parse()?;
-        assert_eq!(read, Table::try_from(Config::default())?);
+        let mut defaults = Table::try_from(Config::default())?;
+        for (key, field) in crate::config::aliases::all() {
+            let (path, name) = key.rsplit_once('.').expect("a section");
+            let section = path.split('.').fold(&mut defaults, |table, name| {
+                table[name].as_table_mut().expect("a section")
+            });
+            let value = section.remove(field).expect("a default");
+            section.insert(name.to_owned(), value);
+        }
+        assert_eq!(read, defaults);
         let mut found = Vec::new();
         keys(&read, "", &mut found);
         assert!(found.len() > 100, "{found:?}");

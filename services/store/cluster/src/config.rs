@@ -43,6 +43,7 @@ pub struct StoreConfig {
     /// because the store gets their chunks before their recipients.
     pub upload_account_memory: ByteSize,
     /// How long a chunk waits while its shard is overloaded.
+    #[serde(alias = "upload_timeout")]
     pub upload_patience: Duration,
     /// An upload expires after this time without a new chunk.
     pub upload_ttl: Duration,
@@ -86,6 +87,7 @@ pub struct StoreConfig {
     /// How long a cross-shard step, or a step of a change to messages, waits for a leader. An
     /// account that is locked for a move waits three times as long for its new shard; then the move
     /// is cancelled.
+    #[serde(alias = "forward_timeout")]
     pub forward_patience: Duration,
     /// The failure zone of this node, such as a room or a data centre. The replicas of a shard are
     /// spread across zones.
@@ -240,7 +242,7 @@ impl StoreConfig {
             ),
             (
                 self.placement.move_patience > zero,
-                "placement.move_patience must not be 0",
+                "placement.move_timeout must not be 0",
             ),
             (
                 raft.snapshot_rate.get() == 0 || raft.snapshot_rate >= ByteSize::kib(64),
@@ -317,6 +319,7 @@ pub struct PlacementConfig {
     /// Maximum concurrent leadership transfers.
     pub leads_at_once: u32,
     /// A move is aborted after this time without progress.
+    #[serde(alias = "move_timeout")]
     pub move_patience: Duration,
     /// Maximum concurrent account moves between shards, for every three nodes.
     pub accounts_at_once: u32,
