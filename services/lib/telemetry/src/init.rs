@@ -1,12 +1,14 @@
 //! Starting logs and traces of a process.
 
 use std::io::IsTerminal;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use postino_config::{Duration, SettingError};
 use serde::{Deserialize, Serialize};
 use tracing::{Level, Metadata};
 use tracing_subscriber::filter::{EnvFilter, FilterExt, FilterFn, filter_fn};
 use tracing_subscriber::fmt::format;
+use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -22,6 +24,29 @@ use crate::role::Role;
 const AUDIT: &str = "audit=info";
 /// Spans that exist only for export. Log lines do not name them, so their fields are not formatted.
 const UNLOGGED: [&str; 2] = ["rpc", "raft.commit"];
+
+/// Whether a [`Quiet`] exists.
+static IS_QUIET: AtomicBool = AtomicBool::new(false);
+
+/// While it exists, the log has only warnings and errors. A process has at most one.
+#[doc(hidden)]
+#[derive(Debug)]
+#[must_use = "the log is quiet until this is dropped"]
+pub struct Quiet(());
+
+impl Quiet {
+    /// May be called before [`init`].
+    pub fn begin() -> Self {
+        IS_QUIET.store(true, Ordering::Relaxed);
+        Self(())
+    }
+}
+
+impl Drop for Quiet {
+    fn drop(&mut self) {
+        IS_QUIET.store(false, Ordering::Relaxed);
+    }
+}
 
 /// How logs look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -197,7 +222,9 @@ where
     let filter = EnvFilter::try_new(&config.log)?.add_directive(AUDIT.parse()?);
     let logged = filter_fn(|metadata| !metadata.is_span() || !UNLOGGED.contains(&metadata.name()));
     let filter = FilterExt::<S>::and(filter, logged.with_max_level_hint(Level::TRACE));
-    let stderr = || fmt::layer().with_writer(std::io::stderr);
+    let is_written =
+        |line: &Metadata<'_>| *line.level() <= Level::WARN || !IS_QUIET.load(Ordering::Relaxed);
+    let stderr = || fmt::layer().with_writer(std::io::stderr.with_filter(is_written));
     Ok(match config.format {
         LogFormat::Text => {
             let colours = std::io::stderr().is_terminal();

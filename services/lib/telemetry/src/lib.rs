@@ -26,7 +26,7 @@ mod undecided;
 
 pub use current::{current_trace_id, trace_id};
 pub use grpc::{ServerTrace, ServerTraceLayer};
-pub use init::{Guard, InitError, LogFormat, TelemetryConfig, init};
+pub use init::{Guard, InitError, LogFormat, Quiet, TelemetryConfig, init};
 pub use metrics::{MetricsFormat, Registry, metric};
 pub use recorder::exports;
 pub use role::{Role, current_role, in_current_role, role};

@@ -18,7 +18,7 @@ use anyhow::{Context, Result};
 use postino_admin::output;
 use postino_admin::ports::PortsFile;
 use postino_client::AdminClient;
-use postino_telemetry::Role;
+use postino_telemetry::{Quiet, Role};
 use tokio::time::{Duration, Instant, sleep};
 
 use crate::cli::{RunArgs, ServeArgs};
@@ -38,6 +38,9 @@ const ADMIN: Duration = Duration::from_secs(30);
 /// Everything in one process, with demo accounts.
 pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     let config = Config::load_for_dev(&arguments)?;
+    // A new store has no mail to log, and the demo's admin actions would precede the greeting.
+    let is_new = !config.directory().join(store::DIRECTORY).exists();
+    let quiet = (is_new && config.has_dev_log_filter()).then(Quiet::begin);
     let mut process = Process::prepare(config, Role::ALL.to_vec()).await?;
     web::bind_for_dev(&mut process)?;
     ingress::bind_for_dev(&mut process)?;
@@ -45,13 +48,13 @@ pub(crate) async fn dev(arguments: RunArgs) -> Result<()> {
     process.start().await?;
     // If a task fails meanwhile, `until_stopped` returns its error.
     let stopping = process.tiers.stopping();
-    let file = stopping.until_begun(set_up_dev(&process)).await;
+    let file = stopping.until_begun(set_up_dev(&process, quiet)).await;
     process.until_stopped(file.transpose()?).await
 }
 
 /// Forms the store, creates the demo accounts, and prints the greeting. The next start completes an
 /// interrupted setup.
-async fn set_up_dev(process: &Process) -> Result<PortsFile> {
+async fn set_up_dev(process: &Process, quiet: Option<Quiet>) -> Result<PortsFile> {
     let endpoint = process
         .endpoint
         .clone()
@@ -68,6 +71,7 @@ async fn set_up_dev(process: &Process) -> Result<PortsFile> {
     let admin = AdminClient::new(vec![endpoint], process.channels.clone(), ADMIN);
     demo::make_once(process.data.path(), &admin, &process.config.auth).await?;
     web::publish(process).await;
+    drop(quiet);
     let ports = process.ports();
     let file = PortsFile::write(process.data.path(), &ports).context("ports.json")?;
     let browser = demo::in_a_browser(&web::links(process), &admin).await;

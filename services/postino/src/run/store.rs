@@ -12,6 +12,8 @@ use super::grpc::Grpc;
 use super::process::Process;
 use super::tiers::Place;
 
+/// The store's place in the data directory.
+pub(super) const DIRECTORY: &str = "store";
 /// How long leads that came back meanwhile may take to move when the groups end.
 const LAST_CHANCE: Duration = Duration::from_secs(1);
 /// How often readiness is checked while the store is not ready.
@@ -32,7 +34,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     let hand_over = config.hand_over.get();
     let channels = process.channels.clone();
     let max_message = channels.max_message();
-    let directory = process.data.path().join("store");
+    let directory = process.data.path().join(DIRECTORY);
     let mut options = StartOptions::default();
     options.keyring = process.keyring.clone();
     options.recovery = process.config.recovery.clone();
