@@ -9,7 +9,13 @@ on:
 permissions: {}
 
 jobs:
+  test:
+    permissions:
+      contents: read
+    uses: ./.github/workflows/test.yaml
+
   publish:
+    needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:
