@@ -105,7 +105,7 @@ impl Page {
             .serve_connection(TokioIo::new(connection), service);
         match tokio::time::timeout(limit, serving).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::debug!(%client, %error, "a request broke off"),
+            Ok(Err(error)) => tracing::debug!(%client, %error, "a request was aborted"),
             Err(_) => tracing::debug!(%client, "a request took too long"),
         }
     }

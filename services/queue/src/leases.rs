@@ -110,7 +110,7 @@ impl Leases {
         };
         match self.store.acquire(request).await {
             Ok(granted) if granted.granted => {
-                tracing::info!(shard, epoch = granted.lease_epoch, "shard taken");
+                tracing::info!(shard, epoch = granted.lease_epoch, "shard lease acquired");
                 Ok(Lease {
                     shard: ShardId::new(shard),
                     epoch: LeaseEpoch::new(granted.lease_epoch),
@@ -148,7 +148,7 @@ impl Leases {
                     () = self.renewed(&lease) => {}
                     Ok(()) = peers.changed() => {
                         if !peers.borrow().suggests_shard(shard) {
-                            tracing::info!(shard, "another process is to take the shard");
+                            tracing::info!(shard, "handing the shard over to another process");
                             leave.cancel();
                         }
                     }
@@ -174,8 +174,10 @@ impl Leases {
             lease_epoch: lease.epoch.get(),
         };
         match self.store.release(request).await {
-            Ok(()) => tracing::info!(shard, "shard given back"),
-            Err(error) => tracing::debug!(shard, %error, "the lease runs out by itself"),
+            Ok(()) => tracing::info!(shard, "shard lease released"),
+            Err(error) => {
+                tracing::debug!(shard, %error, "cannot release the lease; it will expire")
+            }
         }
     }
 

@@ -100,7 +100,7 @@ impl Local {
             }
             // No leader for the moment: not the letter's fault, and no attempt of its count.
             Err(error) => {
-                tracing::debug!(queue_id = letter.queue_id, %error, "not filed yet");
+                tracing::debug!(queue_id = letter.queue_id, %error, "local delivery deferred");
                 let wait = self.retry.mul_f64(1.0 + 2.0 * fastrand::f64());
                 GroupEnd::postponed(Postponed::briefly(wait))
             }

@@ -114,7 +114,7 @@ impl Notifier {
         let to = match envelope.parsed_reverse_path() {
             Ok(ReversePath::Address(address)) => address,
             Ok(ReversePath::Null) => {
-                tracing::info!(queue_id = %id, "a notification failed; none is made about it");
+                tracing::info!(queue_id = %id, "no DSN is sent for a message with a null sender");
                 self.metrics.notified(Notified::NullReversePath);
                 return Ok(None);
             }
@@ -288,7 +288,7 @@ impl Notifier {
             let return_path = return_path_field(&ReversePath::Null);
             deliver(&structure, b"", return_path.as_bytes()).into()
         });
-        tracing::debug!(queue_id = %id, about = %about, "notification made");
+        tracing::debug!(queue_id = %id, about = %about, "DSN created");
         Some(NewLetter {
             queue_id: id.to_string(),
             envelope: Some(Envelope {

@@ -178,7 +178,11 @@ async fn submit(
                 return Err(NotSettled::Refused);
             }
             Err(CallError::Unavailable(why)) => {
-                tracing::debug!(shard = lease.shard.get(), why, "not settled yet");
+                tracing::debug!(
+                    shard = lease.shard.get(),
+                    why,
+                    "delivery results are not recorded yet"
+                );
             }
         }
         sleep(settings.retry).await;

@@ -83,7 +83,7 @@ impl Desk {
             Ok(Some(due)) => due,
             Ok(None) => return Next::Done,
             Err(error) => {
-                tracing::debug!(queue_id = %id, %error, "a due letter cannot be read yet");
+                tracing::debug!(queue_id = %id, %error, "a due message cannot be read yet");
                 return Next::Postponed(now_ms() + millis(self.internal_retry));
             }
         };
@@ -244,7 +244,7 @@ impl Desk {
             Ok(notifications) => notifications,
             Err(error) if !tried => {
                 // The notice was all there was to record: it comes with a later try.
-                tracing::debug!(queue_id = %job.id, %error, "a notice of a delay waits");
+                tracing::debug!(queue_id = %job.id, %error, "a delay notification is deferred");
                 Span::current().record("mail.outcome", "postponed");
                 return Next::Done;
             }

@@ -117,7 +117,7 @@ impl Directory for DirectoryCache {
         match asked.unwrap_or_else(late) {
             Ok(answer) => answer.has_room,
             Err(error) => {
-                tracing::info!(%error, "whether a mailbox is full is not known");
+                tracing::info!(%error, "cannot check an account's quota");
                 true
             }
         }

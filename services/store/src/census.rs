@@ -123,7 +123,7 @@ pub(crate) async fn keep(census: &Arc<Census>, shards: &Shards, group: &Group, p
                 counted.census.lock().insert(counted.shard, backlog);
             }
             Err(status) => {
-                tracing::debug!(shard = %counted.shard, %status, "the letters are not counted");
+                tracing::debug!(shard = %counted.shard, %status, "cannot count the queued messages");
             }
         }
         tokio::time::sleep(pause.max(began.elapsed() * PAUSE)).await;

@@ -94,7 +94,7 @@ impl Reaper {
                 Ok(true) => tokio::task::yield_now().await,
                 Ok(false) => return,
                 Err(status) => {
-                    tracing::debug!(shard = %group.shard(), %status, "reaping goes on later");
+                    tracing::debug!(shard = %group.shard(), %status, "the cleanup continues later");
                     return;
                 }
             }

@@ -438,7 +438,7 @@ async fn a_stopped_lease_owner_cannot_settle_any_more() -> Result<()> {
     until("the first owner knows its loss", seconds(30), lost).await?;
     // So its write as the store sees it.
     let shard = queue_id.parse::<QueueId>()?.shard().get();
-    let taken = format!("shard taken shard={shard} epoch=");
+    let taken = format!("shard lease acquired shard={shard} epoch=");
     let epoch = before.split_once(&taken).context(before.clone())?.1;
     let lease_epoch = epoch.lines().next().unwrap_or_default().parse()?;
     let store = format!("http://{}", cluster.address("store-1", "admin")?);

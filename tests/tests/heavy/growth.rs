@@ -26,7 +26,10 @@ async fn a_store_that_stops_and_starts_again_is_not_noticed() -> Result<()> {
         letters.grow(30).await?;
         cluster.stop(name).await?;
         let log = cluster.log(name);
-        ensure!(!log.contains("kept the lead until the end"), "{log}");
+        ensure!(
+            !log.contains("leadership was not transferred before shutdown"),
+            "{log}"
+        );
         letters.grow(30).await?;
         cluster.start(name).await?;
         // The next one must not stop before this one holds what it missed.

@@ -108,9 +108,7 @@ async fn every_node_records_and_tells_who_did_what() -> Result<()> {
     // And each has its lines, for those who collect them.
     for store in ["store-1", "store-2", "store-3"] {
         let log = cluster.log(store);
-        let lines = log
-            .lines()
-            .filter(|line| line.contains("an operator's act"));
+        let lines = log.lines().filter(|line| line.contains("admin action"));
         let mine = lines.filter(|line| line.contains(&format!("{store}.test")));
         // Two lines each for the domain, its DKIM key, and the refused repetition.
         assert_eq!(mine.count(), 6, "{store}: {log}");

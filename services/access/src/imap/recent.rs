@@ -57,8 +57,8 @@ pub(super) fn unclaimed(selected: &Selected) -> Option<u32> {
 pub(super) async fn claim(store: MailAccount, mailbox: u64, below: u32) -> Option<u32> {
     match timeout(PATIENCE, store.claim_recent(mailbox, below)).await {
         Ok(Ok(first)) => return Some(first),
-        Ok(Err(error)) => tracing::debug!(%error, "messages stay recent"),
-        Err(_) => tracing::debug!("messages stay recent: no answer in time"),
+        Ok(Err(error)) => tracing::debug!(%error, "cannot clear the Recent flag"),
+        Err(_) => tracing::debug!("timed out clearing the Recent flag"),
     }
     None
 }

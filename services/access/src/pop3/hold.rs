@@ -94,7 +94,7 @@ async fn keep(
                     return;
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "a maildrop is asked for again");
+                    tracing::debug!(%error, "retrying to lock a maildrop");
                     tokio::time::sleep(PAUSE).await;
                 }
             }

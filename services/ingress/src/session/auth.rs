@@ -47,7 +47,7 @@ impl Session {
         }
         let (name, outcome) = match outcome {
             Ok(user) if !self.server.rates.takes_login(self.peer.ip(), user.account) => {
-                tracing::info!(user.account = %user.account, "too many log-ins lately");
+                tracing::info!(user.account = %user.account, "login rate limit exceeded");
                 ("limited", Authentication::Unavailable)
             }
             Ok(user) => {

@@ -203,7 +203,7 @@ impl Session {
 
     /// The letter breaks a limit or a rule; the client learns it once it has sent all.
     pub(super) fn body_refused(&mut self, fault: DataFault) {
-        tracing::debug!(%fault, "letter refused");
+        tracing::debug!(%fault, "message refused");
         self.server.metrics.letter_faulty();
         self.letter = None;
         self.reset_checks();

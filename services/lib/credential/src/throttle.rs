@@ -129,7 +129,7 @@ impl Throttle {
             Ok(answer) => answer,
             // That nobody counts keeps nobody out.
             Err(error) => {
-                tracing::debug!(%error, "a log-in is not counted");
+                tracing::debug!(%error, "a login was not counted");
                 return Ok(());
             }
         };

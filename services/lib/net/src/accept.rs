@@ -67,7 +67,7 @@ pub async fn serve_sessions<S, F>(
     F: Future<Output = ()> + Send + 'static,
 {
     let log = |peer: SocketAddr, why| match why {
-        Unserved::Refused(refusal) => tracing::warn!(%peer, %refusal, "connection turned away"),
+        Unserved::Refused(refusal) => tracing::warn!(%peer, %refusal, "connection rejected"),
         Unserved::Tls(error) => tracing::debug!(%peer, %error, "no TLS"),
     };
     serve_observed_sessions(listener, acceptor, shutdown, log, session).await;

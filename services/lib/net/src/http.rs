@@ -148,7 +148,7 @@ async fn session(connection: Connection, router: Router, shutdown: Shutdown) {
     };
     match timeout(LONGEST, served).await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => tracing::debug!(%client, %error, "a request broke off"),
+        Ok(Err(error)) => tracing::debug!(%client, %error, "a request was aborted"),
         Err(_) => tracing::debug!(%client, "a connection lasted too long"),
     }
 }

@@ -54,7 +54,7 @@ impl Places {
         let surplus = taken.surplus(self.count);
         drop(taken);
         if let Some(holder) = surplus {
-            tracing::debug!(client = %holder.address, "a connection gives way to a newer one");
+            tracing::debug!(client = %holder.address, "closing a connection to admit a newer one");
             holder.lost.cancel();
         }
         Place {

@@ -77,7 +77,7 @@ impl<T> Reloaded<T> {
         match texts.and_then(|texts| (self.make)(&texts)) {
             Ok(value) => {
                 state.value = Arc::new(value);
-                tracing::info!(files = ?self.files, "certificates are read again");
+                tracing::info!(files = ?self.files, "certificates reloaded");
             }
             Err(error) => {
                 tracing::warn!(%error, "the new certificates are invalid; the old ones stay in use");

@@ -262,7 +262,7 @@ impl Remote {
             }
             Ok(Err(reply)) => Err(GroupEnd::results(parcel.all(&reply, ""))),
             Err(error) => {
-                tracing::debug!(queue_id = %parcel.id, %error, "no plan yet");
+                tracing::debug!(queue_id = %parcel.id, %error, "the next hop is not known yet");
                 Err(GroupEnd::postponed(self.soon()))
             }
         }

@@ -151,7 +151,7 @@ async fn enlist(
             Ok(()) => return Ok(()),
             // The lead has moved, or a change of the members is under way.
             Err(status) if is_passing(&status) && Instant::now() < deadline => {
-                tracing::debug!(shard = %group.shard(), %status, "asking again");
+                tracing::debug!(shard = %group.shard(), %status, "retrying to join a shard");
                 sleep(Duration::from_millis(200)).await;
             }
             Err(status) => return Err(status),

@@ -98,7 +98,7 @@ fn delete_aside(directory: &Path) -> io::Result<()> {
     for aside in all_aside(directory)? {
         fs::remove_dir_all(&aside)?;
         let aside = aside.display();
-        tracing::info!(%aside, "a damaged database is deleted: the cluster does without it");
+        tracing::info!(%aside, "deleting a damaged database that the cluster no longer needs");
     }
     Ok(())
 }

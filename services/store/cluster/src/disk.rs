@@ -58,7 +58,7 @@ pub async fn reclaim(db: Db, least: u64, stop: CancellationToken) {
             Ok(Ok(Some(back))) => {
                 tracing::info!(
                     back_mib = back >> 20,
-                    "the room of deleted mail is free again"
+                    "the space of deleted mail was reclaimed"
                 );
             }
             Ok(Err(error)) => {

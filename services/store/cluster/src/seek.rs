@@ -46,7 +46,9 @@ async fn join(cluster: &Cluster, endpoint: &str, others: &[String]) {
         for other in others {
             match ask(cluster.channels(), other, endpoint).await {
                 Ok(()) => return,
-                Err(status) => tracing::debug!(other, %status, "not taken in"),
+                Err(status) => {
+                    tracing::debug!(other, %status, "the request to join the cluster failed")
+                }
             }
         }
         sleep(PAUSE).await;
@@ -74,7 +76,7 @@ pub async fn do_without(
             match overview(channels, other).await {
                 Ok(overview) if is_spared(&overview, endpoint) => return true,
                 Ok(_) => {}
-                Err(status) => tracing::debug!(other, %status, "no overview"),
+                Err(status) => tracing::debug!(other, %status, "cannot read the cluster overview"),
             }
         }
         sleep(PAUSE).await;
@@ -92,7 +94,7 @@ pub(crate) async fn has_taken_over(cluster: &Cluster, endpoint: &str, others: &[
     for other in others {
         match overview(cluster.channels(), other).await {
             Ok(overview) => return is_alone_at(&overview, endpoint, me),
-            Err(status) => tracing::debug!(other, %status, "no overview"),
+            Err(status) => tracing::debug!(other, %status, "cannot read the cluster overview"),
         }
     }
     false

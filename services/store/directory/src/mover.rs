@@ -246,7 +246,7 @@ pub(crate) async fn conduct(context: &Accounts) {
                 };
                 let Some(id) = tasks.remove(&task) else { continue };
                 if let Err(status) = outcome {
-                    tracing::info!(account = id, %status, "a move of an account goes on later");
+                    tracing::info!(account = id, %status, "an account move continues later");
                     mover.problem(id, &status);
                     failed.insert(id, Instant::now());
                 }
@@ -423,7 +423,7 @@ async fn call_off(context: &Accounts, id: u64, moving: &AccountMove) -> Result<b
     }
     clear_away(context, moving.to).await?;
     propose(context, moving.from, Kind::ReopenAccount(reopen)).await?;
-    tracing::info!(account = id, "the move of an account is called off");
+    tracing::info!(account = id, "an account move was cancelled");
     Ok(true)
 }
 

@@ -19,7 +19,7 @@ pub(crate) async fn advance_all(context: &Accounts) {
     });
     for rename in found.await.unwrap_or_default() {
         if let Err(status) = advance(context, &rename.from).await {
-            tracing::info!(domain = rename.from, %status, "a domain rename is still under way");
+            tracing::info!(domain = rename.from, %status, "a domain rename is still in progress");
         }
     }
 }

@@ -42,7 +42,7 @@ pub(crate) async fn advance_all(context: &Accounts) {
     ids.dedup();
     let each = |id| async move {
         if let Err(status) = advance(context, id).await {
-            tracing::info!(account = id, %status, "an account is still under way");
+            tracing::info!(account = id, %status, "an account change is still in progress");
         }
     };
     stream::iter(ids).for_each_concurrent(AT_ONCE, each).await;
@@ -78,7 +78,7 @@ pub async fn made_by(
 /// What the caller is told when an account is half made or half removed: whoever leads the control
 /// group goes on with it.
 pub fn under_way(entry: &AccountEntry, status: &Status) -> Status {
-    tracing::info!(account = entry.account, %status, "an account is still under way");
+    tracing::info!(account = entry.account, %status, "an account change is still in progress");
     let what = match entry.state() {
         AccountState::Removing => "closed and will be removed",
         _ => "recorded and will be complete",

@@ -149,7 +149,7 @@ impl Account for OwnAccounts {
         let request = request.into_inner();
         let owner = self.owner(request.proof).await?;
         let password = app_passwords::add(&self.context, owner, &request.name).await?;
-        tracing::info!(account = %owner.account, "a user has made an app password");
+        tracing::info!(account = %owner.account, "a user has created an app password");
         Ok(Response::new(AddAppPasswordResponse {
             password: password.expose().to_owned(),
         }))

@@ -66,7 +66,7 @@ impl WebLogin for OwnAccounts {
             tracing::info!(
                 client.address = client,
                 error = status.message(),
-                "log-in refused"
+                "login refused"
             );
         }
         if issued.is_ok() {
@@ -148,7 +148,7 @@ impl WebLogin for OwnAccounts {
         let new = NewToken::api(account, kind, &request.name, request.lifetime_ms, now_ms())?;
         let new = new.issued_to(&proof.client_address);
         let issued = self.change(&session, |logins| new.add_to(logins)).await?;
-        tracing::info!(account, ?kind, "a user has made an API token");
+        tracing::info!(account, ?kind, "a user has created an API token");
         Ok(Response::new(issued))
     }
 
@@ -160,7 +160,7 @@ impl WebLogin for OwnAccounts {
         let proof = required(session, "the session")?;
         let owner = self.session_with_password(&proof).await?.owner();
         let password = app_passwords::add(&self.context, owner, &name).await?;
-        tracing::info!(account = %owner.account, "a user has made an app password");
+        tracing::info!(account = %owner.account, "a user has created an app password");
         let password = password.expose().to_owned();
         // A process that has cached the credential would refuse the new password.
         once_in_force(AddAppPasswordResponse { password }).await

@@ -56,7 +56,7 @@ pub(super) async fn run(context: &Context, control: &Group) {
             && context.shards.level(ShardId::CONTROL) >= levels::GROWTH
             && let Err(status) = balancer.round(&config).await
         {
-            tracing::debug!(%status, "the balancer goes on later");
+            tracing::debug!(%status, "the balancer continues later");
         }
     }
 }
@@ -186,7 +186,7 @@ impl Balancer<'_> {
         };
         let put = Kind::PutRecord(layout::replace(layout::WEIGHTS, &weights, version));
         self.context.shards.propose(self.control, put, None).await?;
-        tracing::info!(?weights, "the balancer has weighed the shards");
+        tracing::info!(?weights, "the balancer has measured the shards");
         Ok(())
     }
 }

@@ -54,7 +54,7 @@ async fn place(context: &Context, control: &Group) {
             Ok(0) => context.config.placement.interval.get(),
             Ok(_) => SOON,
             Err(status) => {
-                tracing::debug!(%status, "placement goes on later");
+                tracing::debug!(%status, "placement continues later");
                 context.config.placement.interval.get()
             }
         };
@@ -111,7 +111,7 @@ impl Conductor<'_> {
         for recorded in join_all(records).await {
             match recorded {
                 Ok(_) => done += 1,
-                Err(status) => tracing::debug!(%status, "not recorded"),
+                Err(status) => tracing::debug!(%status, "a placement change was not recorded"),
             }
         }
         done += self.raise(&facts, &heard).await;
@@ -123,7 +123,7 @@ impl Conductor<'_> {
         for planned in &next.moves {
             match self.begin(planned, limit).await {
                 Ok(()) => done += 1,
-                Err(status) => tracing::debug!(%status, ?planned, "not begun"),
+                Err(status) => tracing::debug!(%status, ?planned, "a replica move was not started"),
             }
         }
         done += next.leads.len();
@@ -225,7 +225,7 @@ impl Conductor<'_> {
     async fn give(&self, leads: &[Lead], heard: &Heard) {
         let gifts = leads.iter().map(|lead| async move {
             if let Err(status) = self.give_one(*lead, heard).await {
-                tracing::debug!(%status, ?lead, "the lead stays");
+                tracing::debug!(%status, ?lead, "the leadership was not transferred");
             }
         });
         join_all(gifts).await;

@@ -89,8 +89,10 @@ impl Drivers {
             let context = context.clone();
             self.settling.spawn(async move {
                 match advance(&context, shard, AdvanceMoveRequest::default()).await {
-                    Ok(_) => tracing::info!(%shard, "a change of members is complete"),
-                    Err(status) => tracing::debug!(%shard, %status, "a change stays half done"),
+                    Ok(_) => tracing::info!(%shard, "a membership change is complete"),
+                    Err(status) => {
+                        tracing::debug!(%shard, %status, "a membership change is incomplete")
+                    }
                 }
             });
         }
@@ -133,11 +135,13 @@ impl Driver {
         loop {
             match self.end(replicas.clone()).await {
                 Ok(()) => break,
-                Err(status) => tracing::debug!(%status, shard = %self.shard, "not ended yet"),
+                Err(status) => {
+                    tracing::debug!(%status, shard = %self.shard, "the end of a replica move is not recorded yet")
+                }
             }
             sleep(PAUSE).await;
         }
-        tracing::info!(shard = %self.shard, from = self.row.from, to = self.row.to, "a move is over");
+        tracing::info!(shard = %self.shard, from = self.row.from, to = self.row.to, "a replica move has ended");
         self.context.placement.plan_now.notify_one();
         id
     }
@@ -166,7 +170,7 @@ impl Driver {
                     return None;
                 }
                 Err(status) => {
-                    tracing::debug!(%status, shard = %self.shard, "a move goes on later");
+                    tracing::debug!(%status, shard = %self.shard, "a replica move continues later");
                     sleep(PAUSE).await;
                 }
             }

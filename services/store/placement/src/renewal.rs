@@ -14,7 +14,8 @@ use super::reporter::ANSWER;
 pub(super) async fn release(context: Context, node: RaftNode, shard: ShardId) {
     let confirm = || async {
         let confirmed = confirm_left(&context, &node, shard).await;
-        let refused = |status: &Status| tracing::debug!(%shard, %status, "a replica stays for now");
+        let refused =
+            |status: &Status| tracing::debug!(%shard, %status, "a replica cannot be released yet");
         confirmed.inspect_err(refused).ok()
     };
     if let Err(error) = node.release(shard, confirm).await {
@@ -26,7 +27,8 @@ pub(super) async fn release(context: Context, node: RaftNode, shard: ShardId) {
 pub(super) async fn begin_anew(context: &Context, node: &RaftNode, shard: ShardId) -> bool {
     let confirm = || async {
         let confirmed = ask(context, node, shard).await;
-        let refused = |status: &Status| tracing::debug!(%shard, %status, "no rows to be had yet");
+        let refused =
+            |status: &Status| tracing::debug!(%shard, %status, "a replica cannot be copied yet");
         confirmed.inspect_err(refused).ok()
     };
     let begun = node.begin_anew(shard, confirm).await;

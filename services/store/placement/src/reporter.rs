@@ -31,7 +31,7 @@ pub async fn run(context: Context, node: RaftNode, stop: CancellationToken) {
     }
     loop {
         if let Err(status) = tell(&context, &node).await {
-            tracing::debug!(%status, "nobody took the report");
+            tracing::debug!(%status, "the placement report was not delivered");
         }
         tokio::select! {
             () = stop.cancelled() => return,

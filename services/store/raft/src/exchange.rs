@@ -228,7 +228,7 @@ impl Group {
         let one = |id: Option<u64>| id.into_iter().collect::<BTreeSet<u64>>();
         loop {
             let step = next(&self.members()?, coming, leaving);
-            tracing::debug!(shard = %self.shard(), ?exchange, ?step, "members change");
+            tracing::debug!(shard = %self.shard(), ?exchange, ?step, "changing the membership");
             match step {
                 Next::AddLearner => {
                     let node = exchange.coming.iter();

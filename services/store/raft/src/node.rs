@@ -268,7 +268,7 @@ impl RaftNode {
     pub async fn transfer_leaderships(&self, deadline: Duration) {
         let transfers = self.groups().into_iter().map(|group| async move {
             if let Err(error) = group.transfer_leadership(deadline).await {
-                tracing::info!(shard = %group.shard(), %error, "kept the lead until the end");
+                tracing::info!(shard = %group.shard(), %error, "leadership was not transferred before shutdown");
             }
         });
         join_all(transfers).await;
@@ -404,7 +404,7 @@ pub(super) async fn sweep(db: Db, closed: CancellationToken) {
         let swept = db.clone();
         match blocking(move || swept.sweep()).await {
             Ok(Ok(0)) => {}
-            Ok(Ok(swept)) => tracing::info!(swept, "old generations of shards are gone"),
+            Ok(Ok(swept)) => tracing::info!(swept, "old shard generations were removed"),
             Ok(Err(error)) => tracing::error!(%error, "old shard generations could not be removed"),
             Err(error) => tracing::error!(%error, "the cleanup of old shard generations failed"),
         }

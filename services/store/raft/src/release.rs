@@ -124,7 +124,7 @@ impl RaftNode {
             let failed = |reason: String| RaftError::Group { shard, reason };
             let forgotten = forgotten.await.map_err(|error| failed(error.to_string()))?;
             forgotten?;
-            tracing::info!(%shard, ?removed_at, "the rows of a replica are let go");
+            tracing::info!(%shard, ?removed_at, "the data of a replica was released");
         }
         let anew = self.inner.starter.start(shard).await?;
         self.replace(anew);

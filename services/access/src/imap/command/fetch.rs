@@ -239,7 +239,7 @@ impl Progress {
         let storing = store.store_flags(mailbox, unseen, FlagOperation::Add, &seen, None);
         let stored = match session.link.during(storing).await? {
             Err(StoreError::Unavailable(reason)) => {
-                tracing::debug!(reason, "messages stay unseen");
+                tracing::debug!(reason, "cannot set the Seen flag");
                 return Ok(Vec::new());
             }
             Err(StoreError::Forbidden) => return Ok(Vec::new()),

@@ -53,7 +53,7 @@ impl Incoming {
                 Some(ended) = self.handshakes.join_next() => match ended {
                     Ok(Some(Ok(accepted))) => return accepted,
                     Ok(Some(Err((peer, error)))) => {
-                        tracing::info!(%peer, %error, "a gRPC client is turned away");
+                        tracing::info!(%peer, %error, "gRPC client rejected");
                     }
                     Ok(None) => {}
                     Err(error) => tracing::error!(%error, "a gRPC TLS handshake failed"),

@@ -39,7 +39,7 @@ pub(super) fn self_signed(
     let sealed = keyring.map(|keyring| keyring.seal_text(&key_pem, PURPOSE));
     files::write_private(&key, &sealed.unwrap_or(key_pem))?;
     files::write_public(&certificate, &(head + &certificate_pem))?;
-    tracing::info!(certificate = %certificate.display(), hostname, "self-signed certificate made");
+    tracing::info!(certificate = %certificate.display(), hostname, "self-signed certificate created");
     Ok((certificate, key))
 }
 
