@@ -9,6 +9,7 @@
 
 mod batch;
 mod late;
+mod rejection;
 mod roles;
 mod room;
 mod stream;
@@ -36,7 +37,8 @@ use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, is_new};
 use batch::Batches;
 use late::Late;
-use room::{OVER_QUOTA, Room};
+use rejection::Rejection;
+use room::Room;
 
 /// UIDs in one call that changes flags or expunges.
 const UIDS_PER_CALL: usize = 2_000;
@@ -180,6 +182,7 @@ impl Sink {
             source_uids_below: begun.map_or(0, |begun| begun.source_uids_below),
             is_sealed: false,
             is_renumbered: false,
+            is_over_quota: false,
             room,
             late: Late::new(),
             held: Held::of(&self.account, &state).await?,
@@ -309,6 +312,8 @@ pub struct Folder<'a> {
     is_sealed: bool,
     /// Whether a message is in the mailbox under another UID than at the source.
     is_renumbered: bool,
+    /// Whether a message was rejected for the quota.
+    is_over_quota: bool,
     room: Room,
     late: Late,
     held: Held,
@@ -375,7 +380,7 @@ impl Folder<'_> {
             self.flush().await?;
         }
         if self.report.uids == Uids::Unfinished {
-            let (label, uid) = (message.label, Err(OVER_QUOTA.to_owned()));
+            let (label, uid) = (message.label, Err(Rejection::over_quota()));
             self.count(Outcome { label, size, uid });
             return Ok(());
         }
@@ -467,6 +472,17 @@ impl Folder<'_> {
     /// Waits until all messages are committed. The mailbox then gets the source's UIDVALIDITY and
     /// UIDNEXT, if its UIDs were kept and it did not stop at the quota.
     pub async fn finish(mut self) -> Result<Report, AdminError> {
+        self.complete().await?;
+        Ok(self.report)
+    }
+
+    /// Like [`finish`](Self::finish). Also returns whether a message was rejected for the quota.
+    pub(crate) async fn finish_with_quota(mut self) -> Result<(Report, bool), AdminError> {
+        self.complete().await?;
+        Ok((self.report, self.is_over_quota))
+    }
+
+    async fn complete(&mut self) -> Result<(), AdminError> {
         self.seal().await?;
         let stored = self.report.stored;
         while let Some((message, size)) = self.late.pop()? {
@@ -476,7 +492,7 @@ impl Folder<'_> {
         if self.report.uids == Uids::Kept && (self.is_renumbered || self.report.stored > stored) {
             self.report.uids = Uids::New(RENUMBERED);
         }
-        Ok(self.report)
+        Ok(())
     }
 
     async fn seal(&mut self) -> Result<(), AdminError> {
@@ -539,9 +555,13 @@ impl Folder<'_> {
     }
 
     fn count(&mut self, Outcome { label, size, uid }: Outcome) {
-        if self.is_keeping_uids() && uid.as_ref().is_err_and(|why| why.contains(OVER_QUOTA)) {
-            self.report.uids = Uids::Unfinished;
+        if uid.as_ref().is_err_and(|rejection| rejection.is_over_quota) {
+            self.is_over_quota = true;
+            if self.is_keeping_uids() {
+                self.report.uids = Uids::Unfinished;
+            }
         }
+        let uid = uid.map_err(|rejection| rejection.reason);
         if let Some(outcomes) = &mut self.outcomes {
             outcomes.push((label, uid));
             return;
@@ -562,7 +582,7 @@ struct Outcome {
     label: String,
     size: u64,
     /// Its UID, or why it was rejected.
-    uid: Result<u32, String>,
+    uid: Result<u32, Rejection>,
 }
 
 fn read_all(content: &mut SpooledTempFile, size: u64) -> io::Result<Vec<u8>> {

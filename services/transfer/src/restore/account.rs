@@ -181,8 +181,11 @@ impl Run<'_> {
         let mut outcome = self.append(source, &mut destinations).await;
         // Also after an error, so that the summary counts what was stored.
         for (destination, name) in destinations.into_iter().zip(&self.names) {
-            match destination.folder.finish().await {
-                Ok(report) => self.summary.stored(name, report),
+            match destination.folder.finish_with_quota().await {
+                Ok((report, is_over_quota)) => {
+                    self.summary.is_over_quota |= is_over_quota;
+                    self.summary.stored(name, report);
+                }
                 Err(error) => outcome = outcome.and(Err(error)),
             }
         }

@@ -43,7 +43,7 @@ pub(super) struct Summary {
     pub(super) collections: Vec<Tally>,
     rows: BTreeMap<MailboxName, Row>,
     failures: Vec<Failure>,
-    is_over_quota: bool,
+    pub(super) is_over_quota: bool,
 }
 
 impl Summary {
@@ -67,7 +67,6 @@ impl Summary {
         let row = self.row(mailbox);
         (row.restored, row.octets, row.present) = (report.stored, report.octets, report.known);
         for refused in report.refused {
-            self.is_over_quota |= refused.reason.contains("over quota");
             self.fail(mailbox, refused.label, refused.reason);
         }
     }

@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tonic::Request;
 
-use super::{Outcome, Sink, failed};
+use super::{Outcome, Rejection, Sink, failed};
 use crate::AdminError;
 
 /// Larger messages are streamed.
@@ -123,7 +123,7 @@ async fn send(
         label,
         size: message.content.len() as u64,
         uid: match result.uid {
-            0 => Err(result.rejection),
+            0 => Err(Rejection::of_batch(result.rejection)),
             uid => Ok(uid),
         },
     };

@@ -10,9 +10,6 @@ use super::Sink;
 use crate::AdminError;
 use crate::target::{ANSWER, patiently};
 
-/// The store's reason for a message that exceeds the quota. A batch's answer has only the text.
-pub(super) const OVER_QUOTA: &str = "the account is over quota";
-
 /// Free octets and messages.
 pub(super) struct Room {
     octets: u64,

@@ -14,7 +14,7 @@ use postino_proto::store::v1::{AppendBegin, AppendFinish, AppendRequest};
 use tempfile::SpooledTempFile;
 use tokio::sync::mpsc;
 
-use super::{Message, failed, unreadable};
+use super::{Message, Rejection, failed, unreadable};
 use crate::AdminError;
 
 /// Octets read and sent at once.
@@ -28,7 +28,7 @@ pub(super) async fn append(
     begin: AppendBegin,
     finish: AppendFinish,
     message: &mut Message,
-) -> Result<Result<u32, String>, AdminError> {
+) -> Result<Result<u32, Rejection>, AdminError> {
     let (steps, receiver) = mpsc::channel(IN_FLIGHT);
     let requests = stream::unfold(receiver, |mut steps| async move {
         let step = steps.recv().await?;
@@ -47,9 +47,11 @@ pub(super) async fn append(
     match answer.map_err(CallError::from) {
         Ok(appended) => Ok(Ok(appended.into_inner().uid)),
         // Temporary for a delivery, but here a rejection of this message, as in a batch.
-        Err(error) if error.fault() == Some(FaultKind::OverQuota) => Ok(Err(error.to_string())),
+        Err(error) if error.fault() == Some(FaultKind::OverQuota) => {
+            Ok(Err(Rejection::of_call(&error)))
+        }
         Err(error) if error.is_temporary() => Err(failed(error)),
-        Err(error) => Ok(Err(error.to_string())),
+        Err(error) => Ok(Err(Rejection::of_call(&error))),
     }
 }
 
