@@ -1,9 +1,10 @@
 //! Passwords on their way from the operator to a credential.
 
-use std::io::{self, BufRead as _, IsTerminal as _};
+use std::io::{self, IsTerminal as _};
 
 use postino_client::AdminClient;
 use postino_client::credential::{Params, check_strength, make};
+use postino_command::input;
 use postino_proto::admin::v1::GetCredentialCostRequest;
 use postino_proto::store::v1::Credential;
 use postino_types::Secret;
@@ -16,7 +17,7 @@ pub(crate) fn read(stdin: bool) -> Result<Secret, AdminError> {
     let terminal = !stdin && io::stdin().is_terminal();
     let password = match terminal {
         true => ask(),
-        false => first_line(),
+        false => input::password(io::stdin().lock()),
     };
     let password = password
         .map_err(|error| AdminError::Input(format!("cannot read the password: {error}")))?;
@@ -31,14 +32,6 @@ pub(crate) fn weakness(password: &Secret, address: &str) -> Option<String> {
     let shortest = postino_config::AuthConfig::default().shortest_password;
     let weakness = check_strength(password, address, shortest as usize).err()?;
     Some(format!("{address} gets a weak password: {weakness}"))
-}
-
-fn first_line() -> io::Result<String> {
-    let mut line = String::new();
-    io::stdin().lock().read_line(&mut line)?;
-    let end = line.trim_end_matches(['\r', '\n']).len();
-    line.truncate(end);
-    Ok(line)
 }
 
 fn ask() -> io::Result<String> {

@@ -1,10 +1,10 @@
 //! `postino sso`: OpenID Connect providers, and the login rule for administrators.
 
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use postino_client::AdminClient;
+use postino_command::input;
 use postino_proto::admin::v1::{
     AddProviderRequest, DomainProvider, ListProvidersRequest, RemoveProviderRequest,
     RequireStrongLoginsRequest, SsoProvider, UnlinkAccountRequest,
@@ -197,20 +197,10 @@ async fn list(admin: &AdminClient, json: bool) -> Result<(), AdminError> {
 
 /// The text of a file or of standard input, without the space around it.
 fn read(path: &Path) -> Result<String, AdminError> {
-    let mut text = String::new();
-    let mut take =
-        |from: &mut dyn std::io::Read| from.take(FILE_LIMIT + 1).read_to_string(&mut text);
-    let size = match path == Path::new("-") {
-        true => take(&mut std::io::stdin()),
-        false => std::fs::File::open(path).and_then(|mut file| take(&mut file)),
-    };
-    let why = match size {
+    let why = match input::exact_text(path, FILE_LIMIT) {
         Err(error) => error.to_string(),
-        Ok(size) if size as u64 > FILE_LIMIT => {
-            format!("the file has more than {FILE_LIMIT} bytes")
-        }
-        Ok(_) if text.trim().is_empty() => "the file is empty".to_owned(),
-        Ok(_) => return Ok(text.trim().to_owned()),
+        Ok(text) if text.trim().is_empty() => "the file is empty".to_owned(),
+        Ok(text) => return Ok(text.trim().to_owned()),
     };
     Err(AdminError::Input(format!("{}: {why}", path.display())))
 }

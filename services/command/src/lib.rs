@@ -4,6 +4,8 @@
 
 mod backup_keys;
 mod error;
+#[doc(hidden)]
+pub mod input;
 mod knock;
 pub mod lock;
 #[doc(hidden)]
@@ -11,6 +13,7 @@ pub mod next_step;
 pub mod output;
 #[doc(hidden)]
 pub mod pages;
+mod place;
 pub mod ports;
 #[doc(hidden)]
 pub mod progress;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use postino_client::AdminClient;
+use postino_command::input;
 use postino_config::Duration;
 use postino_proto::admin::v1::{AddDirectoryRequest, LdapSchema, LdapSettings};
 
@@ -80,8 +81,7 @@ pub struct AddArgs {
 }
 
 fn read(path: &Path) -> Result<String, AdminError> {
-    let file = std::fs::File::open(path);
-    let why = match file.and_then(|file| io::read_to_string(file.take(FILE_BYTES))) {
+    let why = match input::exact_text(path, FILE_BYTES) {
         Ok(text) if !text.is_empty() => return Ok(text),
         Ok(_) => "the file is empty".to_owned(),
         Err(error) => error.to_string(),
@@ -97,7 +97,7 @@ impl AddArgs {
             (None, Some(dn)) if io::stdin().is_terminal() => {
                 rpassword::prompt_password(format!("Password of {dn}: "))
             }
-            (None, _) => io::read_to_string(io::stdin().take(FILE_BYTES)),
+            (None, _) => input::password(io::stdin().lock().take(FILE_BYTES)),
         };
         let unread = |error| AdminError::Input(format!("cannot read the password: {error}"));
         Ok(text.map_err(unread)?.lines().take(1).collect())

@@ -1,11 +1,10 @@
 //! Creates groups and changes them. Many members take several calls.
 
-use std::io::Read;
-use std::path::Path;
-
 use postino_client::AdminClient;
+use postino_command::input;
 use postino_proto::admin::v1::{ChangeGroupRequest, ChangeGroupResponse};
 use postino_proto::groups::{MAX_CHANGES, MAX_MEMBERS};
+use postino_textfile::table::trimmed;
 use postino_types::EmailAddress;
 
 use super::listing::{describe, row};
@@ -128,8 +127,9 @@ impl Members {
         let mut all = self.members.clone();
         if let Some(path) = &self.file {
             let wrong = |why: String| AdminError::Input(format!("{}: {why}", path.display()));
-            let text = read_text(path).map_err(|error| wrong(error.to_string()))?;
-            let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+            let text =
+                input::text(path, FILE_MIB << 20).map_err(|error| wrong(error.to_string()))?;
+            let lines = text.lines().map(trimmed);
             for (number, line) in (1..).zip(lines) {
                 if line.is_empty() || line.starts_with('#') {
                     continue;
@@ -145,17 +145,5 @@ impl Members {
             }
         }
         Ok(all)
-    }
-}
-
-fn read_text(path: &Path) -> std::io::Result<String> {
-    let source: Box<dyn Read> = match path == Path::new("-") {
-        true => Box::new(std::io::stdin()),
-        false => Box::new(std::fs::File::open(path)?),
-    };
-    let text = std::io::read_to_string(source.take((FILE_MIB << 20) + 1))?;
-    match text.len() as u64 > FILE_MIB << 20 {
-        true => Err(std::io::Error::other(format!("larger than {FILE_MIB} MiB"))),
-        false => Ok(text),
     }
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use postino_client::credential::GivenPassword;
 use postino_config::ByteSize;
+use postino_textfile::decode_exact;
 use postino_types::Secret;
 use serde::Deserialize;
 use toml::Spanned;
@@ -96,7 +97,8 @@ impl Account {
             GivenPassword::Plain(Secret::new(text))
         };
         let password = if let Some(file) = &self.password_file {
-            let text = std::fs::read_to_string(directory.join(file));
+            let bytes = std::fs::read(directory.join(file));
+            let text = bytes.and_then(|bytes| Ok(decode_exact(&bytes)?.into_owned()));
             plain(text.map_err(|error| format!("password_file: {error}"))?)
         } else if let Some(name) = &self.password_env {
             let text = std::env::var(name);
@@ -148,6 +150,20 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn a_password_file_is_decoded_without_a_guess() {
+        let directory = tempfile::tempdir().unwrap();
+        let text = "accounts = [{ address = 'a@example.org', password_file = 'p' }]";
+        let account = &Manifest::parse(text).unwrap().accounts[0];
+        let read = |content: &[u8]| {
+            std::fs::write(directory.path().join("p"), content).unwrap();
+            account.password(directory.path())
+        };
+        let found = read(b"\xff\xfep\0\xe4\0\r\0\n\0");
+        assert!(matches!(found, Ok(GivenPassword::Plain(plain)) if plain.expose() == "pä"));
+        assert!(read(b"p\xe4\n").unwrap_err().contains("save it as UTF-8"));
     }
 
     #[test]

@@ -34,7 +34,8 @@ pub struct ImapArgs {
     #[arg(long, value_name = "FILE")]
     pub(super) ca_file: Option<PathBuf>,
     /// CSV file with one line per account: address, password on the source, and optionally the user name
-    /// there. With --master-user or OAuth the password may be empty.
+    /// there. With --master-user or OAuth the password may be empty. A header row can name
+    /// the columns in another order.
     #[arg(long, value_name = "FILE", required_unless_present_any = ["master_user", "oauth_token_file", "oauth_token_url"])]
     pub(super) accounts: Option<PathBuf>,
     /// A user of the source that may log in as any account (SASL PLAIN authorization identity).

@@ -1,10 +1,11 @@
 //! Which accounts to copy, and their credentials on the source.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use postino_oauth::{TokenSource, xoauth2};
+use postino_roster::{Notes, Problem, read_logins};
+use postino_types::Secret;
 use postino_types::sasl::Plain;
-use postino_types::{EmailAddress, Secret};
 
 use super::oauth::Tokens;
 use super::server::SourceError;
@@ -107,60 +108,47 @@ impl Login {
     }
 }
 
-/// Reads CSV lines of `address[,password[,user]]`. Errors name the line and quote nothing from it, since
-/// any field may be a misplaced password.
+/// The content of `--accounts`.
+pub(super) struct Parsed {
+    /// In the order of the file: a login, or why its line is left out.
+    pub(super) logins: Vec<Result<Login, String>>,
+    pub(super) warnings: Vec<String>,
+}
+
+/// Reads a file of logins. Errors name the line and quote nothing from it, since any field may be a
+/// misplaced password.
 pub(super) fn parse(
     file: &[u8],
     accounts: &BTreeSet<String>,
     fallback: Option<&Fallback>,
-) -> Vec<Result<Login, String>> {
-    let text = file.strip_prefix(b"\xef\xbb\xbf").unwrap_or(file);
-    let mut seen = BTreeSet::new();
-    let mut logins = Vec::new();
-    // Line by line, so that an unbalanced quote cannot swallow the accounts after it.
-    for (index, line) in text.split(|byte| *byte == b'\n').enumerate() {
-        if line.trim_ascii().is_empty() || line.starts_with(b"#") {
-            continue;
+) -> Result<Parsed, Problem> {
+    let (mut notes, mut seen) = (Notes::default(), BTreeSet::new());
+    let mut login = |row: postino_roster::Login| {
+        let address = row.address.folded();
+        if !accounts.contains(&address) {
+            return Err("Postino has no such account; create it first");
         }
-        let mut reader = csv::ReaderBuilder::new()
-            .has_headers(false)
-            .from_reader(line);
-        let login = match reader.records().next() {
-            Some(Ok(record)) if record[0].trim().eq_ignore_ascii_case("address") => continue,
-            Some(Ok(record)) => login(&record, accounts, fallback),
-            _ => Err("not CSV in UTF-8"),
-        };
-        let login = login.and_then(|login| match seen.insert(login.address.clone()) {
+        let login = Login::new(address, &row.user, row.password.expose(), fallback)?;
+        match seen.insert(login.address.clone()) {
             true => Ok(login),
             false => Err("an earlier line names the same account"),
-        });
-        logins.push(login.map_err(|why| format!("line {}: {why}", index + 1)));
+        }
+    };
+    let mut lines = BTreeMap::new();
+    for row in read_logins(file, &mut notes)? {
+        let line = row.line;
+        lines.insert(
+            line,
+            login(row).map_err(|why| format!("line {line}: {why}")),
+        );
     }
-    logins
-}
-
-fn login(
-    record: &csv::StringRecord,
-    accounts: &BTreeSet<String>,
-    fallback: Option<&Fallback>,
-) -> Result<Login, &'static str> {
-    if record.len() > 3 {
-        return Err("more than three fields; quote a password that contains a comma");
-    }
-    let written = record[0].trim();
-    let address = written.parse::<EmailAddress>();
-    let address = address.map_err(|_| "the first field is not an address")?;
-    if !accounts.contains(&address.folded()) {
-        return Err("Postino has no such account; create it first");
-    }
-    let user = record.get(2).map(str::trim).filter(|user| !user.is_empty());
-    let password = record.get(1).unwrap_or_default();
-    Login::new(
-        address.folded(),
-        user.unwrap_or(written),
-        password,
-        fallback,
-    )
+    let named = |problem: &Problem| format!("line {}: {problem}", problem.line);
+    lines.extend(notes.skipped.iter().map(|it| (it.line, Err(named(it)))));
+    notes.warnings.sort_by_key(|problem| problem.line);
+    Ok(Parsed {
+        logins: lines.into_values().collect(),
+        warnings: notes.warnings.iter().map(named).collect(),
+    })
 }
 
 #[cfg(test)]
@@ -169,7 +157,10 @@ mod tests {
 
     fn parsed(file: &str, fallback: Option<&Fallback>) -> Vec<String> {
         let accounts = ["a@example.org", "b@example.org"].map(str::to_owned).into();
-        let logins = parse(file.as_bytes(), &accounts, fallback).into_iter();
+        let logins = parse(file.as_bytes(), &accounts, fallback)
+            .unwrap()
+            .logins
+            .into_iter();
         let shown = |login: Login| match login.credentials {
             Credentials::Password(plain) => plain.encode().expose().replace('\0', "|"),
             Credentials::Token(_) => "token".to_owned(),

@@ -34,14 +34,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
+use postino_command::input;
 use postino_net::ClientTls;
 use postino_types::{EmailAddress, Secret};
 use tokio::runtime::Handle;
 
 use crate::AdminError;
-use crate::pages;
 use crate::spam::{self, imported::SpamTraining};
 use crate::target::Target;
+use crate::{output, pages};
 pub use arguments::{ImapArgs, MigrateAction};
 pub use command::MigrateCommand;
 use folders::Virtual;
@@ -216,7 +217,11 @@ fn select(
     let (mut logins, mut rejected) = (Vec::new(), Vec::new());
     if let Some(file) = file {
         let text = fs::read(file).map_err(|error| at(file, &error))?;
-        for line in logins::parse(&text, accounts, fallback.as_ref()) {
+        let parsed = logins::parse(&text, accounts, fallback.as_ref());
+        let parsed = parsed.map_err(|problem| at(file, &io::Error::other(problem)))?;
+        let warning = |why: &String| format!("{}, {why}", file.display());
+        output::warnings(&Vec::from_iter(parsed.warnings.iter().map(warning)));
+        for line in parsed.logins {
             match line {
                 Ok(login) => logins.push(login),
                 Err(why) => rejected.push(format!("{}, {why}", file.display())),
@@ -253,10 +258,11 @@ fn master(arguments: &ImapArgs) -> Result<Option<Master>, AdminError> {
     let (Some(user), Some(file)) = (&arguments.master_user, &arguments.master_password_file) else {
         return Ok(None);
     };
-    let text = fs::read_to_string(file).map_err(|error| at(file, &error))?;
-    let Some(password) = text.lines().next().filter(|line| !line.is_empty()) else {
+    let password = input::open(file).and_then(input::password);
+    let password = password.map_err(|error| at(file, &error))?;
+    if password.is_empty() {
         return Err(at(file, &io::Error::other("the first line is empty")));
-    };
+    }
     Ok(Some(Master {
         user: user.clone(),
         password: Secret::new(password),

@@ -4,8 +4,10 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
+use postino_command::input;
 use postino_proto::sieve::MAX_SCRIPT_BYTES;
 use postino_sieve::{Limits, Script};
+use postino_textfile::{decode_exact, is_utf16};
 
 use super::AccountScripts;
 use super::copy::{Found, TOO_LARGE};
@@ -21,13 +23,23 @@ pub fn at(path: &Path, error: impl std::fmt::Display) -> AdminError {
 
 /// Reads at most `limit` bytes and one more from a file, or from standard input for `-`.
 pub fn read(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
-    let input: Box<dyn Read> = match path == Path::new("-") {
-        true => Box::new(io::stdin()),
-        false => Box::new(File::open(path)?),
-    };
     let mut bytes = Vec::new();
-    input.take(limit as u64 + 1).read_to_end(&mut bytes)?;
+    input::open(path)?
+        .take(limit as u64 + 1)
+        .read_to_end(&mut bytes)?;
     Ok(bytes)
+}
+
+/// Reads a script, and converts UTF-16 to UTF-8 (RFC 5228 section 2.1). Other bytes stay as they are: the
+/// compiler names the position of one that is not UTF-8.
+fn read_script(path: &Path) -> io::Result<Vec<u8>> {
+    // UTF-16 takes up to twice the size, and a byte order mark.
+    let limit = 2 * MAX_SCRIPT_BYTES + 2;
+    let bytes = read(path, limit)?;
+    match is_utf16(&bytes) && bytes.len() <= limit {
+        true => Ok(decode_exact(&bytes)?.into_owned().into_bytes()),
+        false => Ok(bytes),
+    }
 }
 
 /// Compiles a script. Errors read `LABEL:LINE:COLUMN: cause`.
@@ -40,7 +52,7 @@ pub fn compile(label: &str, source: &[u8]) -> Result<Script, String> {
 
 /// Reads a script that compiles.
 pub fn read_checked(path: &Path) -> Result<Vec<u8>, AdminError> {
-    let source = read(path, MAX_SCRIPT_BYTES).map_err(|error| at(path, error))?;
+    let source = read_script(path).map_err(|error| at(path, error))?;
     compile(&path.display().to_string(), &source).map_err(AdminError::Input)?;
     Ok(source)
 }
@@ -79,7 +91,7 @@ fn scan(home: &Path) -> io::Result<Found> {
     let source = |path: &Path| {
         let path = fs::canonicalize(path).map_err(|error| error.to_string())?;
         match path.starts_with(home) && path.is_file() {
-            true => read(&path, MAX_SCRIPT_BYTES).map_err(|error| error.to_string()),
+            true => read_script(&path).map_err(|error| error.to_string()),
             false => Err("not a regular file inside the home directory".to_owned()),
         }
     };
@@ -169,6 +181,20 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     use super::*;
+
+    #[test]
+    fn a_script_in_utf16_becomes_utf8_and_no_code_page_is_guessed() -> anyhow::Result<()> {
+        let file = tempfile::NamedTempFile::new()?;
+        let (script, marked) = ("# ä\r\nkeep;", "\u{feff}# ä\r\nkeep;");
+        let wide = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+        for (content, expected) in [(&wide[..], script), (marked.as_bytes(), marked)] {
+            fs::write(&file, content)?;
+            assert_eq!(read_checked(file.path())?, expected.as_bytes());
+        }
+        fs::write(&file, b"# \xe4\nkeep;")?;
+        read_checked(file.path()).unwrap_err();
+        Ok(())
+    }
 
     #[test]
     fn the_active_script_is_found_however_the_home_was_copied() -> anyhow::Result<()> {

@@ -224,5 +224,15 @@ async fn many_members_come_from_a_file(cluster: &Cluster) -> Result<()> {
     );
     let emptied = run(cluster, "group member remove big% --file ~/members").await?;
     assert_eq!(emptied["size"], 0);
+    let utf16 = "\u{feff}a@remote.test\r\nb@remote.test\r\n".encode_utf16();
+    std::fs::write(&path, Vec::from_iter(utf16.flat_map(u16::to_le_bytes)))?;
+    let added = run(cluster, "group member add big% --file ~/members").await?;
+    assert_eq!(added["added"], 2);
+    let removed = run(
+        cluster,
+        "group member remove big% a@remote.test b@remote.test",
+    )
+    .await?;
+    assert_eq!(removed["size"], 0);
     Ok(())
 }

@@ -37,7 +37,8 @@ pub(super) struct DavArgs {
     #[arg(value_name = "ADDRESS")]
     addresses: Vec<String>,
     /// CSV file with one line per account: address, password on the source, and optionally the user name
-    /// there. With OAuth the password may be empty.
+    /// there. With OAuth the password may be empty. A header row can name
+    /// the columns in another order.
     #[arg(
         long,
         value_name = "FILE",

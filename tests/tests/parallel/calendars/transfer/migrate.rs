@@ -136,6 +136,14 @@ pub(super) async fn from_postino(operator: &Operator) -> Result<()> {
         rows(&operator.run(&migrate).await?["collections"], "kind name"),
         ["calendar|default", "calendar|trips", "address_book|default"]
     );
+    let sheet = format!("\u{feff}User;Email;Password\r\n{BOB};{MOVED};{PASSWORD}\r\n");
+    let utf16 = Vec::from_iter(sheet.encode_utf16().flat_map(u16::to_le_bytes));
+    std::fs::write(operator.path("bob.csv"), utf16)?;
+    let again = operator.run(&format!("{migrate} --timeout 2m")).await?;
+    assert_eq!(
+        rows(&again["collections"], "name added"),
+        ["default|0", "trips|0", "default|0"]
+    );
     Ok(())
 }
 
