@@ -63,6 +63,42 @@ fn html_gives_its_visible_text() {
 }
 
 #[test]
+fn html_is_parsed_as_a_mail_client_parses_it() {
+    for (html, expected) in [
+        ("<p title='>hidden'>shown", "shown"),
+        ("<script>'</p>' hidden</script>shown", "shown"),
+        ("<style-x>shown</style-x>", "shown"),
+        ("pi&#108&#00000000108;s", "pills"),
+        ("a&nbspb&rightarrow;c", "a|b|c"),
+        ("&#128;", "€"),
+        ("AT&T &bogus;", "at|t|bogus"),
+    ] {
+        assert_eq!(tokens(text("html", html), "body").join("|"), expected);
+    }
+    let hidden_link = text("html", "<a title='>' href=http://shop.test>");
+    assert_eq!(tokens(hidden_link, "link"), ["test", "shop.test"]);
+}
+
+/// Stored models were trained on these tokens.
+#[test]
+fn html_gives_the_tokens_of_earlier_releases() {
+    let message = text(
+        "html",
+        "<!DOCTYPE html><TITLE>News</TITLE><!-- http://comment.test --><o:p>a<sup>b</sup>\
+         <FONT size=2>c</font>d &Uuml;ber&euro;vi&shy;a <http://bare.test> <img src='http://cut.test",
+    );
+    assert_eq!(tokens(&message, "body").join("|"), "news|a|b|cd|uber|via");
+    assert_eq!(
+        tokens(&message, "html").join("|"),
+        "|title|o|sup|font|http|img"
+    );
+    assert_eq!(
+        tokens(&message, "link").join("|"),
+        "test|bare.test|test|cut.test"
+    );
+}
+
+#[test]
 fn links_give_hosts_and_attachments_give_extensions() {
     assert_eq!(
         tokens(MESSAGE, "link"),

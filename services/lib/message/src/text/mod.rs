@@ -11,6 +11,8 @@ mod casemap;
 mod collation;
 mod header;
 mod html;
+#[doc(hidden)]
+pub mod markup;
 mod passage;
 mod scanner;
 #[cfg(test)]
