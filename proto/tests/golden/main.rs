@@ -3,6 +3,7 @@
 
 mod policy;
 
+use data_encoding::HEXLOWER;
 use postino_proto::mail::v1::{
     EmailContent, Envelope, LocalTarget, Origin, Part, PartKind, Range, Recipient, ReturnContent,
     Segment, TraceContext, segment,
@@ -10,16 +11,8 @@ use postino_proto::mail::v1::{
 use prost::Message;
 
 fn check<M: Message + Default + PartialEq + std::fmt::Debug>(message: M, hex: &str) {
-    let written: String = message
-        .encode_to_vec()
-        .iter()
-        .map(|octet| format!("{octet:02x}"))
-        .collect();
-    assert_eq!(written, hex);
-    let digits: Vec<char> = hex.chars().collect();
-    let octet =
-        |pair: &[char]| u8::from_str_radix(&String::from_iter(pair), 16).expect("hexadecimal");
-    let octets: Vec<u8> = digits.chunks(2).map(octet).collect();
+    assert_eq!(HEXLOWER.encode(&message.encode_to_vec()), hex);
+    let octets = HEXLOWER.decode(hex.as_bytes()).expect("hexadecimal");
     assert_eq!(M::decode(&octets[..]).expect("golden"), message);
 }
 

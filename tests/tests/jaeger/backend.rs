@@ -76,7 +76,7 @@ impl Jaeger {
 
     /// Waits until a trace has this number of spans, and gives it as the UI gets it.
     pub(crate) async fn trace(&self, id: &[u8], spans: usize) -> Result<Value> {
-        let id: String = id.iter().map(|octet| format!("{octet:02x}")).collect();
+        let id = data_encoding::HEXLOWER.encode(id);
         let path = format!("traces/{id}");
         until(&path, seconds(30), async || {
             let trace = self.get(&path, &[]).await.ok()?.pop()?;

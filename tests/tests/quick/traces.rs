@@ -275,10 +275,6 @@ async fn submit(postino: &Postino, to: &str) -> Result<String> {
     smtp::submit(submission, ALICE, PASSWORD, &[to], &message).await
 }
 
-fn hexadecimal(octets: &[u8]) -> String {
-    octets.iter().map(|octet| format!("{octet:02x}")).collect()
-}
-
 #[tokio::test]
 async fn a_letter_for_a_mailbox_and_one_that_is_refused() -> Result<()> {
     let receiver = Receiver::start().await?;
@@ -323,9 +319,13 @@ smtp.transaction (server ingress) accepted 250 -> smtp.session
     let mut lines = log
         .lines()
         .filter_map(|l| serde_json::from_str::<Value>(l).ok());
-    let accepted = |line: &Value| line["fields"]["message"] == "letter accepted";
+    let accepted = |line: &Value| line["fields"]["message"] == "message accepted";
     let line = lines.find(accepted).context("no such line")?;
-    assert_eq!(line["trace_id"], hexadecimal(&trace), "{line}");
+    assert_eq!(
+        line["trace_id"],
+        data_encoding::HEXLOWER.encode(&trace),
+        "{line}"
+    );
     assert_eq!(line["span_id"].as_str().map(str::len), Some(16), "{line}");
 
     let mut client = Smtp::greet(postino.smtp()).await?;

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use data_encoding::HEXLOWER;
 use postino_types::AccountId;
 
 /// The id of an email or a thread: a letter and 16 hexadecimal digits.
@@ -11,10 +12,7 @@ pub(super) struct ObjectId([u8; 17]);
 impl ObjectId {
     fn new(letter: u8, number: u64) -> Self {
         let mut text = [letter; 17];
-        for (digit, place) in text[1..].iter_mut().rev().zip(0..16) {
-            let nibble = (number >> (4 * place)).to_le_bytes()[0] & 15;
-            *digit = b"0123456789abcdef"[usize::from(nibble)];
-        }
+        HEXLOWER.encode_mut(&number.to_be_bytes(), &mut text[1..]);
         Self(text)
     }
 }

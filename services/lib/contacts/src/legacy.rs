@@ -2,6 +2,7 @@
 
 use encoding_rs::{Encoding, WINDOWS_1252};
 use postino_calendar::{Parameter, Property, escape};
+use postino_types::hex_escape;
 
 const ANDROID_NICKNAME: &str = "vnd.android.cursor.item/nickname;";
 
@@ -99,9 +100,8 @@ pub(crate) fn text(bytes: &[u8], charset: &[u8]) -> String {
 fn quoted_printable(mut rest: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(rest.len());
     while let [first, tail @ ..] = rest {
-        let digit = |at: usize| u8::try_from(char::from(*tail.get(at)?).to_digit(16)?).ok();
-        let (byte, length) = match (first, digit(0), digit(1)) {
-            (b'=', Some(high), Some(low)) => (high * 16 + low, 3),
+        let (byte, length) = match (first, hex_escape(tail)) {
+            (b'=', Some(byte)) => (byte, 3),
             _ => (*first, 1),
         };
         bytes.push(byte);

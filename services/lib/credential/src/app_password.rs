@@ -118,11 +118,10 @@ mod tests {
     #[test]
     fn what_is_kept_is_golden() {
         let mac = "21356de027b4ce12b97200835a3bc800c5992f9425de13ec6c3eba86fe375813";
-        let digits: Vec<char> = mac.chars().collect();
-        let octet = |pair: &[char]| u8::from_str_radix(&String::from_iter(pair), 16).expect("hex");
+        let mac = data_encoding::HEXLOWER.decode(mac.as_bytes()).unwrap();
         let kept = AppPassword {
             salt: Bytes::from_static(b"0123456789abcdef"),
-            mac: digits.chunks(2).map(octet).collect(),
+            mac: mac.into(),
             ..AppPassword::default()
         };
         let password = Secret::new("0123-4567-89ab-cdef-ghjk");

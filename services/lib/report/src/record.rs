@@ -1,6 +1,7 @@
 //! The DNS records that request reports (RFC 7489 section 6.3, RFC 8460 section 3).
 
 use postino_types::EmailAddress;
+use postino_types::hex_escape;
 
 use crate::Kind;
 
@@ -55,7 +56,7 @@ fn mailto(uri: &str) -> Option<Destination> {
     let mut text = pieces.next()?.to_owned();
     for piece in pieces {
         let (hex, rest) = piece.split_at_checked(2)?;
-        text.push(u8::from_str_radix(hex, 16).ok()?.into());
+        text.push(hex_escape(hex.as_bytes())?.into());
         text.push_str(rest);
     }
     let address: EmailAddress = text.parse().ok()?;

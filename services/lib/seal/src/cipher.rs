@@ -111,7 +111,7 @@ mod tests {
     /// The expected value is from Python's cryptography package.
     #[test]
     fn sealed_bytes_are_golden() {
-        let hex: String = sealed().iter().map(|it| format!("{it:02x}")).collect();
+        let hex = data_encoding::HEXLOWER.encode(&sealed());
         assert_eq!(hex, "3c87d9d4446ca43be507a773d6389e3789dc2e13");
     }
 

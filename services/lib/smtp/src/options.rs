@@ -1,6 +1,8 @@
 //! The parameters of `MAIL` and `RCPT` that travel with a message: DSN (RFC 3461 section 4) and
 //! REQUIRETLS (RFC 8689 section 2).
 
+use postino_types::hex_escape;
+
 use crate::CommandError;
 
 /// Characters of an encoded ENVID and ORCPT (RFC 3461 sections 4.4 and 4.2).
@@ -161,9 +163,8 @@ fn from_xtext(value: &str, limit: usize) -> Option<String> {
     }
     let (mut bytes, mut decoded) = (value.bytes(), Vec::new());
     while let Some(byte) = bytes.next() {
-        let mut digit = || char::from(bytes.next()?).to_digit(16);
         decoded.push(match byte {
-            b'+' => u8::try_from(digit()? * 16 + digit()?).ok()?,
+            b'+' => hex_escape(&[bytes.next()?, bytes.next()?])?,
             _ => byte,
         });
     }

@@ -170,7 +170,9 @@ fn unescape(text: &str) -> Vec<u8> {
             Some('0') => out.push(0),
             Some('x') => {
                 let hex: String = chars.by_ref().take(2).collect();
-                out.push(u8::from_str_radix(&hex, 16).expect("two hexadecimal digits"));
+                out.push(
+                    postino_types::hex_escape(hex.as_bytes()).expect("two hexadecimal digits"),
+                );
             }
             other => panic!("unknown escape {other:?}"),
         }

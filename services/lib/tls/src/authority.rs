@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use data_encoding::HEXLOWER;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, SanType,
@@ -213,8 +214,7 @@ fn paths(folder: &Path) -> (PathBuf, PathBuf) {
 fn params(key: &KeyPair) -> CertificateParams {
     let mut params = CertificateParams::default();
     let identifier = params.key_identifier(key);
-    let digits = identifier.iter().take(4).map(|byte| format!("{byte:02x}"));
-    let name = format!("{NAME} {}", digits.collect::<String>());
+    let name = format!("{NAME} {}", HEXLOWER.encode(&identifier[..4]));
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

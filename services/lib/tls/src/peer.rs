@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use data_encoding::HEXUPPER;
 use rustls_pki_types::CertificateDer;
 use webpki::EndEntityCert;
 
@@ -43,7 +44,7 @@ fn hexadecimal(number: &[u8]) -> String {
         [0, rest @ ..] if !rest.is_empty() => rest,
         number => number,
     };
-    number.iter().map(|octet| format!("{octet:02X}")).collect()
+    HEXUPPER.encode(number)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 mod address;
 mod credential;
 mod flag;
+mod hex;
 mod ids;
 mod mailbox_name;
 mod opaque;
@@ -16,6 +17,8 @@ pub mod sasl;
 pub use address::{AddressError, Domain, EmailAddress, LocalPart, Recipient, ReversePath};
 pub use credential::Secret;
 pub use flag::{Flag, FlagError, FlagSet, Keyword};
+#[doc(hidden)]
+pub use hex::hex_escape;
 pub use ids::{
     AccountId, EmailId, IdError, LeaseEpoch, MailboxId, ModSeq, NodeId, ShardId, Uid, UidValidity,
 };

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use aws_lc_rs::hmac;
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Uri};
 use postino_config::SecretRef;
@@ -62,8 +63,7 @@ pub(super) struct Endpoint {
 fn signature(secret: &str, timestamp: u64, body: &str) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
     let tag = hmac::sign(&key, format!("{timestamp}.{body}").as_bytes());
-    let digits = tag.as_ref().iter().map(|byte| format!("{byte:02x}"));
-    digits.collect::<Vec<_>>().concat()
+    HEXLOWER.encode(tag.as_ref())
 }
 
 impl Endpoint {

@@ -187,10 +187,8 @@ mod tests {
     /// The frames were sealed with Python's cryptography package; the second is compressed.
     #[test]
     fn frames_and_names_are_golden() {
-        let bytes = |hex: &str| -> Vec<u8> {
-            let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
-            (0..hex.len()).step_by(2).map(byte).collect()
-        };
+        let bytes =
+            |hex: &str| -> Vec<u8> { data_encoding::HEXLOWER.decode(hex.as_bytes()).unwrap() };
         let (content, mut pack, _) = built(&[b"mail".to_vec()]);
         assert_eq!(
             content,

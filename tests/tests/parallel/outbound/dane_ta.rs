@@ -125,8 +125,8 @@ async fn bare_keys_and_common_names_are_judged_as_by_openssl() -> Result<()> {
         let ours = tls.connect(Connection::plain(stream)?, &verification).await;
         let ours = ours.map(drop);
 
-        let hex: Vec<_> = data.iter().map(|byte| format!("{byte:02x}")).collect();
-        let record = format!("2 1 {matching_type} {}", hex.concat());
+        let hex = data_encoding::HEXLOWER.encode(data);
+        let record = format!("2 1 {matching_type} {hex}");
         let client = format!("s_client -connect {address} -verify_return_error");
         let mut arguments: Vec<_> = client.split(' ').collect();
         arguments.extend(["-dane_tlsa_domain", HOST, "-dane_tlsa_rrdata", &record]);

@@ -37,11 +37,8 @@ async fn request(listener: &TcpListener) -> Result<(TcpStream, Vec<Value>)> {
         &hmac::Key::new(hmac::HMAC_SHA256, SECRET.as_bytes()),
         &signed,
     );
-    let digits: Vec<String> = tag.as_ref().iter().map(|it| format!("{it:02x}")).collect();
-    assert_eq!(
-        fields["postino-signature"],
-        format!("v1={}", digits.concat())
-    );
+    let digits = data_encoding::HEXLOWER.encode(tag.as_ref());
+    assert_eq!(fields["postino-signature"], format!("v1={digits}"));
     let body: Value = serde_json::from_slice(&body)?;
     let events = body["events"].as_array().context("events")?;
     Ok((stream.into_inner(), events.clone()))

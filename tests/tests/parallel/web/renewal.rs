@@ -30,8 +30,8 @@ async fn identifier(base64: &str) -> Result<String> {
         let printed = run_with("openssl", &arguments, pem.as_bytes()).await?;
         let printed = printed.success()?.replace(':', "");
         let hex = printed.trim().rsplit([' ', '=']).next().context("hex")?;
-        let byte = |at: usize| Ok(u8::from_str_radix(&hex[at..at + 2], 16)?);
-        (0..hex.len()).step_by(2).map(byte).collect()
+        let bytes = data_encoding::HEXUPPER_PERMISSIVE.decode(hex.as_bytes());
+        bytes.map_err(anyhow::Error::msg)
     };
     let key = field(&["-ext", "authorityKeyIdentifier"]).await?;
     let mut serial = field(&["-serial"]).await?;

@@ -2,6 +2,8 @@
 
 use std::num::NonZeroU32;
 
+use postino_types::hex_escape;
+
 use crate::command::{FetchItem, Mailbox, Section};
 use crate::cursor::Cursor;
 use crate::limits::Limits;
@@ -81,9 +83,8 @@ fn unescape(text: &str) -> Option<Vec<u8>> {
     let mut decoded = Vec::with_capacity(text.len());
     let mut octets = text.bytes();
     while let Some(octet) = octets.next() {
-        let mut digit = || char::from(octets.next()?).to_digit(16);
         decoded.push(match octet {
-            b'%' => u8::try_from(digit()? * 16 + digit()?).ok()?,
+            b'%' => hex_escape(&[octets.next()?, octets.next()?])?,
             octet => octet,
         });
     }

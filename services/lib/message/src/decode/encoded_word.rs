@@ -1,7 +1,8 @@
 //! Encoded words in header fields (RFC 2047).
 
+use postino_types::hex_escape;
+
 use super::charset::push_unlabelled;
-use super::transfer::hex;
 use super::{CharsetDecoder, Encoding, TransferDecoder};
 
 /// A header value as text: encoded words are decoded, blanks between two of them dropped (RFC 2047
@@ -93,13 +94,10 @@ fn decode_q(encoded: &[u8]) -> Vec<u8> {
     let mut rest = encoded;
     while let Some((&octet, tail)) = rest.split_first() {
         rest = tail;
-        let escaped = match (octet, tail) {
-            (b'=', [high, low, ..]) => hex(*high).zip(hex(*low)),
-            _ => None,
-        };
+        let escaped = (octet == b'=').then(|| hex_escape(tail)).flatten();
         match (octet, escaped) {
-            (_, Some((high, low))) => {
-                octets.push((high << 4) | low);
+            (_, Some(escaped)) => {
+                octets.push(escaped);
                 rest = &tail[2..];
             }
             (b'_', _) => octets.push(b' '),

@@ -1,5 +1,7 @@
 //! Content transfer encodings (RFC 2045 section 6), decoded in chunks and leniently.
 
+use postino_types::hex_escape;
+
 /// How a part's octets are encoded for transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Encoding {
@@ -153,12 +155,12 @@ fn feed_escape(pending: &mut Vec<u8>, octet: u8, out: &mut Vec<u8>) {
         b' ' | b'\t' | b'\r' if blanks && pending.len() < MAX_PENDING => pending.push(octet),
         octet if pending.len() == 1 && octet.is_ascii_hexdigit() => pending.push(octet),
         octet if pending.len() == 2 && octet.is_ascii_hexdigit() => {
-            match (hex(pending[1]), hex(octet)) {
-                (Some(high), Some(low)) => {
-                    out.push((high << 4) | low);
+            match hex_escape(&[pending[1], octet]) {
+                Some(escaped) => {
+                    out.push(escaped);
                     pending.clear();
                 }
-                _ => {
+                None => {
                     out.append(pending);
                     out.push(octet);
                 }
@@ -171,23 +173,13 @@ fn feed_escape(pending: &mut Vec<u8>, octet: u8, out: &mut Vec<u8>) {
     }
 }
 
-/// The value of a hexadecimal digit.
-pub(super) fn hex(digit: u8) -> Option<u8> {
-    char::from(digit)
-        .to_digit(16)
-        .and_then(|value| u8::try_from(value).ok())
-}
-
 /// Decodes percent escapes (RFC 2231 section 4); a malformed escape stands for itself.
 pub(crate) fn unescape(mut escaped: &[u8]) -> Vec<u8> {
     let mut octets = Vec::with_capacity(escaped.len());
     while let Some((&octet, rest)) = escaped.split_first() {
-        let digits = match (octet, rest) {
-            (b'%', [high, low, ..]) => hex(*high).zip(hex(*low)),
-            _ => None,
-        };
-        octets.push(digits.map_or(octet, |(high, low)| (high << 4) | low));
-        escaped = &rest[digits.map_or(0, |_| 2)..];
+        let decoded = (octet == b'%').then(|| hex_escape(rest)).flatten();
+        octets.push(decoded.unwrap_or(octet));
+        escaped = &rest[decoded.map_or(0, |_| 2)..];
     }
     octets
 }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER_PERMISSIVE;
 use postino_proto::admin::v1::ShardHead;
 use postino_proto::raft::v1::SnapshotRows;
 use postino_proto::raft::v1::snapshot_rows::Row;
@@ -96,10 +97,9 @@ impl ChunkRows {
     pub(super) fn head(&self) -> ShardHead {
         let index = &self.source.backup.index;
         let entry = &index.shards[self.shard as usize];
-        let digits = |at| index.cluster.get(at..at + 2);
-        let byte = |at| u8::from_str_radix(digits(at)?, 16).ok();
+        let cluster_id = HEXLOWER_PERMISSIVE.decode(index.cluster.as_bytes());
         ShardHead {
-            cluster_id: (0..).step_by(2).map_while(byte).collect(),
+            cluster_id: cluster_id.unwrap_or_default().into(),
             shard_count: u32::try_from(index.shards.len() - 1).unwrap_or(u32::MAX),
             shard: self.shard,
             term: entry.term,

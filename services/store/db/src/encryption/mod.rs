@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use postino_seal::{DataKey, Keyring};
 
 use crate::family::{self, Merging};
@@ -106,8 +107,7 @@ impl Encryption {
 
 fn guard_of(key: &DataKey) -> String {
     let derived = key.derive(b"guard");
-    let digits = derived.expose()[..8].iter().map(|it| format!("{it:02x}"));
-    GUARD.to_owned() + &digits.collect::<String>()
+    GUARD.to_owned() + &HEXLOWER.encode(&derived.expose()[..8])
 }
 
 /// Opens the values of one read. It must be created before RocksDB is asked: a conversion may end meanwhile.

@@ -154,8 +154,7 @@ mod tests {
     }
 
     fn bytes(hex: &str) -> Vec<u8> {
-        let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
-        (0..hex.len()).step_by(2).map(byte).collect()
+        data_encoding::HEXLOWER.decode(hex.as_bytes()).unwrap()
     }
 
     /// The expected values are from Python's cryptography package.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use postino_proto::store::v1 as proto;
 use postino_proto::store::v1::recipient_outcome::Outcome;
 
@@ -1257,13 +1258,12 @@ fn golden() -> Vec<(Kind, &'static str)> {
 }
 
 fn from_hex(hex: &str) -> Vec<u8> {
-    let digits: Vec<char> = hex.chars().filter(|c| !c.is_whitespace()).collect();
-    let octet = |pair: &[char]| u8::from_str_radix(&String::from_iter(pair), 16).unwrap();
-    digits.chunks(2).map(octet).collect()
+    let digits: String = hex.split_whitespace().collect();
+    HEXLOWER_PERMISSIVE.decode(digits.as_bytes()).unwrap()
 }
 
 fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|octet| format!("{octet:02x}")).collect()
+    HEXLOWER.encode(bytes)
 }
 
 #[test]

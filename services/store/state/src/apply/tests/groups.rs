@@ -67,7 +67,7 @@ fn groups_in_a_cycle_are_renamed_and_deleted_without_leftovers() {
 #[test]
 fn group_rows_are_golden() {
     let space = Space::new(ShardId::CONTROL, 1);
-    let hex = |bytes: &[u8]| String::from_iter(bytes.iter().map(|it| format!("{it:02x}")));
+    let hex = |bytes: &[u8]| data_encoding::HEXLOWER.encode(bytes);
     for (key, golden) in [
         (groups::key(space, 1), "580000000000000001"),
         (
@@ -135,6 +135,19 @@ fn a_renamed_group_keeps_its_former_addresses_and_can_take_one_back() {
     let mut former = crate::model::aliases::of(&bench.db, space, "one@a", 9).unwrap();
     former.sort();
     assert_eq!(former, ["three@a", "two@a"]);
+    bench.done(Kind::AddDomain(AddDomainCommand { domain: "b".into() }));
+    bench.done(Kind::LinkExternal(LinkExternalCommand {
+        principal: 1,
+        source: ExternalSource::Ldap.into(),
+        link: Some(ExternalLink::default()),
+    }));
+    let elsewhere = Kind::RenameGroup(RenameGroupCommand {
+        group: 1,
+        address: "one@b".into(),
+        domain: "b".into(),
+        local_part: "one".into(),
+    });
+    assert_eq!(bench.refused(elsewhere), RefusalKind::FailedPrecondition);
     // No address is left or miscounted.
     for group in [1, 2] {
         bench.done(Kind::DeleteGroup(DeleteGroupCommand { group }));

@@ -161,7 +161,7 @@ fn sample_rows_are_golden() {
     let mut bench = bench();
     bench.now_ms = DAY_MS + 5;
     add(&mut bench, [spam(7, 9, Move)]);
-    let hex = |bytes: &[u8]| String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")));
+    let hex = |bytes: &[u8]| data_encoding::HEXLOWER.encode(bytes);
     let all = Range::prefix(bench.space.key());
     let rows = Rows::page(&bench.db, Family::Directory, &all, 10).unwrap();
     let row = |(key, value): &(Vec<u8>, Bytes)| format!("{}={}", hex(&key[8..]), hex(value));

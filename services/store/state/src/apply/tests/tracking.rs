@@ -93,8 +93,7 @@ fn rows_are_golden() {
     append(&mut bench, command);
     let hex = |key| {
         let row = Rows::get(&bench.db, Family::Directory, key).unwrap();
-        let digits = row.unwrap().into_iter().map(|byte| format!("{byte:02x}"));
-        digits.collect::<Vec<_>>().concat()
+        data_encoding::HEXLOWER.encode(&row.unwrap())
     };
     assert_eq!(
         hex(tracking::head_key(bench.space)),

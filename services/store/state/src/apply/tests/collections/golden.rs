@@ -27,12 +27,7 @@ fn rows_and_keys_are_golden() {
     ];
     make(&mut bench, changes).unwrap();
     grant(&mut bench, 4, AclMode::Replace, Rights::READER);
-    let hex = |bytes: &[u8]| {
-        bytes
-            .iter()
-            .map(|it| format!("{it:02x}"))
-            .collect::<String>()
-    };
+    let hex = |bytes: &[u8]| data_encoding::HEXLOWER.encode(bytes);
     let written = rows(&bench).into_iter().filter(|(key, _)| key[0] >= 45);
     let written: String = written
         .map(|(key, value)| format!("{} {}\n", hex(&key), hex(&value)))
