@@ -12,6 +12,7 @@ use postino_smtp::DataSummary;
 use postino_smtp::server::HandOver;
 use postino_types::{EnhancedStatus, Permanence, QueueId, Reply};
 use tokio::time::Instant;
+use tonic::Code;
 use tracing::Instrument;
 
 use super::data::Letter;
@@ -301,7 +302,7 @@ pub(super) fn refusal(error: &UploadError) -> Reply {
         return unavailable();
     };
     match error.fault() {
-        None if error.to_string().contains("release time") => {
+        None if error.code() == Some(Code::OutOfRange) => {
             let text = "The release time is too far ahead";
             Reply::new(501, EnhancedStatus::permanent(5, 4), text)
         }
@@ -333,6 +334,11 @@ mod tests {
 
     fn unknown() -> UploadError {
         UploadError::Unknown("connection lost".into())
+    }
+
+    fn refused(code: Code, text: &str) -> UploadError {
+        let text = text.to_owned();
+        UploadError::NotAccepted(CallError::Refused { code, text })
     }
 
     fn fault(kind: FaultKind) -> UploadError {
@@ -368,6 +374,8 @@ mod tests {
             (fault(FaultKind::OverQuota), 452),
             (fault(FaultKind::Overloaded), 452),
             (fault(FaultKind::TooBig), 552),
+            (refused(Code::OutOfRange, "too late"), 501),
+            (refused(Code::Internal, "no release time"), 451),
             (
                 UploadError::NotAccepted(
                     Fault::new(FaultKind::TooBig, "the trace headers are too long").into(),

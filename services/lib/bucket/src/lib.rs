@@ -20,6 +20,7 @@ use object_store::{
 };
 
 pub use access::{Access, Keys};
+use transport::Refusal;
 pub use url::BucketUrl;
 
 /// Why a request to the bucket failed.
@@ -38,6 +39,9 @@ pub enum BucketError {
     /// The server rejected the credentials, or they do not permit the request.
     #[error("access to {0} is denied; check the credentials, the region and the bucket's policy")]
     Denied(String),
+    /// The requested range starts beyond the end of the object.
+    #[error("{0} ends before the requested range")]
+    OutOfRange(String),
     /// Anything else. It may be temporary.
     #[error("{object}: {reason}")]
     Failed {
@@ -213,12 +217,15 @@ impl Bucket {
             Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
                 BucketError::Denied(object)
             }
-            // object_store reports every failed listing as a generic error.
-            error => match error.to_string() {
-                reason if reason.contains("NoSuchBucket") => BucketError::NotFound(object),
-                reason if reason.contains("403 Forbidden") => BucketError::Denied(object),
-                reason => {
-                    let reason = reason.trim_start_matches("Generic S3 error: ");
+            error => match Refusal::of(&error) {
+                Some(Refusal::NoSuchBucket) => BucketError::NotFound(object),
+                Some(Refusal::Denied) => BucketError::Denied(object),
+                Some(Refusal::OutOfRange) => BucketError::OutOfRange(object),
+                None => {
+                    let reason = match error {
+                        Error::Generic { source, .. } => source.to_string(),
+                        error => error.to_string(),
+                    };
                     let reason = reason.split_whitespace().collect::<Vec<_>>().join(" ");
                     BucketError::Failed { object, reason }
                 }

@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use http::StatusCode;
 use http_body::{Body, Frame};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::{Client, connect};
@@ -101,10 +102,51 @@ impl HttpService for Transport {
         });
         // object_store retries a listing only if this call fails.
         if is_listing {
-            body = body.bytes().await?.into();
+            let content = body.bytes().await?;
+            match head.status {
+                StatusCode::FORBIDDEN => return Err(Refusal::Denied.into()),
+                StatusCode::NOT_FOUND if has_code(&content, "NoSuchBucket") => {
+                    return Err(Refusal::NoSuchBucket.into());
+                }
+                _ => body = content.into(),
+            }
+        }
+        if head.status == StatusCode::RANGE_NOT_SATISFIABLE {
+            return Err(Refusal::OutOfRange.into());
         }
         Ok(HttpResponse::from_parts(head, body))
     }
+}
+
+/// A response that object_store would report as a generic error, with its status only as text.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error("the listing is denied")]
+    Denied,
+    #[error("the bucket does not exist")]
+    NoSuchBucket,
+    #[error("the range starts beyond the end of the object")]
+    OutOfRange,
+}
+
+impl Refusal {
+    /// The refusal that caused `error`, if one did.
+    pub(crate) fn of(error: &(dyn Error + 'static)) -> Option<Self> {
+        let mut causes = std::iter::successors(Some(error), |error| (*error).source());
+        causes.find_map(|cause| cause.downcast_ref().copied())
+    }
+}
+
+impl From<Refusal> for HttpError {
+    fn from(refusal: Refusal) -> Self {
+        // object_store does not retry this kind.
+        Self::new(HttpErrorKind::Unknown, refusal)
+    }
+}
+
+/// Whether an S3 error document has this error code.
+fn has_code(document: &[u8], code: &str) -> bool {
+    String::from_utf8_lossy(document).contains(&format!("<Code>{code}</Code>"))
 }
 
 fn silent() -> HttpError {

@@ -156,7 +156,7 @@ impl Remote {
                         host = target.host,
                         address = %target.address,
                         reply = %failure.reply,
-                        "host does not take part"
+                        "cannot start an SMTP session with the host"
                     );
                     course.failed(target, &failure);
                 }
@@ -213,7 +213,7 @@ impl Remote {
         {
             login_failed(relay, &self.smart_hosts).await;
         }
-        if let Err(SessionError::Tls(why)) = &opened {
+        if let Err(SessionError::Tls(why, _)) = &opened {
             let reason = match tls {
                 TlsUse::IfOffered => format!("{why}; plain text is used"),
                 _ => why.clone(),
@@ -222,7 +222,7 @@ impl Remote {
         }
         match opened {
             Ok(session) => Ok(session),
-            Err(SessionError::Tls(_)) if tls == TlsUse::IfOffered => {
+            Err(SessionError::Tls(..)) if tls == TlsUse::IfOffered => {
                 let again = Session::open(target, TlsUse::Never, &self.session).await;
                 self.metrics.connected(&again);
                 again.map_err(|error| error.failure(target))

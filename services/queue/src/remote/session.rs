@@ -13,6 +13,7 @@ use postino_smtp::client::{
     Wait,
 };
 use postino_types::{Domain, EnhancedStatus, Permanence, Reply};
+use rustls::CertificateError;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::attempt::Target;
@@ -108,7 +109,7 @@ pub(super) enum SessionError {
     /// No TCP connection.
     Connect(String),
     /// TLS failed after the server had agreed to it, or did not last until a letter may be sent.
-    Tls(String),
+    Tls(String, Option<CertificateError>),
     /// Anything else.
     Failed(SessionFailure),
 }
@@ -117,7 +118,7 @@ impl SessionError {
     /// The metric label.
     pub(super) fn label(&self) -> &'static str {
         match self {
-            Self::Tls(_) | Self::Failed(SessionFailure::TlsNotOffered) => "tls_failed",
+            Self::Tls(..) | Self::Failed(SessionFailure::TlsNotOffered) => "tls_failed",
             Self::Failed(
                 SessionFailure::AuthNotOffered
                 | SessionFailure::Refused {
@@ -137,7 +138,7 @@ impl SessionError {
         };
         match self {
             Self::Connect(why) => temporary(4, 1, format!("cannot connect: {why}")),
-            Self::Tls(why) => temporary(7, 5, why),
+            Self::Tls(why, _) => temporary(7, 5, why),
             Self::Failed(SessionFailure::Refused {
                 stage: Stage::Auth,
                 reply,
@@ -203,6 +204,8 @@ pub(crate) struct Session {
     /// Since when the next reply is awaited: our last words, or the reply before it.
     waiting_since: Instant,
     letters: u32,
+    /// Why STARTTLS rejected the server's certificate.
+    certificate_error: Option<CertificateError>,
 }
 
 impl Session {
@@ -225,7 +228,8 @@ impl Session {
         let (mut wire, mut channel) = (Wire::new(connection), Channel::Plain);
         if target.security.is_implicit() {
             let secured = settings.secure(wire, target).await;
-            wire = secured.map_err(|error| SessionError::Tls(error.to_string()))?;
+            wire = secured
+                .map_err(|error| SessionError::Tls(error.to_string(), certificate_error(&error)))?;
             channel = Channel::Tls;
         }
         let mut machine = Client::new(machine_settings(tls, target, settings), channel);
@@ -242,16 +246,19 @@ impl Session {
             used: now,
             waiting_since: now,
             letters: 0,
+            certificate_error: None,
         };
         match session.step().await {
             Step::Ready => Ok(session),
-            Step::Failed(SessionFailure::TlsFailed(why)) => Err(SessionError::Tls(why)),
+            Step::Failed(SessionFailure::TlsFailed(why)) => {
+                Err(SessionError::Tls(why, session.certificate_error))
+            }
             // With TLS 1.3, a server can only refuse our part of the handshake once we take it for done.
             Step::Failed(SessionFailure::Lost(why))
                 if session.machine.channel() == Channel::Tls =>
             {
                 let why = format!("the connection was lost after the TLS handshake: {why}");
-                Err(SessionError::Tls(why))
+                Err(SessionError::Tls(why, None))
             }
             Step::Failed(failure) => Err(SessionError::Failed(failure)),
             Step::Body | Step::Done(_) | Step::Closed => Err(SessionError::Failed(
@@ -437,7 +444,10 @@ impl Session {
                 self.wire = Some(wire);
                 self.machine.tls_established();
             }
-            Err(error) => self.machine.tls_failed(&error.to_string()),
+            Err(error) => {
+                self.certificate_error = certificate_error(&error);
+                self.machine.tls_failed(&error.to_string());
+            }
         }
     }
 
@@ -445,6 +455,17 @@ impl Session {
         if let Some(wire) = self.wire.take() {
             let _ = timeout(self.settings.config.quit_timeout.get(), wire.close()).await;
         }
+    }
+}
+
+/// The defect of the server's certificate, if the handshake failed because of one.
+fn certificate_error(error: &ClientTlsError) -> Option<CertificateError> {
+    let ClientTlsError::Handshake(error) = error else {
+        return None;
+    };
+    match error.get_ref()?.downcast_ref()? {
+        rustls::Error::InvalidCertificate(error) => Some(error.clone()),
+        _ => None,
     }
 }
 

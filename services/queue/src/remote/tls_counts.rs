@@ -1,11 +1,13 @@
 //! Counts the outcomes of sessions for TLS reports (RFC 8460 section 4).
 
+use data_encoding::HEXUPPER;
 use postino_clock::now_ms;
 use postino_proto::routing::v1::{Route, Tlsa};
 use postino_report::Tally;
 use postino_report::tls::{Session as Row, SessionFailure as Failure};
 use postino_smtp::client::SessionFailure;
 use postino_telemetry::metric::Counter;
+use rustls::CertificateError;
 
 use super::Parcel;
 use super::attempt::Target;
@@ -38,7 +40,7 @@ impl TlsCounts {
             Ok(_) | Err(SessionError::Failed(SessionFailure::TlsNotOffered)) => {
                 Some("starttls-not-supported")
             }
-            Err(SessionError::Tls(why)) => Some(result_type(why)),
+            Err(SessionError::Tls(_, certificate)) => Some(result_type(certificate.as_ref())),
             // RFC 8460 section 4.3.4: transient network failures are not reported.
             Err(_) => return,
         };
@@ -63,22 +65,55 @@ impl TlsCounts {
     }
 }
 
-/// RFC 8460 section 4.3.1. The session keeps only the text of a handshake error.
-fn result_type(why: &str) -> &'static str {
-    let types = [
-        ("not valid for name", "certificate-host-mismatch"),
-        ("certificate expired", "certificate-expired"),
-        ("UnknownIssuer", "certificate-not-trusted"),
-    ];
-    let found = types.into_iter().find(|(text, _)| why.contains(text));
-    found.map_or("validation-failure", |(_, result_type)| result_type)
+/// RFC 8460 section 4.3.1.
+fn result_type(certificate: Option<&CertificateError>) -> &'static str {
+    use CertificateError::{
+        Expired, ExpiredContext, NotValidForName, NotValidForNameContext, UnknownIssuer,
+    };
+    match certificate {
+        Some(NotValidForName | NotValidForNameContext { .. }) => "certificate-host-mismatch",
+        Some(Expired | ExpiredContext { .. }) => "certificate-expired",
+        Some(UnknownIssuer) => "certificate-not-trusted",
+        _ => "validation-failure",
+    }
 }
 
 /// RFC 6698 section 2.2.
 fn presentation(tlsa: &Tlsa) -> String {
-    let data: String = tlsa.data.iter().map(|byte| format!("{byte:02X}")).collect();
+    let data = HEXUPPER.encode(&tlsa.data);
     format!(
         "{} {} {} {data}",
         tlsa.usage, tlsa.selector, tlsa.matching_type
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::pki_types::UnixTime;
+
+    use super::*;
+
+    #[test]
+    fn certificate_errors_have_their_result_types() {
+        let time = UnixTime::since_unix_epoch(std::time::Duration::ZERO);
+        let expired = CertificateError::ExpiredContext {
+            time,
+            not_after: time,
+        };
+        for (error, expected) in [
+            (
+                Some(CertificateError::NotValidForName),
+                "certificate-host-mismatch",
+            ),
+            (Some(expired), "certificate-expired"),
+            (
+                Some(CertificateError::UnknownIssuer),
+                "certificate-not-trusted",
+            ),
+            (Some(CertificateError::BadSignature), "validation-failure"),
+            (None, "validation-failure"),
+        ] {
+            assert_eq!(result_type(error.as_ref()), expected);
+        }
+    }
 }

@@ -57,12 +57,22 @@ impl From<LdapError> for Failure {
                 49 => "the bind DN or its password is wrong",
                 _ => "the server refused the request",
             },
-            _ if text.contains("certificate") => "check the CA certificate and the URL's host name",
+            LdapError::Io { source } if is_bad_certificate(source) => {
+                "check the CA certificate and the URL's host name"
+            }
             _ => "the connection failed",
         };
         let text = String::from_iter(text.chars().filter(|it| !it.is_control()).take(300));
         Self::Server(format!("{cause} ({text})"))
     }
+}
+
+fn is_bad_certificate(error: &std::io::Error) -> bool {
+    let tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+    matches!(
+        tls,
+        Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented)
+    )
 }
 
 /// The servers of one directory.
@@ -229,6 +239,28 @@ impl Connection {
             // Servers differ in their codes for locked accounts and for those without a password.
             19 | 48 | 49 | 50 | 53 => Ok(false),
             _ => Err(LdapError::from(result).into()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use super::*;
+
+    #[test]
+    fn only_a_rejected_certificate_gets_the_advice_about_the_ca() {
+        let rejected = rustls::Error::from(rustls::CertificateError::UnknownIssuer);
+        for (error, advice) in [
+            (io::Error::other(rejected), "check the CA certificate"),
+            (
+                io::Error::other("no route to certificates.test"),
+                "the connection failed",
+            ),
+        ] {
+            let text = Failure::from(LdapError::from(error)).to_string();
+            assert!(text.contains(advice), "{text}");
         }
     }
 }

@@ -128,9 +128,7 @@ impl Link {
             Ok(_) => {}
             Err(BucketError::NotFound(_)) => self.report(pack, Defect::Missing),
             // The server refuses a range beyond the end of a truncated object.
-            Err(BucketError::Failed { reason, .. }) if reason.contains("416 Range") => {
-                self.report(pack, Defect::Damaged);
-            }
+            Err(BucketError::OutOfRange(_)) => self.report(pack, Defect::Damaged),
             Err(error) => self.begin_outage(error),
         }
         read

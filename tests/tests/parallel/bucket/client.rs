@@ -53,7 +53,11 @@ async fn objects_are_written_read_and_deleted(s3: &S3) -> Result<()> {
     assert_eq!(requests[0].range.as_deref(), Some("bytes=7-18"));
     let end = bucket.get_range("a/b", (5 << 20) - 3..6 << 20).await?;
     assert_eq!(end, content[content.len() - 3..]);
-    assert!(bucket.get_range("a/b", 6 << 20..7 << 20).await.is_err());
+    let beyond = bucket.get_range("a/b", 6 << 20..7 << 20).await;
+    assert!(
+        matches!(beyond, Err(BucketError::OutOfRange(_))),
+        "{beyond:?}"
+    );
 
     let again = bucket.create("a/b", "other".into()).await;
     assert!(matches!(again, Err(BucketError::Exists(_))), "{again:?}");
