@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use crate::seed;
+
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /// A line of random characters, with its end.
@@ -55,7 +57,7 @@ fn header(id: &str, from: &str, to: &str, size: usize) -> Vec<u8> {
 
 /// Fills up to `size` octets with lines of 76 random characters.
 fn random_lines(bytes: &mut Vec<u8>, size: usize) {
-    let mut random = fastrand::Rng::new();
+    let mut random = seed::fork();
     while bytes.len() < size {
         let mut left = 76.min(size - bytes.len());
         while left > 0 {
@@ -76,9 +78,9 @@ pub fn below_trace<'a>(stored: &'a [u8], sent: &[u8]) -> Option<&'a [u8]> {
     Some(&stored[start..])
 }
 
-/// A Message-ID that no other test uses.
+/// A Message-ID that this process uses only once.
 pub fn fresh_id() -> String {
-    format!("{:016x}@e2e.test", fastrand::u64(..))
+    format!("{:016x}@e2e.test", seed::fork().u64(..))
 }
 
 #[cfg(test)]

@@ -30,6 +30,7 @@ pub mod program;
 pub mod release;
 pub mod replicas;
 pub mod rspamd;
+pub mod seed;
 pub mod sharing_model;
 pub mod single;
 pub mod smtp;

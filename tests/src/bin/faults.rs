@@ -78,6 +78,7 @@ impl Cli {
 fn main() -> ExitCode {
     let cli = Cli::parse();
     let seed = cli.seed.unwrap_or_else(|| fastrand::u64(..));
+    postino_tests::seed::restart(seed);
     let done = match (&cli.judge, &cli.inside) {
         (Some(path), _) => judge(path),
         (None, None) => outside(&cli, seed),

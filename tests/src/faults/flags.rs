@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use fastrand::Rng;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -15,6 +16,7 @@ use super::register::{Event, Moment, Op};
 use super::roam::REPLICAS;
 use crate::imap::Imap;
 use crate::letter::fresh_id;
+use crate::seed;
 use crate::wait::{seconds, until};
 use crate::{ALICE, PASSWORD};
 
@@ -70,10 +72,10 @@ impl Sessions {
     pub async fn work(self, stop: Instant) -> Self {
         let mut sessions = JoinSet::new();
         for _ in 0..SESSIONS {
-            sessions.spawn(session(self.clone(), stop));
+            sessions.spawn(session(self.clone(), seed::fork(), stop));
         }
         for _ in 0..READERS {
-            sessions.spawn(reader(self.clone(), stop));
+            sessions.spawn(reader(self.clone(), seed::fork(), stop));
         }
         while sessions.join_next().await.is_some() {}
         self
@@ -146,19 +148,19 @@ impl Sessions {
     }
 }
 
-async fn session(sessions: Sessions, stop: Instant) {
+async fn session(sessions: Sessions, mut random: Rng, stop: Instant) {
     while Instant::now() < stop {
         let Some(mut imap) = open(sessions.server, stop).await else {
             return;
         };
         let who = sessions.newcomer();
         while Instant::now() < stop {
-            let op = match fastrand::u32(0..4) {
+            let op = match random.u32(0..4) {
                 0 => Op::Write(true),
                 1 => Op::Write(false),
                 _ => Op::Read,
             };
-            let uid = fastrand::u32(1..=MESSAGES);
+            let uid = random.u32(1..=MESSAGES);
             sessions.note(uid, who, Moment::Call(op));
             match timeout(seconds(20), carry_out(&mut imap, uid, op)).await {
                 Ok(Ok(moment)) => sessions.note(uid, who, moment),
@@ -171,10 +173,10 @@ async fn session(sessions: Sessions, stop: Instant) {
 }
 
 /// Reads at one store after the other.
-async fn reader(sessions: Sessions, stop: Instant) {
+async fn reader(sessions: Sessions, mut random: Rng, stop: Instant) {
     while Instant::now() < stop {
-        let store = sessions.stores[fastrand::usize(..sessions.stores.len())];
-        let uids = (0..READS).map(|_| fastrand::u32(1..=MESSAGES));
+        let store = sessions.stores[random.usize(..sessions.stores.len())];
+        let uids = (0..READS).map(|_| random.u32(1..=MESSAGES));
         // A store that fails, or has no replica, is left for another one.
         let _ = sessions.read_at(store, uids.collect()).await;
         sleep(PAUSE).await;

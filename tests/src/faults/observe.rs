@@ -12,6 +12,7 @@ use super::uids::{Look, Mailbox, Message, Removal};
 use crate::PASSWORD;
 use crate::imap::{Imap, Line};
 use crate::letter::fresh_id;
+use crate::seed;
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -73,11 +74,12 @@ impl Observer {
     /// Puts messages in until then, one at a time, looks, and removes the newest ones: those whose UIDs
     /// would be the first to be given out again. Nobody else may remove any.
     pub async fn remove(mut self, stop: Instant) -> Self {
+        let mut random = seed::fork();
         while Instant::now() < stop {
             let _ = timeout(PATIENCE, self.append()).await;
             if let Ok(Ok(look)) = timeout(PATIENCE, self.fetch(1)).await {
                 let uids = look.messages.iter().map(|message| message.uid);
-                let uids: Vec<u32> = uids.skip(fastrand::usize(..=LEFT)).collect();
+                let uids: Vec<u32> = uids.skip(random.usize(..=LEFT)).collect();
                 self.keep(look);
                 if !uids.is_empty() {
                     let removal = match timeout(PATIENCE, self.expunge(&uids)).await {

@@ -17,6 +17,7 @@ use super::meter::{Server, Used};
 use super::report::{Report, quantile, rounded};
 use super::space;
 use crate::letter::{fresh_id, letter};
+use crate::seed;
 use crate::smtp::Smtp;
 use crate::wait::{seconds, until};
 use crate::{ALICE, BOB, Cluster};
@@ -153,7 +154,7 @@ async fn one_round(cluster: &Cluster, load: &Load, end: End, used: &mut Used) ->
     load.until_all_are_served("mail flows still").await?;
     let leader = cluster.leader(SHARD).await?;
     // Not in step with heartbeats.
-    tokio::time::sleep(Duration::from_millis(fastrand::u64(..500))).await;
+    tokio::time::sleep(Duration::from_millis(seed::fork().u64(..500))).await;
     let mut meters = Vec::new();
     for node in cluster.nodes()? {
         if node.is_store() && node.name != leader {

@@ -9,6 +9,7 @@ use hdrhistogram::Histogram;
 
 use super::{Accounts, LONGEST};
 use crate::imap::Imap;
+use crate::seed;
 
 /// What to ask.
 #[derive(Debug, Clone)]
@@ -69,12 +70,12 @@ pub async fn ask(plan: Plan) -> Result<Outcome> {
 }
 
 async fn session(plan: Arc<Plan>, mut imap: Imap) -> Result<Vec<u64>> {
-    let mut times = Vec::new();
+    let (mut times, mut random) = (Vec::new(), seed::fork());
     let start = Instant::now();
     imap.ok("SELECT INBOX").await?;
     let exists = imap.count("INBOX").await?.max(1);
     while start.elapsed() < plan.limit {
-        let n = fastrand::usize(1..=exists);
+        let n = random.usize(1..=exists);
         let last = exists.min(n + 19);
         for command in [
             "NOOP".to_owned(),

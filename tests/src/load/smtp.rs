@@ -13,6 +13,7 @@ use super::journal::{Fate, Journal};
 use super::{Accounts, LONGEST};
 use crate::PASSWORD;
 use crate::letter::named_letter;
+use crate::seed;
 use crate::smtp::Smtp;
 
 /// One letter in so many is a large one, where there are any. Odd, since the accounts are an even number,
@@ -74,7 +75,7 @@ impl Plan {
     /// Octets of this letter.
     fn size_of(&self, number: usize) -> usize {
         match self.has_large && number % LARGE_ONE_IN == 1 {
-            true => fastrand::usize(LARGE),
+            true => seed::fork().usize(LARGE),
             false => self.size,
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::{Context, Result, ensure};
 use fastrand::Rng;
 use postino_tests::imap::{Imap, Response};
+use postino_tests::seed;
 use postino_tests::sharing_model::{ANYONE, Model, random_rights};
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, BOB, PASSWORD, Postino};
@@ -252,7 +253,7 @@ async fn check_mailbox(model: &Model, user: &str, imap: &mut Imap, name: &str) -
 
 #[tokio::test]
 async fn imap_answers_agree_with_the_model_of_rights() -> Result<()> {
-    let (mut site, mut random) = (Site::start().await?, Rng::with_seed(SEED));
+    let (mut site, mut random) = (Site::start().await?, seed::case(SEED));
     for number in 0..STEPS {
         let stepped = site.step(&mut random, number).await;
         stepped.with_context(|| format!("step {number}: {:?}", site.model))?;

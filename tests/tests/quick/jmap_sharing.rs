@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use fastrand::Rng;
 use postino_tests::imap::Imap;
 use postino_tests::jmap::{Jmap, basic, text};
+use postino_tests::seed;
 use postino_tests::sharing_model::{ANYONE, Model, random_rights};
 use postino_tests::status::{list, until_status};
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
@@ -38,7 +39,7 @@ async fn a_delegate_sees_and_changes_only_what_the_model_allows() -> Result<()> 
     let mut site = Site::start().await?;
     let mut seen = answers::Seen::default();
     for seed in 1..=3 {
-        let mut random = Rng::with_seed(seed);
+        let mut random = seed::case(seed);
         for step in 0..STEPS {
             let place = || format!("seed {seed}, step {step}");
             site.step(&mut random).await.with_context(place)?;

@@ -2,6 +2,7 @@
 
 mod architecture;
 mod archive;
+mod command_line;
 mod exporter;
 mod far_end;
 mod first_letter;
@@ -9,5 +10,6 @@ mod imap_rights;
 mod jmap_sharing;
 mod licences;
 mod refusals;
+mod seeds;
 mod setup;
 mod traces;

@@ -3,7 +3,7 @@
 use bytes::BytesMut;
 use postino_smtp::{DataEvent, DataLimits, DataReceiver, DotStuffer, Syntax};
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed};
+use proptest::test_runner::Config;
 
 const PIECES: [&str; 10] = [
     "\r\n",
@@ -52,7 +52,6 @@ fn has_lone_dot(wire: &[u8]) -> bool {
 proptest! {
     #![proptest_config(Config {
         cases: 4096,
-        rng_seed: RngSeed::Fixed(5321),
         failure_persistence: None,
         ..Config::default()
     })]

@@ -271,7 +271,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let db = Db::open_still(directory.path()).unwrap();
         let key = || Space::new(ShardId::new(2), 1).key().u64(0);
-        let noise: Vec<u8> = (0..BODY).map(|_| fastrand::u8(..)).collect();
+        let noise = crate::tests::noise(BODY as usize);
         let mut batch = db.batch();
         batch.put(Family::Bodies, key(), noise);
         db.write(batch).unwrap();
@@ -297,7 +297,7 @@ mod tests {
         // Two in each column family.
         let key = |number: u64| Space::new(ShardId::new(2), 1).key().u64(16 * number);
         for number in 0..16 {
-            let noise: Vec<u8> = (0..BODY).map(|_| fastrand::u8(..)).collect();
+            let noise = crate::tests::noise(BODY);
             let mut batch = db.batch();
             batch.put(Family::Bodies, key(number), noise);
             db.write(batch).unwrap();

@@ -351,7 +351,7 @@ mod tests {
     fn the_room_of_a_swept_generation_is_there_at_once() {
         let directory = tempfile::tempdir().unwrap();
         let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
-        let noise: Vec<u8> = (0..1 << 20).map(|_| fastrand::u8(..)).collect();
+        let noise = crate::tests::noise(1 << 20);
         for generation in 0..4 {
             let new = db.new_generation(SHARD).unwrap();
             let mut files = db.sorted_files(&generation.to_string()).unwrap();
@@ -371,7 +371,7 @@ mod tests {
     fn bodies_that_a_swept_generation_leaves_in_shared_files_are_counted() {
         let directory = tempfile::tempdir().unwrap();
         let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
-        let noise: Vec<u8> = (0..1 << 20).map(|_| fastrand::u8(..)).collect();
+        let noise = crate::tests::noise(1 << 20);
         let mut batch = db.batch();
         for shard in 2..5 {
             let space = db.space(ShardId::new(shard)).unwrap();

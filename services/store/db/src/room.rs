@@ -95,7 +95,7 @@ impl RoomWatch {
             let (free_mib, for_merging_mib) = (disk.free >> 20, disk.for_merging >> 20);
             match room {
                 Room::Ample => {
-                    tracing::info!(free_mib, for_merging_mib, "the disk has room again");
+                    tracing::info!(free_mib, for_merging_mib, "the disk has free space again");
                 }
                 _ => tracing::error!(
                     free_mib,
@@ -278,7 +278,7 @@ mod tests {
         let space = db.space(ShardId::new(2)).unwrap();
         // Two go to one column family, and one to another.
         for index in [0, 1, 16] {
-            let noise: Vec<u8> = (0..BODY).map(|_| fastrand::u8(..)).collect();
+            let noise = crate::tests::noise(BODY as usize);
             let mut batch = db.batch();
             batch.put(Family::Bodies, space.key().u64(index), noise);
             db.write(batch).unwrap();

@@ -1,3 +1,4 @@
+use std::cell::RefCell;
 use std::collections::HashMap;
 
 use postino_types::ShardId;
@@ -207,8 +208,12 @@ fn corrupt(directory: &Path, extension: &str) -> usize {
     files
 }
 
-fn noise(length: usize) -> Vec<u8> {
-    (0..length).map(|_| fastrand::u8(..)).collect()
+/// Bytes that do not compress. They differ from call to call, and repeat from run to run.
+pub(crate) fn noise(length: usize) -> Vec<u8> {
+    thread_local!(static RANDOM: RefCell<fastrand::Rng> = RefCell::new(fastrand::Rng::with_seed(1)));
+    let mut bytes = vec![0; length];
+    RANDOM.with_borrow_mut(|random| random.fill(&mut bytes));
+    bytes
 }
 
 #[test]

@@ -475,7 +475,8 @@ fn bodies(node: &Node) -> Vec<Bytes> {
 async fn incremental_backups_stand_for_themselves_and_hold_what_came_between() {
     let old = Node::leading(10_000).await;
     old.fill().await;
-    let large: String = (0..50_000).map(|_| fastrand::alphanumeric()).collect();
+    let mut random = fastrand::Rng::with_seed(1);
+    let large: String = (0..50_000).map(|_| random.alphanumeric()).collect();
     old.done(1, append("p2.large", 50_000), large.as_bytes())
         .await;
     let first = backup(&old).await;

@@ -27,7 +27,7 @@ fn data(cluster: &Cluster, store: &str) -> PathBuf {
 
 fn new_key(directory: &Path, name: &str) -> Result<String> {
     let (path, mut key) = (directory.join(name), [0; 32]);
-    fastrand::fill(&mut key);
+    aws_lc_rs::rand::fill(&mut key)?;
     fs::write(&path, STANDARD.encode(key) + "\n")?;
     Ok(path.display().to_string())
 }

@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use anyhow::{Context, Result, ensure};
 use fastrand::Rng;
 use postino_tests::imap::{Imap, Response};
+use postino_tests::seed;
 use postino_tests::sharing_model::{ANYONE, random_rights};
 use postino_tests::{ALICE, BOB, PASSWORD};
 
@@ -184,7 +185,7 @@ async fn acl_commands_have_the_same_results_as_in_dovecot() -> Result<()> {
     servers::until_sharing(postino.imap()).await?;
     let servers = [postino.imap(), dovecot.imap];
     for seed in 0..SEEDS {
-        let (mut random, name) = (Rng::with_seed(seed), format!("s{seed}"));
+        let (mut random, name) = (seed::case(seed), format!("s{seed}"));
         // Never both on one mailbox: in Dovecot a user's entry replaces that of anyone.
         let grantee = if seed % 4 == 3 { ANYONE } else { BOB };
         for number in 0..STEPS {

@@ -3,6 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use fastrand::Rng;
 use postino_tests::imap::{Imap, Response};
+use postino_tests::seed;
 
 use crate::imap::normal_form::{completion, normal_form};
 use crate::imap::servers::Servers;
@@ -52,7 +53,7 @@ impl Sequence {
     async fn run(servers: &Servers, seed: u64) -> Result<()> {
         let known = [(0, 0); 2];
         let mut sequence = Self {
-            random: Rng::with_seed(seed),
+            random: seed::case(seed),
             sides: servers.login().await?.map(|imap| Side { imap, known }),
             prefix: format!("s{seed}"),
             has_qresync: !seed.is_multiple_of(3),

@@ -3,6 +3,7 @@
 use anyhow::Result;
 use fastrand::Rng;
 use postino_tests::imap::Imap;
+use postino_tests::seed;
 
 use crate::imap::servers::Servers;
 
@@ -199,7 +200,7 @@ async fn search_sort_and_thread_agree_with_dovecot() -> Result<()> {
     let mut differences = Vec::new();
     for seed in 0..SEEDS {
         let mut generator = Generator {
-            random: Rng::with_seed(seed),
+            random: seed::case(seed),
             equal_dates: seed == 0,
         };
         let mailbox = format!("search{seed}");

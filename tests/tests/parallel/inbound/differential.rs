@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use anyhow::Result;
 use fastrand::Rng;
 use postino_tests::postfix::Postfix;
+use postino_tests::seed;
 use postino_tests::smtp::Smtp;
 use postino_tests::{BOB, PASSWORD, Postino, imap};
 
@@ -235,7 +236,7 @@ async fn compare(dialogues: &[Dialogue]) -> Result<Vec<(Outcome, Outcome)>> {
 
 #[tokio::test]
 async fn generated_dialogues_end_as_with_postfix() -> Result<()> {
-    let mut random = Rng::with_seed(5321);
+    let mut random = seed::case(5321);
     let dialogues: Vec<_> = (0..DIALOGUES).map(|n| generate(&mut random, n)).collect();
     let outcomes = compare(&dialogues).await?;
     let mut differences = Vec::new();

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result};
 use fastrand::Rng;
 use postino_tests::ALICE;
+use postino_tests::seed;
 use serde_json::{Value, json};
 
 use crate::jmap::account::{Account, message, strings};
@@ -185,7 +186,7 @@ async fn step(account: &mut Account, random: &mut Rng, known: &Cache) -> Result<
 async fn changes_equal_a_full_sync_after_any_history() -> Result<()> {
     let mut postino = start().await?;
     let mut alice = Account::login(&postino, ALICE).await?;
-    let mut random = Rng::with_seed(1);
+    let mut random = seed::case(1);
     let mut caches = vec![Cache::read(&alice).await?];
     for round in 0..30 {
         for _ in 0..5 {

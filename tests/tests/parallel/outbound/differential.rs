@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use postino_tests::dns::Dns;
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::postfix::Postfix;
+use postino_tests::seed;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{ALICE, PASSWORD, Postino, smtp};
 use serde_json::Value;
@@ -55,7 +56,7 @@ async fn the_client_delivers_defers_and_bounces_as_postfix_does() -> Result<()> 
         greeting: say(421, "later"),
         ..Script::offering(&[])
     }];
-    let mut rng = fastrand::Rng::with_seed(SEED);
+    let mut rng = seed::case(SEED);
     scripts.extend((0..GENERATED).map(|_| Script::generate(&mut rng)));
     let first_difference = scripts.len();
     scripts.extend(differences().into_iter().map(|(script, _, _)| script));

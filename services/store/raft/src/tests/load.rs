@@ -14,8 +14,8 @@ const SHARDS: u32 = 16;
 const SECONDS: u64 = 5;
 
 /// 10 KiB that do not compress.
-fn letter() -> Bytes {
-    Bytes::from((0..10 << 10).map(|_| fastrand::u8(..)).collect::<Vec<_>>())
+fn letter(random: &mut fastrand::Rng) -> Bytes {
+    Bytes::from((0..10 << 10).map(|_| random.u8(..)).collect::<Vec<_>>())
 }
 
 /// Closed loop: each connection proposes the next letter when the last is applied.
@@ -27,9 +27,10 @@ async fn drive(what: &str, node: &Node, groups: &[Group], connections: usize) {
         let groups = groups.to_vec();
         tokio::spawn(async move {
             let mut done = 0_u64;
+            let mut random = fastrand::Rng::with_seed(connection as u64);
             while Instant::now() < end {
-                let group = &groups[(connection + fastrand::usize(..groups.len())) % groups.len()];
-                let proposal = Proposal::new("deliver").with_body(letter());
+                let group = &groups[(connection + random.usize(..groups.len())) % groups.len()];
+                let proposal = Proposal::new("deliver").with_body(letter(&mut random));
                 group.propose(proposal).await.unwrap();
                 done += 1;
             }

@@ -35,7 +35,7 @@ function leaf(type: string, content: string | Buffer, ...fields: string[]): stri
 
 function multipart(subtype: string, parts: string[]): string {
   if (parts.length === 1) return parts.join("");
-  const boundary = randomUUID();
+  const boundary = `${subtype}-boundary`;
   const body = parts.map((part) => `--${boundary}\r\n${part}\r\n`).join("");
   return `Content-Type: multipart/${subtype}; boundary="${boundary}"\r\n\r\n${body}--${boundary}--`;
 }
