@@ -210,7 +210,9 @@ fn corrupt(directory: &Path, extension: &str) -> usize {
 
 /// Bytes that do not compress. They differ from call to call, and repeat from run to run.
 pub(crate) fn noise(length: usize) -> Vec<u8> {
-    thread_local!(static RANDOM: RefCell<fastrand::Rng> = RefCell::new(fastrand::Rng::with_seed(1)));
+    thread_local! {
+        static RANDOM: RefCell<fastrand::Rng> = const { RefCell::new(fastrand::Rng::with_seed(1)) };
+    }
     let mut bytes = vec![0; length];
     RANDOM.with_borrow_mut(|random| random.fill(&mut bytes));
     bytes

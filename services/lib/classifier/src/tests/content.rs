@@ -70,7 +70,7 @@ fn html_is_parsed_as_a_mail_client_parses_it() {
         ("<style-x>shown</style-x>", "shown"),
         ("pi&#108&#00000000108;s", "pills"),
         ("a&nbspb&rightarrow;c", "a|b|c"),
-        ("&#128;", "€"),
+        ("&#138;koda", "škoda"),
         ("AT&T &bogus;", "at|t|bogus"),
     ] {
         assert_eq!(tokens(text("html", html), "body").join("|"), expected);
