@@ -137,7 +137,7 @@ fn quota(text: &str) -> Result<ByteSize, ByteSizeError> {
 }
 
 #[derive(Serialize)]
-struct Row {
+pub(crate) struct Row {
     address: String,
     account: u64,
     shard: u32,
@@ -350,7 +350,7 @@ async fn with_usage(admin: &AdminClient, entries: Vec<AccountEntry>) -> Vec<Row>
     rows.collect()
 }
 
-fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
+pub(crate) fn row(usage: Option<AccountUsage>, entry: AccountEntry) -> Row {
     let state = match entry.state() {
         _ if entry.moving.is_some() => "moving",
         AccountState::Active if entry.disabled => "disabled",

@@ -8,7 +8,7 @@ use crate::deleted_mail::{self, RecoverArgs};
 use crate::names::{self, ProfileArgs};
 use crate::next_step::{ACCOUNTS, ADDRESSES, DOMAINS};
 use crate::target::Target;
-use crate::{AdminError, confirmation};
+use crate::{AdminError, account_details, confirmation};
 
 /// All subcommands of `postino account`.
 #[derive(Debug)]
@@ -24,6 +24,11 @@ pub struct AccountCommand {
 enum Action {
     #[command(flatten)]
     Account(AccountAction),
+    /// Show an account: its state, quota, usage, forwarding, aliases, groups and app passwords.
+    Show {
+        /// The account's address.
+        address: String,
+    },
     /// Give an account another address. It keeps its mail and passwords; the old address becomes an alias.
     Rename {
         /// The account's address.
@@ -124,6 +129,7 @@ impl AccountCommand {
                 let renamed = names::rename_account(&target, &old, &new).await;
                 return renamed.map_err(|error| error.or_see(ACCOUNTS, ADDRESSES));
             }
+            Action::Show { address } => account_details::show(&target, &address).await,
             Action::Name { address, name } => names::set_name(&target, address, name).await,
             Action::Account(action) => return account::run(action, target).await,
             Action::Recover(arguments) => deleted_mail::recover(&target, arguments).await,

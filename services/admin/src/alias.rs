@@ -4,6 +4,7 @@ use clap::Subcommand;
 use postino_client::AdminClient;
 use postino_proto::admin::v1::{AddAliasRequest, RemoveAliasRequest};
 use postino_proto::store::v1::AliasEntry;
+use postino_proto::store::v1::lookup_response::Entry;
 use postino_types::EmailAddress;
 use serde::Serialize;
 use serde_json::json;
@@ -14,7 +15,7 @@ use super::next_step::{ACCOUNTS, ALIASES, DOMAINS};
 use super::pages;
 use super::provision::{self, AliasImportArgs};
 use super::target::Target;
-use super::{AdminError, alias_members, output};
+use super::{AdminError, alias_members, details, output};
 
 /// The subcommands of `postino alias`.
 #[derive(Debug, Subcommand)]
@@ -82,7 +83,7 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
     let admin = target.admin()?;
     match action {
         AliasAction::Add { address, targets } => {
-            add(&admin, Row { address, targets }, target.json).await?
+            add(target, &admin, Row { address, targets }).await?
         }
         AliasAction::Import(arguments) => {
             provision::import_aliases(&admin, arguments, target.json).await?
@@ -105,7 +106,7 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
     Ok(())
 }
 
-async fn add(admin: &AdminClient, alias: Row, json: bool) -> Result<(), AdminError> {
+async fn add(target: &Target, admin: &AdminClient, alias: Row) -> Result<(), AdminError> {
     let Row { address, targets } = &alias;
     let request = AddAliasRequest {
         address: address.clone(),
@@ -113,11 +114,13 @@ async fn add(admin: &AdminClient, alias: Row, json: bool) -> Result<(), AdminErr
     };
     let dropped = match admin.add_alias(request).await.map_err(AdminError::from) {
         // The advice about forwarding does not apply to a group.
-        Err(error)
-            if error.code() == Some(Code::AlreadyExists)
-                && !error.to_string().contains("is a group") =>
-        {
-            return Err(is_an_account(&alias));
+        Err(error) if error.code() == Some(Code::AlreadyExists) => {
+            let folded = address.parse::<EmailAddress>().map(|it| it.folded());
+            let found = details::lookup(target, folded.unwrap_or_else(|_| address.clone())).await;
+            return Err(match found.map(|found| found.entry) {
+                Ok(Some(Entry::Account(_))) => is_an_account(&alias),
+                _ => error,
+            });
         }
         added => added?.dropped,
     };
@@ -131,7 +134,7 @@ async fn add(admin: &AdminClient, alias: Row, json: bool) -> Result<(), AdminErr
     let sentence = format!("{address} is an alias for {}", targets.join(", "));
     let result =
         json!({ "address": address, "targets": targets, "dropped": dropped, "warnings": warnings });
-    output::done(json, &sentence, &result);
+    output::done(target.json, &sentence, &result);
     output::warnings(&warnings);
     Ok(())
 }

@@ -27,7 +27,7 @@ pub enum AppPasswordAction {
 }
 
 #[derive(Serialize)]
-struct Row {
+pub(crate) struct Row {
     name: String,
     /// RFC 3339, UTC.
     created: String,
@@ -49,10 +49,7 @@ pub(super) async fn run(
             output::done(json, &password, &result);
         }
         AppPasswordAction::List { address } => {
-            let listed = admin.list_app_passwords(ListAppPasswordsRequest { address });
-            let rows = listed.await?.app_passwords.into_iter().map(row);
-            let rows: Vec<Row> = rows.collect();
-            output::rows(json, &["name", "created"], &rows);
+            output::rows(json, &["name", "created"], &list(admin, address).await?);
         }
         AppPasswordAction::Revoke { address, name } => {
             let request = RevokeAppPasswordRequest {
@@ -69,6 +66,11 @@ pub(super) async fn run(
         }
     }
     Ok(())
+}
+
+pub(crate) async fn list(admin: &AdminClient, address: String) -> Result<Vec<Row>, AdminError> {
+    let listed = admin.list_app_passwords(ListAppPasswordsRequest { address });
+    Ok(listed.await?.app_passwords.into_iter().map(row).collect())
 }
 
 fn row(entry: AppPasswordEntry) -> Row {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
+use data_encoding::HEXLOWER;
 use postino_proto::cluster::v1::{
     DrainRequest, JoinRequest, MoveReplicaRequest, RebalanceResponse, RemoveRequest,
     RepairReplicaRequest,
@@ -96,9 +97,9 @@ pub enum ClusterAction {
         /// Verify only this shard.
         #[arg(long, value_name = "NUMBER")]
         shard: Option<u32>,
-        /// Timeout in seconds for the checksums of one shard, at most one day. Nodes read at a
-        /// limited rate.
-        #[arg(long, value_name = "SECONDS", default_value_t = 3600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+        /// Timeout for the checksums of one shard, such as 30m, at most 1d. A bare number is
+        /// seconds. Nodes read at a limited rate.
+        #[arg(long, visible_alias = "timeout", value_name = "TIME", default_value = "1h", value_parser = postino_command::time::timeout)]
         patience: u64,
     },
 }
@@ -158,7 +159,7 @@ async fn init(nodes: Vec<String>, shards: u32, target: &Target) -> Result<(), Ad
     let mut members = vec![target.endpoint()?];
     members.extend(nodes);
     let identity = postino_store::cluster::form(&target.channels()?, &members, shards).await?;
-    let id = cluster_status::hexadecimal(&identity.cluster_id);
+    let id = HEXLOWER.encode(&identity.cluster_id);
     let sentence = format!(
         "cluster {id}: {} nodes, {} mail shards",
         members.len(),
@@ -173,7 +174,7 @@ async fn init(nodes: Vec<String>, shards: u32, target: &Target) -> Result<(), Ad
 }
 
 async fn join(cluster: &str, target: &Target) -> Result<(), AdminError> {
-    let newcomer = target.endpoint()?;
+    let newcomer = target.new_node()?;
     let request = JoinRequest {
         endpoint: newcomer.clone(),
     };

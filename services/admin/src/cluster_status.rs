@@ -102,7 +102,7 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
         output::done(target.json, sentence, &nothing);
         return Ok(());
     };
-    let id = hexadecimal(&identity.cluster_id);
+    let id = data_encoding::HEXLOWER.encode(&identity.cluster_id);
     let groups: Vec<GroupRow> = answer.groups.into_iter().map(group_row).collect();
     // Without a leader of the control group there is still what this node knows.
     let overview = overview(&target.nodes()?, OVERVIEW).await;
@@ -315,10 +315,6 @@ fn group_row(group: Group) -> GroupRow {
         halted: group.halted,
         remote_held: group.remote_held,
     }
-}
-
-pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

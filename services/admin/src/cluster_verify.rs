@@ -11,7 +11,6 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::bucket_verify::{Depth, Objects};
-use super::cluster_status::hexadecimal;
 use super::progress::{Progress, Unit};
 use super::target::{Target, patiently};
 use super::{AdminError, output};
@@ -150,7 +149,8 @@ fn row(shard: u32, index: u64, replica: ReplicaChecksum) -> ReplicaRow {
         endpoint: replica.endpoint,
         voter: replica.voter,
         index,
-        checksum: Some(hexadecimal(&checksum.digest)).filter(|digits| !digits.is_empty()),
+        checksum: Some(data_encoding::HEXLOWER.encode(&checksum.digest))
+            .filter(|digits| !digits.is_empty()),
         rows: checksum.row_count,
         bodies: checksum.body_count,
         result,

@@ -6,15 +6,13 @@ pub(crate) use postino_command::prompt::{confirm, is_interactive};
 use postino_config::{ByteSize, Duration};
 use postino_proto::admin::v1::ListAccountsRequest;
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{
-    Account, AccountEntry, ListMailboxesRequest, LookupRequest, MailboxState,
-};
+use postino_proto::store::v1::{Account, AccountEntry, ListMailboxesRequest, MailboxState};
 use postino_types::{AccountId, EmailAddress, ShardId};
 use tonic::Status;
 
 use super::pages;
 use super::target::{ANSWER, Target, patiently};
-use super::{AdminError, dkim, output};
+use super::{AdminError, details, dkim, output};
 
 /// Shows what removing the account deletes, and fails unless the user agrees. `period` is the
 /// time for which it can be restored.
@@ -25,13 +23,7 @@ pub(crate) async fn account(
 ) -> Result<(), AdminError> {
     let parsed = address.parse::<EmailAddress>();
     let parsed = parsed.map_err(|error| AdminError::Input(format!("{address}: {error}")))?;
-    let mail = target.mailboxes()?;
-    let request = LookupRequest {
-        address: parsed.folded(),
-    };
-    let found = patiently(ANSWER, request, async |request| {
-        mail.clone().lookup(request).await
-    });
+    let found = details::lookup(target, parsed.folded());
     let Some(Entry::Account(entry)) = found.await?.entry else {
         return Err(Status::not_found("there is no such account").into());
     };

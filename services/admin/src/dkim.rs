@@ -86,7 +86,7 @@ impl From<NewKey> for GenerateDkimKeyRequest {
 
 /// A key as it is printed.
 #[derive(Serialize)]
-struct Row<'a> {
+pub(crate) struct Row<'a> {
     selector: &'a str,
     algorithm: &'a str,
     state: &'static str,

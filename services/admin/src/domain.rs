@@ -10,7 +10,7 @@ use super::next_step::{DOMAINS, HOSTED};
 use super::pages;
 use super::setup::records::{self, CheckArgs, DnsArgs};
 use super::target::Target;
-use super::{AdminError, confirmation, dkim, names, output};
+use super::{AdminError, confirmation, dkim, domain_details, names, output};
 
 /// All subcommands of `postino domain`.
 #[derive(Debug, Subcommand)]
@@ -39,6 +39,12 @@ pub enum DomainCommand {
         old: String,
         /// A new domain, or a hosted one without addresses.
         new: String,
+    },
+    /// Show a domain: its domain aliases, numbers of addresses, administrators and DKIM keys.
+    #[non_exhaustive]
+    Show {
+        /// The hosted domain.
+        domain: postino_types::Domain,
     },
 }
 
@@ -78,6 +84,7 @@ pub async fn run_command(command: DomainCommand, target: Target) -> Result<(), A
             return done.map_err(|error| error.or_see(DOMAIN_ALIASES, DOMAIN_ALIASES));
         }
         DomainCommand::Rename { old, new } => names::rename_domain(&target, &old, &new).await,
+        DomainCommand::Show { domain } => domain_details::show(&target, &domain).await,
         DomainCommand::Dns(arguments) => records::print(*arguments, &target).await,
         DomainCommand::Check(arguments) => records::check(*arguments, &target).await,
     };

@@ -28,6 +28,7 @@ pub enum HoldAction {
     List,
     /// Lift a hold. Mail that only the hold has kept is then erased.
     #[non_exhaustive]
+    #[command(visible_alias = "remove")]
     Lift {
         /// The account's address.
         address: String,

@@ -2,6 +2,7 @@
 
 pub mod account;
 pub mod account_command;
+mod account_details;
 mod account_move;
 mod account_removal;
 pub mod acme;
@@ -21,11 +22,13 @@ mod cluster_verify;
 mod cluster_wait;
 mod confirmation;
 mod deleted_mail;
+mod details;
 pub mod directory;
 pub mod discovery;
 pub mod dkim;
 pub mod domain;
 pub mod domain_alias;
+mod domain_details;
 pub mod events;
 pub mod forward;
 pub mod group;

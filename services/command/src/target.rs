@@ -20,6 +20,7 @@ use super::AdminError;
 use super::knock::speaks_tls;
 use super::next_step::CERTIFICATE;
 use crate::lock::is_in_use;
+use crate::place::Place;
 use crate::ports::{self, Ports};
 
 /// How long an answer may take: an election and a retry fit in.
@@ -39,10 +40,10 @@ pub const DEFAULT_DATA: &str = "postino-data";
 #[derive(Debug, Args)]
 #[expect(missing_docs, reason = "a doc comment on an argument is its help text")]
 pub struct Target {
-    /// The data directory of a process with the store role [default: postino-data].
+    /// The data directory of a process with the store role [env: POSTINO_DATA] [default: postino-data].
     #[arg(long, value_name = "DIR", global = true, conflicts_with = "endpoint")]
     pub data: Option<PathBuf>,
-    /// The gRPC endpoint of a store, http://HOST:PORT.
+    /// The gRPC endpoint of a store, http://HOST:PORT [env: POSTINO_ENDPOINT].
     #[arg(long, value_name = "URL", global = true)]
     pub endpoint: Option<String>,
     #[command(flatten)]
@@ -75,10 +76,44 @@ pub struct Identity {
 }
 
 impl Target {
-    /// The endpoint that the flags name. Fails if it wants a certificate, and they name none.
+    /// The endpoint that the flags or the variables name. Fails if it wants a certificate, and they
+    /// name none.
     #[doc(hidden)]
     pub fn endpoint(&self) -> Result<String, AdminError> {
-        let endpoint = self.named()?;
+        self.endpoint_at(self.place()?.unwrap_or_default())
+    }
+
+    /// The same for an empty node that is to be restored or to join. Only a flag selects it: the
+    /// variables name the system that is already running.
+    #[doc(hidden)]
+    pub fn new_node(&self) -> Result<String, AdminError> {
+        let place = Place::of_flags(self);
+        if place.is_none() && self.is_named() {
+            let warning = "POSTINO_DATA and POSTINO_ENDPOINT do not apply to this command; \
+                select the empty node with --data or --endpoint";
+            crate::output::warnings(&[warning.to_owned()]);
+        }
+        self.endpoint_at(place.unwrap_or_default())
+    }
+
+    /// Whether a flag or a variable names a system.
+    #[doc(hidden)]
+    pub fn is_named(&self) -> bool {
+        !matches!(self.place(), Ok(None))
+    }
+
+    fn place(&self) -> Result<Option<Place>, AdminError> {
+        match Place::of_flags(self) {
+            None => Place::of_variables(),
+            place => Ok(place),
+        }
+    }
+
+    fn endpoint_at(&self, place: Place) -> Result<String, AdminError> {
+        let endpoint = match place {
+            Place::Endpoint(endpoint) => endpoint,
+            Place::Data(data) => admin_endpoint(&data)?,
+        };
         match self.identity.certificate.is_none() && speaks_tls(&endpoint) {
             true => Err(AdminError::Known {
                 error: Box::new(AdminError::Unreachable(format!(
@@ -90,31 +125,13 @@ impl Target {
         }
     }
 
-    fn named(&self) -> Result<String, AdminError> {
-        if let Some(endpoint) = &self.endpoint {
-            return Ok(endpoint.clone());
-        }
-        let data = self.directory();
-        let ports = started(&data).map_err(|error| unknown_ports(&data, &error))?;
-        let admin = ports
-            .get("admin")
-            .ok_or_else(|| nobody(&data, "it has no admin port"))?;
-        Ok(format!("http://{admin}"))
-    }
-
-    /// The data directory that the flags name.
-    fn directory(&self) -> PathBuf {
-        let data = self.data.clone();
-        data.unwrap_or_else(|| PathBuf::from(DEFAULT_DATA))
-    }
-
     /// Where the process of that directory takes mail from other servers, if it does.
     #[doc(hidden)]
     pub fn smtp(&self) -> Option<SocketAddr> {
-        if self.endpoint.is_some() {
+        let Place::Data(data) = self.place().ok()?.unwrap_or_default() else {
             return None;
-        }
-        let mut address = *ports::read(&self.directory()).ok()?.get("smtp")?;
+        };
+        let mut address = *ports::read(&data).ok()?.get("smtp")?;
         // Listening everywhere is listening here.
         match address.ip() {
             IpAddr::V4(any) if any.is_unspecified() => address.set_ip(Ipv4Addr::LOCALHOST.into()),
@@ -191,6 +208,14 @@ impl Target {
         let channel = channel.map_err(|error| AdminError::Input(error.to_string()))?;
         Ok((channel, channels.max_message()))
     }
+}
+
+fn admin_endpoint(data: &Path) -> Result<String, AdminError> {
+    let ports = started(data).map_err(|error| unknown_ports(data, &error))?;
+    let admin = ports
+        .get("admin")
+        .ok_or_else(|| nobody(data, "it has no admin port"))?;
+    Ok(format!("http://{admin}"))
 }
 
 fn nobody(data: &Path, why: &str) -> AdminError {

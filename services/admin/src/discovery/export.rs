@@ -75,7 +75,7 @@ impl Export {
         let mut digest = Context::new(&SHA256);
         each_chunk(content, |chunk| digest.update(chunk))?;
         let digest = digest.finish();
-        let checksum = String::from_iter(digest.as_ref().iter().map(|byte| format!("{byte:02x}")));
+        let checksum = data_encoding::HEXLOWER.encode(digest.as_ref());
         let row = serde_json::to_value(row)?;
         let cells = COLUMNS.map(|column| as_text(output::cell(&row[column])));
         Ok(self

@@ -83,7 +83,12 @@ pub struct SetupArgs {
     )]
     pub reach: NextHop,
     /// The timeout of each check.
-    #[arg(long, value_name = "TIME", default_value = "5s")]
+    #[arg(
+        long,
+        visible_alias = "timeout",
+        value_name = "TIME",
+        default_value = "5s"
+    )]
     pub patience: Duration,
     #[command(flatten)]
     pub target: Target,
@@ -154,14 +159,13 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
 }
 
 /// The domain's keys, of which one is made if there is none. `--check` asks only a system that the
-/// flags name, and needs no answer.
+/// flags or variables name, and needs no answer.
 async fn dkim_keys(arguments: &SetupArgs) -> Result<Vec<PublicDkimKey>, AdminError> {
     let (target, domain) = (&arguments.target, arguments.domain.as_str());
     if !arguments.check {
         return Ok(dkim::provide(&target.admin()?, domain).await);
     }
-    let is_named = target.data.is_some() || target.endpoint.is_some();
-    match is_named.then(|| target.admin()) {
+    match target.is_named().then(|| target.admin()) {
         Some(Ok(admin)) => Ok(dkim::list(&admin, domain).await.unwrap_or_default()),
         _ => Ok(Vec::new()),
     }
@@ -176,10 +180,10 @@ async fn spam_protection(arguments: &SetupArgs) -> Option<State> {
     Some(State::of(&system(arguments)?.spam_status().await.ok()?))
 }
 
-/// The running system. `--check` asks only one that the flags name.
+/// The running system. `--check` asks only one that the flags or variables name.
 fn system(arguments: &SetupArgs) -> Option<AdminClient> {
     let target = &arguments.target;
-    if arguments.check && target.data.is_none() && target.endpoint.is_none() {
+    if arguments.check && !target.is_named() {
         return None;
     }
     target.admin().ok()

@@ -90,7 +90,7 @@ impl RestoreCommand {
     }
 
     async fn cluster(self, source: &Source) -> Result<(), AdminError> {
-        let mut members = vec![self.target.endpoint()?];
+        let mut members = vec![self.target.new_node()?];
         members.extend(self.nodes);
         let mut skip = Skip::default();
         (skip.verification, skip.space_check) = (self.no_verify, self.no_space_check);

@@ -1,0 +1,110 @@
+//! The parts that `account show` and `domain show` share.
+
+use std::time::Duration;
+
+use postino_client::AdminClient;
+use postino_proto::admin::v1::{AdministratorEntry, ListAdministratorsRequest, ListGroupsRequest};
+use postino_proto::store::v1::{LookupRequest, LookupResponse};
+use serde_json::Value;
+
+use crate::target::{ANSWER, Target, patiently};
+use crate::{AdminError, output};
+
+/// The wait for one optional part. A shard without a leader must not hide the other parts.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The directory's entry for a folded address.
+pub(crate) async fn lookup(target: &Target, address: String) -> Result<LookupResponse, AdminError> {
+    let client = target.mailboxes()?;
+    patiently(ANSWER, LookupRequest { address }, async |request| {
+        client.clone().lookup(request).await
+    })
+    .await
+}
+
+/// Waits for a part of the details. If it cannot be read, prints a warning and returns `None`.
+pub(crate) async fn optional<T>(
+    name: &str,
+    part: impl Future<Output = Result<T, AdminError>>,
+) -> Option<T> {
+    let why = match tokio::time::timeout(TIMEOUT, part).await {
+        Ok(Ok(value)) => return Some(value),
+        Ok(Err(AdminError::Call(error))) if error.is_unknown_method() => {
+            "the node runs an older release".to_owned()
+        }
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "no answer".to_owned(),
+    };
+    output::warnings(&[format!("cannot read the {name}: {why}")]);
+    None
+}
+
+/// The sorted addresses of the groups that match the request.
+pub(crate) async fn groups(
+    admin: &AdminClient,
+    mut request: ListGroupsRequest,
+) -> Result<Vec<String>, AdminError> {
+    let mut addresses = Vec::new();
+    loop {
+        let page = admin.list_groups(request.clone()).await?;
+        addresses.extend(page.groups.into_iter().map(|group| group.address));
+        if page.next == 0 {
+            addresses.sort();
+            return Ok(addresses);
+        }
+        request.after = page.next;
+    }
+}
+
+pub(crate) async fn administrators(
+    admin: &AdminClient,
+) -> Result<Vec<AdministratorEntry>, AdminError> {
+    let listed = admin.list_administrators(ListAdministratorsRequest {});
+    Ok(listed.await?.administrators)
+}
+
+/// One line for each named field. A null field could not be read; a missing one is not set.
+pub(crate) fn lines(details: &Value, names: &[&str]) -> String {
+    let line = |name: &&str| {
+        let text = match details.get(*name) {
+            Some(Value::Null) => "unknown".to_owned(),
+            Some(Value::Bool(true)) => "yes".to_owned(),
+            Some(Value::Bool(false)) => "no".to_owned(),
+            Some(Value::Array(items)) => Vec::from_iter(items.iter().map(item)).join(", "),
+            Some(value) => output::cell(value),
+            None => String::new(),
+        };
+        format!("{name:22}{}", if text.is_empty() { "none" } else { &text })
+    };
+    Vec::from_iter(names.iter().map(line)).join("\n")
+}
+
+/// An item of a list: its name, and its state if it has one.
+fn item(value: &Value) -> String {
+    let name = output::cell(value.get("name").unwrap_or(value));
+    match value.get("state") {
+        Some(state) => format!("{name} ({})", output::cell(state)),
+        None => name,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use tonic::Status;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_part_that_failed_is_told_from_an_empty_one() {
+        let failure = async { Err::<u64, _>(Status::unavailable("no leader").into()) };
+        let details = json!({
+            "failed": optional("part", failure).await,
+            "empty": [],
+            "keys": [{ "name": "a\u{1b}b", "state": "active" }, "c"],
+        });
+        let text = lines(&details, &["failed", "empty", "missing", "keys"]);
+        let values = Vec::from_iter(text.lines().map(|line| &line[22..]));
+        assert_eq!(values, ["unknown", "none", "none", "a b (active), c"]);
+    }
+}
