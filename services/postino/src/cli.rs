@@ -1,12 +1,14 @@
 //! The command line.
 
 pub(crate) mod completion;
+mod help;
 pub(crate) mod man;
 
+use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use postino_admin::account_command::AccountCommand;
 use postino_admin::acme::AcmeAction;
 use postino_admin::administrator::AdministratorAction;
@@ -40,12 +42,22 @@ use postino_admin::trace::TraceArgs;
 use postino_admin::upgrade::UpgradeAction;
 use postino_telemetry::Role;
 
-/// A mail platform: SMTP, queue, IMAP and POP3 on a replicated store.
+/// A mail platform on a replicated store: SMTP, IMAP, POP3, JMAP, web mail, calendars and contacts.
 #[derive(Debug, Parser)]
-#[command(name = "postino", version, arg_required_else_help = true)]
+#[command(name = "postino", version, arg_required_else_help = true, next_display_order = None)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,
+}
+
+impl Cli {
+    /// Parses a command line. Prints the help or the mistake, and exits, if there is nothing to run.
+    pub(crate) fn read(line: Vec<OsString>) -> Self {
+        let mut command = help::grouped(Self::command());
+        let matches = command.try_get_matches_from_mut(line);
+        let matches = matches.unwrap_or_else(|error| error.exit());
+        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -349,8 +361,6 @@ pub(crate) enum ConfigAction {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
 
     #[test]
@@ -388,6 +398,25 @@ mod tests {
         };
         assert!(verify("86400"));
         assert!(!verify("18446744073709551615"));
+    }
+
+    #[test]
+    fn a_timeout_is_seconds_or_has_units() {
+        let parsed = |flag, time| {
+            let cli = Cli::try_parse_from(["postino", "cluster", "verify", flag, time]);
+            cli.map(|cli| format!("{cli:?}")).ok()
+        };
+        let expected = parsed("--patience", "120");
+        assert!(
+            expected
+                .as_ref()
+                .is_some_and(|it| it.contains("patience: 120"))
+        );
+        assert_eq!(parsed("--patience", "2m"), expected);
+        assert_eq!(parsed("--timeout", "2m"), expected);
+        for bad in ["0", "2d", "soon"] {
+            assert_eq!(parsed("--patience", bad), None);
+        }
     }
 
     #[test]

@@ -10,7 +10,6 @@ mod run;
 
 use std::process::ExitCode;
 
-use clap::Parser;
 use postino_admin::archive::ExportArgs;
 use postino_admin::trace::TraceArgs;
 use postino_admin::{self as admin, output};
@@ -29,7 +28,7 @@ fn main() -> ExitCode {
     if let Some(code) = postino_sendmail::run_if_named(&line) {
         return code;
     }
-    let cli = Cli::parse_from(line);
+    let cli = Cli::read(line);
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
