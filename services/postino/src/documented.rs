@@ -157,6 +157,7 @@ fn unknown_part(text: &str) -> Option<String> {
         let word = words.next()?;
         match command.find_subcommand(word) {
             Some(found) => command = found,
+            None if word == "--help" => return None,
             None => return Some(word.to_owned()),
         }
     }
@@ -177,6 +178,8 @@ fn every_command_that_is_named_is_one() -> Result<()> {
     for (text, unknown) in [
         ("'postino cluster status on that pod says why.'", None),
         ("postino account passwd", None),
+        ("postino --help", None),
+        ("postino --helps", Some("--helps")),
         ("postino cluster drain NODE --undo", None),
         ("postino cluster states", Some("states")),
         ("postino queue retry --all", Some("all")),
