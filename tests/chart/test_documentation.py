@@ -106,7 +106,7 @@ class Commands(unittest.TestCase):
         """In what `postino` prints, and in the JSON that pods log."""
         turned_away, refused = (json.dumps({"level": "WARN", "fields": fields}, separators=(",", ":")) for fields in (
             {"message": "connection rejected", "peer": "[2001:db8::1]:5", "refusal": "too many connections"},
-            {"message": "login refused", "client.address": "192.0.2.1", "error": "wrong user or password"}))
+            {"message": "log-in refused", "client.address": "192.0.2.1", "error": "wrong user or password"}))
         for alert, said, found in (
             ("PostinoStoreGroupHalted", test_scripts.member("c1", 2, halted="no such row"),
              ["shard 0: no such row", "shard 1: no such row"]),

@@ -182,7 +182,7 @@ async fn guessers_wait_at_every_process_and_others_do_not() -> Result<()> {
     }
     // By IMAP, POP3 and SMTP.
     for process in ["access-1", "access-2", "ingress-1"] {
-        let line = format!("login refused client.address={OFFICE}");
+        let line = format!("log-in refused client.address={OFFICE}");
         let log = cluster.log(process);
         assert!(log.contains(&line) && !log.contains("guess-"), "{log}");
     }
@@ -277,7 +277,7 @@ async fn users_change_their_password_and_have_one_for_each_program() -> Result<(
         let (status, _) = page(&postino, &[address, &password, list]).await?;
         assert_eq!(status, 403);
     }
-    let refused = "login refused client.address=127.0.0.1";
+    let refused = "log-in refused client.address=127.0.0.1";
     assert!(postino.output().contains(refused));
     let laptop = [address, main, "name=laptop", "action=add"];
     let (status, made) = page(&postino, &laptop).await?;

@@ -280,7 +280,7 @@ impl Authenticator {
         Box::pin(async move {
             let checked = self.find_and_check(login, password, client, taken).await;
             if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
-                tracing::info!(client.address = %client, %error, "login refused");
+                tracing::info!(client.address = %client, %error, "log-in refused");
             }
             if let (Ok(user), Taken::All) = (&checked, taken) {
                 self.backend.record_login(user.account, user.shard);

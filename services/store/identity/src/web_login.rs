@@ -66,7 +66,7 @@ impl WebLogin for OwnAccounts {
             tracing::info!(
                 client.address = client,
                 error = status.message(),
-                "login refused"
+                "log-in refused"
             );
         }
         if issued.is_ok() {

@@ -83,7 +83,7 @@ impl Authenticator {
             let login = login.map(|login| self.qualified(login));
             let Some(user) = self.bearer(login, token.expose(), client).await? else {
                 let error = AuthError::Rejected;
-                tracing::info!(client.address = %client, %error, "login refused");
+                tracing::info!(client.address = %client, %error, "log-in refused");
                 return Err(error);
             };
             self.backend.record_login(user.account, user.shard);

@@ -89,7 +89,7 @@ impl Authenticator {
     ) -> Result<(Authenticated, [u8; 32]), AuthError> {
         let checked = self.check_proof(login, message, proof, client).await;
         if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
-            tracing::info!(client.address = %client, %error, "login refused");
+            tracing::info!(client.address = %client, %error, "log-in refused");
         }
         checked
     }

@@ -160,7 +160,7 @@ fn report(error: &CallError, client: std::net::IpAddr) -> &'static str {
             return "provider-unavailable";
         }
     };
-    tracing::info!(client.address = %client, %error, "login refused");
+    tracing::info!(client.address = %client, %error, "log-in refused");
     reason
 }
 
