@@ -52,10 +52,15 @@ enum State {
     Text,
     Reference,
     TagName,
+    /// Before an attribute's name.
     Attributes,
+    AttributeName,
     /// After the `=` of an attribute.
     Value,
     Quoted(u8),
+    Unquoted,
+    /// In markup such as `<!DOCTYPE`, which has no attributes and ends at the first `>`.
+    Declaration,
     /// With the number of dashes just read.
     Comment(u8),
     /// In a skipped element, with the length of its end tag that was read.
@@ -109,9 +114,7 @@ impl Scanner {
             State::Text | State::Comment(_) | State::Skipped(..) => None,
             State::Reference => Some(reference(&self.name)),
             State::TagName if self.name.is_empty() => Some(Token::Character('<')),
-            State::TagName | State::Attributes | State::Value | State::Quoted(_) => {
-                Some(Token::Tag(&self.name))
-            }
+            _ => Some(Token::Tag(&self.name)),
         }
     }
 
@@ -120,7 +123,8 @@ impl Scanner {
         let found = match self.state {
             State::Text => memchr2(b'<', b'&', html),
             State::TagName => html.iter().position(|byte| !byte.is_ascii_lowercase()),
-            State::Attributes => end_of_attributes(html),
+            State::AttributeName => html.iter().position(|byte| b"=/>".contains(byte)),
+            State::Declaration => memchr(b'>', html),
             State::Quoted(quote) => memchr(quote, html),
             State::Comment(0) => memchr(b'-', html),
             State::Skipped(_, 0) => memchr(b'<', html),
@@ -159,16 +163,32 @@ impl Scanner {
                     _ => State::Reference,
                 }
             }
-            (State::TagName | State::Attributes | State::Value, '>') => {
+            (State::Quoted(_), _) => State::Attributes,
+            (
+                State::TagName
+                | State::Attributes
+                | State::AttributeName
+                | State::Value
+                | State::Unquoted
+                | State::Declaration,
+                '>',
+            ) => {
                 let skipped = self.skipped.iter().find(|element| **element == self.name);
                 skipped.map_or(State::Text, |element| State::Skipped(element, 0))
             }
             (State::TagName, _) => self.tag_name(c),
-            (State::Attributes, '=') => State::Value,
+            (State::Declaration, _) => State::Declaration,
+            // HTML section 13.2.5.32 and the following: only a quote at the start of a value hides a `>`.
+            (State::Attributes | State::Unquoted, _) if c.is_ascii_whitespace() => {
+                State::Attributes
+            }
+            (State::Attributes | State::AttributeName, '/') => State::Attributes,
+            (State::AttributeName, '=') => State::Value,
+            (State::Attributes | State::AttributeName, _) => State::AttributeName,
             (State::Value, '"') => State::Quoted(b'"'),
             (State::Value, '\'') => State::Quoted(b'\''),
             (State::Value, _) if c.is_ascii_whitespace() => State::Value,
-            (State::Attributes | State::Value | State::Quoted(_), _) => State::Attributes,
+            (State::Value | State::Unquoted, _) => State::Unquoted,
             (State::Comment(2), '>') => State::Text,
             (State::Comment(dashes), '-') => State::Comment((dashes + 1).min(2)),
             (State::Comment(_), _) => State::Comment(0),
@@ -189,7 +209,11 @@ impl Scanner {
 
     fn tag_name(&mut self, c: char) -> State {
         if c.is_ascii_whitespace() || (c == '/' && !self.name.is_empty()) {
-            return State::Attributes;
+            let element = self.name.strip_prefix('/').unwrap_or(&self.name);
+            return match element.starts_with(|c: char| c.is_ascii_alphabetic()) {
+                true => State::Attributes,
+                false => State::Declaration,
+            };
         }
         if self.name.len() < MAX_NAME {
             self.name.push(c.to_ascii_lowercase());
@@ -198,21 +222,6 @@ impl Scanner {
             // `<!-->` is a whole comment.
             "!--" => State::Comment(2),
             _ => State::TagName,
-        }
-    }
-}
-
-/// The position of the first `>` or `=`, not counting values of the usual form `="…"`.
-fn end_of_attributes(html: &[u8]) -> Option<usize> {
-    let mut at = 0;
-    loop {
-        at += html[at..]
-            .iter()
-            .position(|byte| matches!(byte, b'>' | b'='))?;
-        let value = html[at..].strip_prefix(b"=\"");
-        match value.and_then(|value| memchr(b'"', value)) {
-            Some(length) => at += length + 3,
-            None => return Some(at),
         }
     }
 }
@@ -255,6 +264,28 @@ mod tests {
 
     use super::*;
     use crate::text::HtmlText;
+
+    #[test]
+    fn only_a_quoted_value_hides_the_end_of_a_tag() {
+        for tag in [
+            "<!x a='>",
+            "<?x a='>",
+            "</ a='>",
+            r#"<a href=http://x?y="z>"#,
+            r#"<a ="x>"#,
+            r#"<a b="c"="x>"#,
+            r#"<a b/="x>"#,
+            r#"<a b = "x>y" c='>' d=e>"#,
+        ] {
+            let html = format!("{tag}shown");
+            let (mut scanner, mut rest) = (Scanner::new(&[]), html.as_str());
+            assert!(
+                matches!(scanner.read(&mut rest), Some(Token::Tag(_))),
+                "{tag}"
+            );
+            assert_eq!(rest, "shown", "{tag}");
+        }
+    }
 
     #[test]
     fn each_token_consumes_its_own_source() {

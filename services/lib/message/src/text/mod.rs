@@ -4,7 +4,8 @@
 //! needle's [`casemap`]. All text that this module returns, except that of [`HtmlText`] and [`sort_key`],
 //! is casemapped.
 //!
-//! A change of the text makes stored indexes wrong: raise [`VERSION`] with it.
+//! A change of the text makes stored indexes wrong: raise [`VERSION`] with it, which rebuilds them. A rule
+//! for malformed markup alone does not justify that.
 
 mod accents;
 mod casemap;
