@@ -156,7 +156,7 @@ pub(super) async fn until_interrupted(
 }
 
 async fn init(nodes: Vec<String>, shards: u32, target: &Target) -> Result<(), AdminError> {
-    let mut members = vec![target.endpoint()?];
+    let mut members = vec![target.new_node()?];
     members.extend(nodes);
     let identity = postino_store::cluster::form(&target.channels()?, &members, shards).await?;
     let id = HEXLOWER.encode(&identity.cluster_id);

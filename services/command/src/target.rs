@@ -83,7 +83,7 @@ impl Target {
         self.endpoint_at(self.place()?.unwrap_or_default())
     }
 
-    /// The same for an empty node that is to be restored or to join. Only a flag selects it: the
+    /// The same for a node that is to be restored, to join or to form a cluster. Only a flag selects it: the
     /// variables name the system that is already running.
     #[doc(hidden)]
     pub fn new_node(&self) -> Result<String, AdminError> {

@@ -125,6 +125,12 @@ pub(crate) fn greeting(ports: &Ports) -> String {
     for command in commands(ports) {
         text += &format!("  {command}\n");
     }
+    for name in ["POSTINO_DATA", "POSTINO_ENDPOINT"] {
+        if std::env::var_os(name).is_some_and(|value| !value.is_empty()) {
+            text +=
+                &format!("\n{name} is set, so admin commands need --data to reach this demo.\n");
+        }
+    }
     text
 }
 

@@ -178,8 +178,12 @@ async fn variables_select_the_system_unless_a_flag_does() -> Result<()> {
         "--dry-run",
     ];
     with(&[endpoint], &one).await?.success()?;
-    // The target of these two is an empty node, not the system that the variables name.
-    for line in [&["restore", &backup][..], &["cluster", "join", &url]] {
+    // The target of these is a new node, not the system that the variables name.
+    for line in [
+        &["restore", &backup][..],
+        &["cluster", "join", &url],
+        &["cluster", "init", &url],
+    ] {
         for variable in [data, endpoint] {
             let refused = with(&[variable], line).await?;
             for part in ["do not apply", "no running system in postino-data"] {
