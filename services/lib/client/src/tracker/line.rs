@@ -66,8 +66,7 @@ fn given(text: &str) -> Option<&str> {
 /// domain is logged.
 pub(super) fn log(event: &TrackingEvent) {
     let message = match event.kind() {
-        // Log filters rely on this text.
-        TrackingKind::Accepted => "letter accepted",
+        TrackingKind::Accepted => "message accepted",
         TrackingKind::Refused | TrackingKind::Unspecified => "client refused",
         TrackingKind::Deferred => "message deferred",
         TrackingKind::Delivered => "message delivered",

@@ -51,7 +51,7 @@ impl DirectoryAdmin {
             .await?;
         // The rename is decided. The leader's job repeats a step that fails here.
         if let Err(status) = saga::advance(&self.accounts, account).await {
-            tracing::info!(account, %status, "an account is still under way");
+            tracing::info!(account, %status, "an account change is still in progress");
         }
         Ok(())
     }
@@ -83,7 +83,7 @@ impl DirectoryAdmin {
     ) -> Result<Response<DomainRenameProgress>, Status> {
         let advanced = tokio::time::timeout(SLICE, renames::advance(&self.accounts, &from)).await;
         if let Ok(Err(status)) = advanced {
-            tracing::info!(domain = from, %status, "a domain rename is still under way");
+            tracing::info!(domain = from, %status, "a domain rename is still in progress");
         }
         let progress = self.shards.read(group, move |rows, space| {
             let addresses = |domain| {

@@ -77,7 +77,7 @@ impl DirectoryAdmin {
         self.control(group, Kind::ChangeAccountStatus(command))
             .await?;
         saga::advance(&self.accounts, account).await.map_err(|status| {
-            tracing::info!(account, %status, "an account is still under way");
+            tracing::info!(account, %status, "an account change is still in progress");
             let why = "the change is recorded, and takes effect once the account's shard is available";
             Fault::new(FaultKind::Unknown, why).into()
         })
