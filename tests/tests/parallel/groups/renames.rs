@@ -30,6 +30,7 @@ async fn a_renamed_group_keeps_its_members_senders_and_shares() -> Result<()> {
         ("group rename all% door%", "is an alias"),
         ("group rename staff% team@unknown.test", "not hosted"),
         ("group rename staff% nonsense", "address"),
+        ("group rename staff% staff%", "the same"),
         ("group rename bob% team%", "no group"),
     ] {
         refused(&cluster, &full(line), 1, text).await?;

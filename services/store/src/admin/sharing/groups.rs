@@ -85,6 +85,10 @@ impl Groups for DirectoryAdmin {
     ) -> Result<Response<RenameGroupResponse>, Status> {
         let (control, request) = control_or_forward!(self, request, groups_at.rename_group);
         let (old, new) = (address(&request.address)?, address(&request.new_address)?);
+        if old.address == new.address {
+            let why = "the new address is the same as the old one";
+            return Err(Status::invalid_argument(why));
+        }
         // A repeated call finds the alias that the first one has left.
         let row = self.address_row(&control, &old).await?;
         let current = match row.is_some_and(|row| row.targets == [new.address.as_str()]) {
