@@ -1,6 +1,6 @@
 apiVersion: v2
 name: postino
-description: A mail platform on a replicated store (SMTP, queue, IMAP, POP3), one tier per role
+description: A mail platform on a replicated store (SMTP, IMAP, POP3, JMAP, calendars, contacts), one tier per role
 type: application
 version: 0.3.0
 appVersion: "0.3.0"

@@ -2396,7 +2396,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-6bc8c48c
+  name: mail-postino-cluster-init-f39342b7
   namespace: post
   labels:
     app.kubernetes.io/name: postino

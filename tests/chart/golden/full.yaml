@@ -4073,7 +4073,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-b233965c
+  name: mail-postino-cluster-init-ffe180e1
   namespace: post
   labels:
     app.kubernetes.io/name: postino
@@ -4172,7 +4172,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-backup-claim-48f993dc
+  name: mail-postino-backup-claim-bec7b099
   namespace: post
   labels:
     app.kubernetes.io/name: postino

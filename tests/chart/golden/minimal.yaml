@@ -2261,7 +2261,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-postino-cluster-init-bfb83255
+  name: mail-postino-cluster-init-95dc3b55
   namespace: post
   labels:
     app.kubernetes.io/name: postino

@@ -2345,7 +2345,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: mail-mta-cluster-init-b576b653
+  name: mail-mta-cluster-init-a426f505
   namespace: post
   labels:
     app.kubernetes.io/name: mta
