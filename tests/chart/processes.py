@@ -8,6 +8,7 @@ import urllib.error
 import urllib.request
 
 import binary
+import name_server
 import ports
 
 # For anything that is waited for.
@@ -93,6 +94,8 @@ class Processes:
             # Nobody listens there: neither a mail server nor a name server.
             flags += ["--route", "secure.example=127.0.0.1:1"]
             flags += ["--route", f"{ELSEWHERE}=127.0.0.1:1", "--dns", "127.0.0.1:1", "--set", "routing.dns_timeout=100ms"]
+        else:
+            flags += ["--dns", name_server.address()]
         flags += self.settings
         environment = {}
         if role in GRPC:

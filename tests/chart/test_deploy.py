@@ -12,6 +12,7 @@ import yaml
 
 import binary
 import chart
+import name_server
 import processes
 import test_monitoring
 import test_scripts
@@ -113,6 +114,7 @@ def serves(test, data, environment, operator):
     roles = "store,routing,queue,ingress,access"
     listeners = ("http", "admin", *processes.CLIENTS["ingress"], *processes.CLIENTS["access"])
     flags = [flag for listener in listeners for flag in (f"--{listener}", "127.0.0.1:0")]
+    flags += ["--dns", name_server.address()]
     with open(f"{data}/log", "w") as log, subprocess.Popen(
             [binary.PATH, "serve", "--roles", roles, "--data", f"{data}/node", *flags], env=environment,
             stdin=subprocess.DEVNULL, stdout=log, stderr=log) as process:

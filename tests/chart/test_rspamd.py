@@ -11,15 +11,14 @@ import os
 import pathlib
 import shutil
 import socket
-import socketserver
 import subprocess
 import tempfile
-import threading
 import tomllib
 import unittest
 
 import api
 import chart
+import name_server
 import ports
 import processes
 
@@ -103,15 +102,6 @@ class Wiring(unittest.TestCase):
         self.assertEqual(valkey["volumes"][0]["persistentVolumeClaim"], {"claimName": "tokens"})
 
 
-class NoSuchDomain(socketserver.BaseRequestHandler):
-    """Answers every DNS query with NXDOMAIN."""
-
-    def handle(self):
-        query, server = self.request
-        question = query[12:query.index(0, 12) + 5]
-        server.sendto(query[:2] + b"\x81\x83\x00\x01" + bytes(6) + question, self.client_address)
-
-
 def message(name, body):
     header = f"From: a@example.net\r\nTo: b@example.org\r\nSubject: {name}\r\nMessage-ID: <{name}@example.net>\r\n"
     return f"{header}\r\n{body}\r\n"
@@ -130,11 +120,8 @@ class Running(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.root = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        dns = cls.enterClassContext(socketserver.UDPServer(("127.0.0.1", 0), NoSuchDomain))
-        threading.Thread(target=dns.serve_forever, args=(0.05,), daemon=True).start()
-        cls.addClassCleanup(dns.shutdown)
         cls.objects = chart.rendered({
-            "config": {"routing": {"dns": f"127.0.0.1:{dns.server_address[1]}"}},
+            "config": {"routing": {"dns": name_server.address()}},
             "rspamd": {"enabled": True, "config": {
                 # This module would resolve its public servers with the system's resolver.
                 "fuzzy_check.conf": "enabled = false;",

@@ -1,5 +1,7 @@
 //! A real DNS server (unbound) on loopback that answers for the zones of a test.
 
+pub(crate) mod empty;
+
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -10,16 +10,14 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
-use crate::wait;
+use crate::{dns, wait};
 
 /// The built binary: `POSTINO_BIN`, or the one beside this test in the target directory.
 pub fn binary() -> Result<PathBuf> {
     if let Some(path) = std::env::var_os("POSTINO_BIN") {
         return Ok(path.into());
     }
-    beside("postino").context(
-        "the binary is not built: cargo build --release --locked --workspace --bin postino",
-    )
+    beside("postino").context("the binary is not built: tests/cargo.sh build --bin postino")
 }
 
 /// A program of this workspace, if it is built: it lies beside this test in the target directory.
@@ -120,8 +118,10 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts `command` with its output appended to `log`.
+    /// Starts `command` with its output appended to `log`. Postino's default name server is one at
+    /// which no name exists.
     pub fn start(command: &mut Command, log: &Path) -> Result<Self> {
+        dns::empty::give_to(command);
         let output = File::options().create(true).append(true).open(log)?;
         let child = command
             .stdin(Stdio::null())

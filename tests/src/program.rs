@@ -7,6 +7,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::timeout;
 
+use crate::dns;
 use crate::wait::seconds;
 
 /// How long a program may take.
@@ -45,7 +46,9 @@ pub async fn run(program: &str, arguments: &[&str]) -> Result<Output> {
 
 /// Runs a program with this input.
 pub async fn run_with(program: &str, arguments: &[&str], input: &[u8]) -> Result<Output> {
-    let mut child = Command::new(program)
+    let mut command = Command::new(program);
+    dns::empty::give_to(command.as_std_mut());
+    let mut child = command
         .args(arguments)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -10,6 +10,7 @@ use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::dns;
 use crate::port::Port;
 use crate::process::{Ports, Process, binary, read_ports};
 use crate::program::{Output, run};
@@ -50,6 +51,7 @@ pub struct Builder {
     arguments: Vec<String>,
     environment: Vec<(String, String)>,
     archive: Option<PathBuf>,
+    uses_resolv_conf: bool,
 }
 
 impl Builder {
@@ -79,6 +81,12 @@ impl Builder {
     /// Sets an environment variable.
     pub fn environment(mut self, name: &str, value: &str) -> Self {
         self.environment.push((name.into(), value.into()));
+        self
+    }
+
+    /// Leaves the choice of the name server to `/etc/resolv.conf`, which the test must have replaced.
+    pub fn with_resolv_conf(mut self) -> Self {
+        self.uses_resolv_conf = true;
         self
     }
 
@@ -136,6 +144,9 @@ impl Builder {
         }
         command.args(&self.arguments);
         command.envs(self.environment.iter().cloned());
+        if self.uses_resolv_conf {
+            command.env_remove(dns::empty::VARIABLE);
+        }
         Process::start(&mut command, &data.with_file_name("log"))
     }
 }

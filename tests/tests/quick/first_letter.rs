@@ -61,7 +61,19 @@ async fn the_first_command_of_the_readme_starts_it() -> Result<()> {
     let wrapper = ["bash", "-c", start, &script];
     let mut postino = Postino::builder().by(&wrapper).start().await?;
     let output = postino.output();
-    assert!(output.contains("Postino is ready.\n"), "{output}");
+    let (before, _) = output
+        .split_once("Postino is ready.\n")
+        .context(output.clone())?;
+    assert!(!before.contains(" INFO "), "{output}");
+    // The demo's actions are still audited, and later ones are logged.
+    assert!(
+        postino
+            .done(&["audit", "list"])
+            .await?
+            .contains("AddDomain")
+    );
+    postino.done(&["account", "name", BOB, "Bob"]).await?;
+    assert!(postino.output().contains("SetAccountName"));
     let message = letter(&fresh_id(), ALICE, BOB, 500);
     smtp::send(postino.smtp(), ALICE, &[BOB], &message).await?;
     postino.stop().await
@@ -133,9 +145,25 @@ async fn a_letter_survives_kill_and_restart_unchanged() -> Result<()> {
 async fn it_starts_where_no_name_server_is_known() -> Result<()> {
     let hide = "mount --bind /dev/null /etc/resolv.conf && exec \"$@\"";
     let wrapper = ["unshare", "--mount", "sh", "-c", hide, "sh"];
-    let postino = Postino::builder().by(&wrapper).start().await?;
+    let builder = Postino::builder().with_resolv_conf().by(&wrapper);
+    let postino = builder.start().await?;
     let message = letter(&fresh_id(), ALICE, BOB, 500);
     smtp::send(postino.smtp(), ALICE, &[BOB], &message).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn no_name_exists_at_the_default_name_server_of_the_tests() -> Result<()> {
+    // Without the harness's server, lookups would fail here, and the message would be deferred.
+    let hide = "mount --bind /dev/null /etc/resolv.conf && exec \"$@\"";
+    let wrapper = ["unshare", "--mount", "sh", "-c", hide, "sh"];
+    let postino = Postino::builder().by(&wrapper).start().await?;
+    let (submission, to) = (postino.address("submission"), "someone@remote.example");
+    let message = letter(&fresh_id(), ALICE, to, 500);
+    smtp::submit(submission, ALICE, PASSWORD, &[to], &message).await?;
+    let inbox = imap::inbox(postino.imap(), ALICE, PASSWORD, 1).await?;
+    let dsn = String::from_utf8_lossy(&inbox[0]);
+    assert!(dsn.contains("Status: 5.1.2"), "{dsn}");
     Ok(())
 }
 
@@ -370,7 +398,7 @@ async fn dev_ends_with_its_banner_and_then_logs_deliveries() -> Result<()> {
     let (_, rest) = output.rsplit_once("pop3://").context("the banner")?;
     let mut logs = rest.lines().filter(|line| line.contains(" INFO "));
     assert!(logs.all(|line| line.contains(&id)), "{rest}");
-    assert!(!output.contains("shard taken"), "{output}");
+    assert!(!output.contains("shard lease acquired"), "{output}");
     Ok(())
 }
 

@@ -40,7 +40,10 @@ pub(crate) async fn isolated(name: &str, body: impl Future<Output = Result<()>>)
 }
 
 async fn configure() -> Result<()> {
-    ip("link set lo up").await?;
+    // Not with `run`, which starts a name server on loopback.
+    let mut up = Command::new("ip");
+    let status = up.args(["link", "set", "lo", "up"]).status().await?;
+    ensure!(status.success(), "ip link set lo up: {status}");
     for address in [POSTINO, REMOTE, FORGER] {
         ip(&format!("address add {address} dev lo")).await?;
     }

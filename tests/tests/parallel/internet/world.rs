@@ -45,6 +45,7 @@ impl World {
         )?;
         let policy_host = transport::policy_host(&ca, SocketAddr::new(REMOTE, 443)).await?;
         let postino = Postino::builder()
+            .with_resolv_conf()
             .arguments(["--hostname", HOST, "--smtp", &format!("{POSTINO}:25")])
             .arguments(pebble.flags())
             .set("listen.web", web)
