@@ -45,13 +45,12 @@ binary() { POSTINO_BIN=${POSTINO_BIN:-$("$here/build.sh")}; }
 names() { cut -d' ' -f1 "$dir/nodes"; }
 role_of() { awk -v name="$1" '$1 == name { print $2 }' "$dir/nodes"; }
 # address NODE LISTENER: where it listens, of the running process or of the last one.
-address() { sed -n 's/.*"'"$2"'": *"\([^"]*\)".*/\1/p' "$dir/$1/addresses.json"; }
+address() { [[ ! $(<"$dir/$1/addresses.json") =~ \"$2\":\ *\"([^\"]*) ]] || echo "${BASH_REMATCH[1]}"; }
 pid_of() { cat "$dir/$1/pid" 2>/dev/null || true; }
 # alive NODE: whether its process runs, and the id was not taken by another.
 alive() {
     local pid
-    pid=$(pid_of "$1")
-    [ -n "$pid" ] && tr '\0' '\n' 2>/dev/null <"/proc/$pid/cmdline" | grep -qxF "$dir/$1"
+    read -r pid 2>/dev/null <"$dir/$1/pid" && grep -qszxF "$dir/$1" "/proc/$pid/cmdline"
 }
 
 # until_true SECONDS WHAT COMMAND…: waits for a condition.
@@ -64,9 +63,10 @@ until_true() {
     done
 }
 
+# has_ports NODE PID
 has_ports() {
     # Not "alive": between fork and exec it does not look like itself yet.
-    kill -0 "$(pid_of "$1")" 2>/dev/null || { tail -n 20 "$dir/$1/log" >&2; fail "$1 has ended"; }
+    kill -0 "$2" 2>/dev/null || { tail -n 20 "$dir/$1/log" >&2; fail "$1 has ended"; }
     [ -s "$dir/$1/ports.json" ]
 }
 
@@ -129,7 +129,7 @@ launch() {
     # However this shell gives up, by a failure or by an interrupt.
     trap "give_up $pid" EXIT
     echo "$pid" >"$dir/$name/pid"
-    until_true "$patience" "$name listens" has_ports "$name"
+    until_true "$patience" "$name listens" has_ports "$name" "$pid"
     trap - EXIT
     cp "$dir/$name/ports.json" "$dir/$name/addresses.json"
     describe
@@ -145,16 +145,15 @@ listeners() {
 
 # Writes cluster.json, in one step.
 describe() {
-    local name separator=
+    local name role separator=
     {
         echo '{"nodes": ['
-        for name in $(names); do
+        while read -r name role; do
             [ -s "$dir/$name/addresses.json" ] || continue
             printf '%s{"name": "%s", "pid": %s, "roles": ["%s"], "addresses": %s}\n' \
-                "$separator" "$name" "$(pid_of "$name")" "$(role_of "$name")" \
-                "$(cat "$dir/$name/addresses.json")"
+                "$separator" "$name" "$(<"$dir/$name/pid")" "$role" "$(<"$dir/$name/addresses.json")"
             separator=,
-        done
+        done <"$dir/nodes"
         echo ']}'
     } >"$dir/cluster.json.$BASHPID"
     mv "$dir/cluster.json.$BASHPID" "$dir/cluster.json"
@@ -162,11 +161,11 @@ describe() {
 
 # endpoints ROLE: a TOML list of the gRPC endpoints of its processes.
 endpoints() {
-    local name list=
-    for name in $(names); do
-        [ "$(role_of "$name")" = "$1" ] || continue
+    local name role list=
+    while read -r name role; do
+        [ "$role" = "$1" ] || continue
         list+="${list:+, }\"http://$(address "$name" admin)\""
-    done
+    done <"$dir/nodes"
     echo "[$list]"
 }
 

@@ -13,6 +13,9 @@ use crate::port::Port;
 use crate::program::run;
 use crate::wait::{seconds, until};
 
+/// The subdirectories of the queue directory that the user `postfix` owns.
+const QUEUES: &str =
+    "active bounce corrupt defer deferred flush hold incoming maildrop private public saved trace";
 /// Where Debian keeps Postfix's table of daemons as it was shipped.
 const MASTER: [&str; 2] = [
     "/etc/postfix/master.cf.proto",
@@ -61,7 +64,7 @@ impl Postfix {
             port: None,
         };
         postfix.configure(domain, settings)?;
-        postfix.postfix("start").await?;
+        postfix.start_master().await?;
         let greeted = async || crate::smtp::Smtp::connect(address).await.ok();
         let greeting = until("Postfix greets", seconds(30), greeted).await;
         greeting.with_context(|| postfix.log())?;
@@ -85,7 +88,7 @@ impl Postfix {
             fs::create_dir_all(path.parent().context("a directory")?)?;
             fs::write(path, text)?;
         }
-        postfix.postfix("start").await?;
+        postfix.start_master().await?;
         let listens = async || tokio::net::TcpStream::connect(address).await.ok();
         until("Postfix listens", seconds(30), listens).await?;
         Ok(postfix)
@@ -98,16 +101,17 @@ impl Postfix {
     fn configure(&self, domain: &str, settings: &str) -> Result<()> {
         // Its daemons run as "postfix" and walk through the directory.
         open_to_all(self.directory.path())?;
-        for name in ["etc", "spool", "data", "mail"] {
+        for name in ["etc", "spool", "spool/pid"] {
             fs::create_dir(self.path(name))?;
         }
-        for name in ["data", "mail"] {
-            let done = Command::new("chown")
-                .arg("postfix")
-                .arg(self.path(name))
-                .status()?;
-            ensure!(done.success(), "chown {name}");
+        let queues = QUEUES.split(' ').map(|name| format!("spool/{name}"));
+        let mut chown = Command::new("chown");
+        chown.arg("postfix");
+        for name in queues.chain(["data".into(), "mail".into()]) {
+            fs::create_dir(self.path(&name))?;
+            chown.arg(self.path(&name));
         }
+        ensure!(chown.status()?.success(), "{chown:?}");
         let source = MASTER
             .iter()
             .find(|path| Path::new(path).exists())
@@ -144,17 +148,12 @@ impl Postfix {
         ))
     }
 
-    async fn postfix(&self, command: &str) -> Result<()> {
+    /// Starts the master daemon itself. The checks of `postfix start` take a second of CPU time.
+    async fn start_master(&self) -> Result<()> {
         let etc = self.path("etc");
-        let environment = format!("MAIL_CONFIG={}", etc.display());
-        let arguments = [
-            &environment,
-            "/usr/sbin/postfix",
-            "-c",
-            &etc.to_string_lossy(),
-            command,
-        ];
-        run("env", &arguments).await?.success()?;
+        let arguments = ["-w", "-c", &etc.to_string_lossy()];
+        let started = run("/usr/lib/postfix/sbin/master", &arguments).await?;
+        started.success().with_context(|| self.log())?;
         Ok(())
     }
 

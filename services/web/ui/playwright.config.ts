@@ -1,13 +1,23 @@
-import { defineConfig } from "@playwright/test";
+import { defineConfig, type Project } from "@playwright/test";
 import { launchOptions } from "./e2e/harness/chromium";
+
+/** These test what the browser itself does with notifications, PDFs, printing, hostile mail and other sites. */
+const WHOLE_BROWSER = ["away", "cross-site", "everyday", "reading"].map((name) => `${name}.spec.ts`);
+
+function projects(): Project[] {
+  if (process.env.POSTINO_PICTURES) return [{ testMatch: "pictures.ts" }];
+  if (process.env.POSTINO_FIREFOX) return [{ testMatch: "e2e/firefox.ts" }];
+  // The headless shell is Chromium without its user interface, and needs half the CPU time.
+  const shell = launchOptions(["chromium-headless-shell", "chromium"]);
+  return [
+    { name: "chromium", testMatch: WHOLE_BROWSER },
+    { name: "shell", testMatch: "**/*.spec.ts", testIgnore: WHOLE_BROWSER, use: { launchOptions: shell } },
+  ];
+}
 
 export default defineConfig({
   testDir: "e2e",
-  testMatch: process.env.POSTINO_PICTURES
-    ? "pictures.ts"
-    : process.env.POSTINO_FIREFOX
-      ? "e2e/firefox.ts"
-      : "**/*.spec.ts",
+  projects: projects(),
   workers: 1,
   forbidOnly: true,
   reporter: [["list"], ["./e2e/harness/reporter.ts"]],

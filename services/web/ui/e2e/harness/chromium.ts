@@ -2,9 +2,10 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import type { LaunchOptions } from "@playwright/test";
 
-/** The browser in $CHROMIUM, or `chromium` on the PATH. */
-export function launchOptions(): LaunchOptions {
-  const candidates = (process.env.PATH ?? "").split(delimiter).map((directory) => join(directory, "chromium"));
+/** The browser in $CHROMIUM, or the first of these programs that is on the PATH. */
+export function launchOptions(programs = ["chromium"]): LaunchOptions {
+  const path = (process.env.PATH ?? "").split(delimiter);
+  const candidates = programs.flatMap((program) => path.map((directory) => join(directory, program)));
   const executablePath = process.env.CHROMIUM ?? candidates.find(existsSync);
   if (!executablePath) throw new Error("Install chromium, or set CHROMIUM to its path.");
   const quiet = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic"];
