@@ -4,12 +4,19 @@
 #
 #     eval "$(deploy/cargo-env.sh)"
 #
+# With --tests, the library is a copy that is optimised less and compiles sooner, for tests/cargo.sh.
+#
 # cargo would compile RocksDB's 340 files one by one, each with the same headers: an hour of CPU
 # time. Compiling them in batches, as upstream's unity build does, takes a fifth of that. The library is kept in
 # $POSTINO_ROCKSDB (~/.cache/postino-rocksdb).
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
 cache=${POSTINO_ROCKSDB:-${HOME:-/tmp}/.cache/postino-rocksdb}
+case ${1:-} in
+    '') optimisation=-O2 ;;
+    --tests) optimisation=-O1 ;;
+    *) echo "usage: cargo-env.sh [--tests]" >&2; exit 2 ;;
+esac
 
 # One compiler per core, but at most one per 1.5 GiB of available memory, also within a container's limit.
 # $CARGO_BUILD_JOBS overrides it.
@@ -29,7 +36,7 @@ jobs=$((jobs < 1 ? 1 : jobs < $(nproc) ? jobs : $(nproc)))
 jobs=${CARGO_BUILD_JOBS:-$jobs}
 
 # What the crate's own build says, with the features of Cargo.toml: lz4 and zstd.
-flags=(-std=c++20 -O2 -fPIC -w -ffunction-sections -fdata-sections -include cstdint
+flags=(-std=c++20 "$optimisation" -fPIC -w -ffunction-sections -fdata-sections -include cstdint
     -DLZ4=1 -DZSTD=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION
     -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT
     -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT)
@@ -66,12 +73,16 @@ if [ ! -e "$place/librocksdb.a" ]; then
     grep -vE "$unused|^util/(build_version|crc32c)" "$crate/rocksdb_lib_sources.txt" |
         sed 's/.*/#include "&"/' | split -l 26 --additional-suffix=.cc - "$scratch/part-"
     cp "$crate/build_version.cc" "$scratch/"
-    printf '%s\0' "$scratch"/*.cc | xargs -0 -P "$jobs" -I{} g++ "${flags[@]}" -c {} -o {}.o
+    # Most batches include this header, and with it most others. Precompiled, it is parsed once.
+    echo '#include "db/db_impl/db_impl.h"' >"$scratch/common.h"
+    g++ "${flags[@]}" -x c++-header "$scratch/common.h"
+    printf '%s\0' "$scratch"/*.cc |
+        xargs -0 -P "$jobs" -I{} g++ -include "$scratch/common.h" "${flags[@]}" -c {} -o {}.o
     for file in crc32c crc32c_arm64; do
         g++ "${flags[@]}" "${crc[@]}" -c "$crate/rocksdb/util/$file.cc" -o "$scratch/$file.o"
     done
     ar crs "$scratch/librocksdb.a" "$scratch"/*.o
-    rm "$scratch"/*.cc "$scratch"/*.o
+    rm "$scratch"/*.cc "$scratch"/*.o "$scratch"/common.h*
     # In one step: what is there is whole.
     chmod 755 "$scratch"
     mv -T "$scratch" "$place" 2>/dev/null || [ -e "$place/librocksdb.a" ]

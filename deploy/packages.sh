@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs missing Debian packages without starting their daemons. Returns at once if none is missing.
-# usage: packages.sh build|test|bench|browser|firefox|webmail|pods|jaeger|lint|fuzz|api|release|install
+# usage: packages.sh build|compile|test|bench|browser|firefox|webmail|pods|jaeger|lint|fuzz|api|release|install
 #   build        tools to build and try Postino
+#   compile      those, and the libraries that only tests/cargo.sh links
 #   test         those, and the mail clients and servers for the end-to-end tests
 #   bench        those of test, Dovecot's full-text index, and bogofilter
 #   browser      those of build, and tools for tests/web.sh
@@ -15,7 +16,8 @@
 #   lint, fuzz   only the tools for tests/lint.sh or tests/fuzz.sh
 # Exim and OpenSMTPD cannot be installed beside Postfix, nor Cyrus beside Dovecot: their packages are unpacked
 # into $POSTINO_SERVERS (~/.cache/postino-servers). If micromamba exists, "test" and "bench" also install
-# conda-forge's SeaweedFS there, and "test" its Jaeger.
+# conda-forge's SeaweedFS there, and "test" its Jaeger. "test" installs cargo-nextest there if the machine has none,
+# from conda-forge or else from crates.io.
 set -euo pipefail
 
 build=(g++ make pkg-config perl libclang-dev curl)
@@ -75,11 +77,12 @@ unpacked+=(cyrus-common cyrus-imapd)
 
 case ${1:-} in
     build) wanted=("${build[@]}") unpacked=() ;;
-    test) wanted=("${build[@]}" "${test[@]}") ;;
+    compile) wanted=("${build[@]}" libjemalloc-dev) unpacked=() ;;
+    test) wanted=("${build[@]}" libjemalloc-dev "${test[@]}") ;;
     bench) wanted=("${build[@]}" "${test[@]}" dovecot-fts-xapian bogofilter-bdb) ;;
     browser)
         wanted=("${build[@]}" chromium fonts-dejavu-core fonts-droid-fallback openssl unbound python3 python3-venv
-            poppler-utils slapd ldap-utils)
+            chromium-headless-shell poppler-utils slapd ldap-utils)
         unpacked=()
         ;;
     firefox) wanted=(firefox-esr) unpacked=() ;;
@@ -95,7 +98,7 @@ case ${1:-} in
     lint) wanted=(shellcheck python3 python3-venv ca-certificates "${node[@]}") unpacked=() ;;
     fuzz) wanted=(g++ jq python3) unpacked=() ;;
     api) wanted=("${build[@]}" git python3) unpacked=() ;;
-    *) echo "usage: packages.sh build|test|bench|browser|firefox|webmail|pods|jaeger|lint|fuzz|api|release|install" >&2; exit 2 ;;
+    *) echo "usage: packages.sh build|compile|test|bench|browser|firefox|webmail|pods|jaeger|lint|fuzz|api|release|install" >&2; exit 2 ;;
 esac
 
 unpack() {
@@ -135,6 +138,16 @@ conda() {
 [ "$1" != test ] || conda jaeger 1.31
 [[ $1 != test && $1 != bench ]] || conda seaweedfs 4.18
 
+# The version is at least that of .config/nextest.toml.
+nextest() {
+    local version=0.9.132 found
+    found=$(cargo nextest --version 2>/dev/null | awk 'NR == 1 { print $2 }') || true
+    if printf '%s\n' "$version" "${found:-0}" | sort -CV; then return 0; fi
+    conda cargo-nextest "$version"
+    [ -x "$servers/cargo-nextest/bin/cargo-nextest" ] ||
+        env -u CARGO_TARGET_DIR cargo install --debug --locked --root "$servers/cargo-nextest" "cargo-nextest@$version"
+}
+
 missing=()
 for package in "${wanted[@]}"; do
     state=$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null || true)
@@ -144,6 +157,7 @@ as_root=()
 [ "$(id -u)" -eq 0 ] || as_root=(sudo)
 if [ ${#missing[@]} -eq 0 ]; then
     unpack
+    [ "$1" != test ] || nextest
     exit 0
 fi
 if [ "$(id -u)" -ne 0 ] && ! command -v sudo >/dev/null; then
@@ -175,3 +189,4 @@ echo "installing: ${missing[*]}"
 "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
     apt-get -o DPkg::Lock::Timeout=600 install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 unpack
+[ "$1" != test ] || nextest

@@ -1,39 +1,64 @@
 #!/usr/bin/env bash
-# cargo as the tests use it: our own crates have their debug assertions, are optimised less, and are linted
-# while they compile (tests/rustc.sh). Dependencies stay as they are.
+# cargo as the tests use it: the profile is tests/profile.toml, and our own crates are linted while they compile
+# (tests/rustc.sh). The programs are in $CARGO_TARGET_DIR/debug.
 # usage: cargo.sh [--dev] COMMAND [-p PACKAGE] [FLAGS…]
 #   --dev        our own crates are unoptimised, incremental and not linted: the quickest way from an edit to a result
+#   COMMAND      such as build, test or nextest run
 #   -p PACKAGE   with --lib or --test NAME: builds only that package and its dependencies
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
-settings=$("$top/deploy/cargo-env.sh")
+settings=$("$top/deploy/cargo-env.sh" --tests)
 eval "$settings"
 unset CARGO_INCREMENTAL
-ours=(opt-level=1 codegen-units=16 debug-assertions=true)
+
+# The crates in which the servers of the end-to-end tests spend their time, and those below them.
+optimised=(
+    types clock cache config telemetry tls seal bucket proto net credential client smtp message sieve classifier
+    calendar store-{db,raft,state,cluster,request,search,filter,spool,mailbox} ingress
+)
+# The settings of all other crates of ours.
+unoptimised=(opt-level=0 codegen-units=16)
 if [ "$1" = --dev ]; then
-    ours=(opt-level=0 codegen-units=256 debug=0 debug-assertions=true incremental=true)
+    optimised=()
+    unoptimised=(opt-level=0 codegen-units=256 incremental=true)
     # Unoptimised futures need more stack.
     export RUST_MIN_STACK=${RUST_MIN_STACK:-16777216}
     shift
 else
     export RUSTC_WORKSPACE_WRAPPER=$top/tests/rustc.sh
 fi
-command=$1
+profile=(--config "$top/tests/profile.toml")
+while read -r name; do
+    [[ " ${optimised[*]} " != *" ${name#postino-} "* ]] || continue
+    for setting in "${unoptimised[@]}"; do
+        profile+=(--config "profile.dev.package.$name.$setting")
+    done
+done < <(sed -n 's/^name = "\(postino[a-z0-9-]*\)"$/\1/p' "$top/Cargo.lock")
+
+# aws-lc seeds its random generator from the kernel. Measuring CPU jitter would cost each process about 30 ms.
+export AWS_LC_SYS_NO_JITTER_ENTROPY=1
+# Debian's build of the same jemalloc release saves two minutes of CPU time.
+jemalloc=/usr/lib/$(uname -m)-linux-gnu/libjemalloc_pic.a
+[ ! -e "$jemalloc" ] || export JEMALLOC_OVERRIDE=$jemalloc
+
+cargo=cargo
+command=("$1")
 shift
+case ${command[0]} in
+    nextest)
+        command+=("$1")
+        shift
+        # deploy/packages.sh installs it there, unless the machine has a recent one.
+        installed=${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}/cargo-nextest/bin/cargo-nextest
+        [ ! -x "$installed" ] || cargo=$installed
+        ;;
+    # rustc is faster on huge pages. Tests must not inherit this: Postino reads it too.
+    build) export MALLOC_CONF=thp:always,metadata_thp:always ;;
+esac
 packages=(--workspace)
 if [ "${1:-}" = -p ]; then
     # With the binary's package selected too, dependencies keep the features that they were built with.
     packages=(-p "$2" -p postino)
     shift 2
 fi
-profile=()
-while read -r name; do
-    for setting in "${ours[@]}"; do
-        profile+=(--config "profile.release.package.$name.$setting")
-    done
-done < <(sed -n 's/^name = "\(postino[a-z0-9-]*\)"$/\1/p' "$top/Cargo.lock")
-# The end-to-end tests mostly wait, and admin commands are short.
-for name in postino-tests postino-admin postino-command postino-transfer; do
-    profile+=(--config "profile.release.package.$name.opt-level=0")
-done
-exec cargo "$command" "${profile[@]}" --release --locked "${packages[@]}" --manifest-path "$top/Cargo.toml" "$@"
+exec "$cargo" "${command[@]}" "${profile[@]}" --locked "${packages[@]}" --manifest-path "$top/Cargo.toml" "$@"

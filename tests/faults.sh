@@ -12,8 +12,8 @@
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
 "$top/deploy/packages.sh" test
-settings=$("$top/deploy/cargo-env.sh")
+settings=$("$top/deploy/cargo-env.sh" --tests)
 eval "$settings"
 # Debug assertions are part of the proof.
 "$top/tests/cargo.sh" build --bin postino --bin faults
-exec "$CARGO_TARGET_DIR/release/faults" "$@"
+exec "$CARGO_TARGET_DIR/debug/faults" "$@"

@@ -19,7 +19,7 @@ venv=$tools/$(cksum <<<"${pinned[*]} $(python3 --version)" | cut -d ' ' -f 1)
 if [ ! -e "$venv/installed" ]; then
     echo "installing ${pinned[*]}"
     python3 -m venv --clear "$venv"
-    "$venv/bin/pip" install -q --disable-pip-version-check "${pinned[@]}"
+    "$venv/bin/pip" install -q --no-compile --disable-pip-version-check "${pinned[@]}"
     touch "$venv/installed"
 fi
 

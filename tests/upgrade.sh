@@ -23,14 +23,14 @@ if [ ! -x "$build" ]; then
         git -C "$top" worktree add --force --detach "$tree" "$commit"
     fi
     # They build the tree that they lie in, which may be older than they are.
-    cp "$top/tests/cargo.sh" "$top/tests/rustc.sh" "$tree/tests/"
+    cp "$top/tests/cargo.sh" "$top/tests/rustc.sh" "$top/tests/profile.toml" "$tree/tests/"
     cp "$top/deploy/cargo-env.sh" "$tree/deploy/"
     "$tree/tests/cargo.sh" build --bin postino
-    settings=$("$top/deploy/cargo-env.sh")
+    settings=$("$top/deploy/cargo-env.sh" --tests)
     eval "$settings"
     rm -f "$place"/postino-*
     # In one step: what is there is whole.
-    cp "$CARGO_TARGET_DIR/release/postino" "$place/partial"
+    cp "$CARGO_TARGET_DIR/debug/postino" "$place/partial"
     mv "$place/partial" "$build"
 fi
 

@@ -13,7 +13,7 @@ top=$PWD
 deploy/packages.sh browser
 tools=${POSTINO_WEB_TOOLS:-${HOME:-/tmp}/.cache/postino-web}
 target=${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/postino-target}
-POSTINO_BIN=$(realpath -m "${POSTINO_BIN:-$target/release/postino}")
+POSTINO_BIN=$(realpath -m "${POSTINO_BIN:-$target/debug/postino}")
 [ -x "$POSTINO_BIN" ] || { echo "$POSTINO_BIN does not exist: build it, or set POSTINO_BIN" >&2; exit 1; }
 
 # Each marker is written last, so an interrupted installation is repeated.
@@ -40,7 +40,7 @@ python_with() {
     if [ ! -e "$venv/installed" ]; then
         echo "installing ${*:2}"
         python3 -m venv --clear "$venv"
-        "$venv/bin/pip" install -q --disable-pip-version-check "${@:2}"
+        "$venv/bin/pip" install -q --no-compile --disable-pip-version-check "${@:2}"
         touch "$venv/installed"
     fi
     export "$1=$venv/bin/python3"
