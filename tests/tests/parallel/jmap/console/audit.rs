@@ -54,11 +54,17 @@ async fn imports_and_restores_are_in_their_domains_log_and_holds_are_not() -> Re
 
     let hash = "{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=";
     // Enough for the call that adds accounts in bulk.
-    let others = String::from_iter((0..300).map(|n| format!("u{n}@example.org:{hash}
-")));
-    let accounts = format!("dan@other.test:{hash}
+    let others = String::from_iter((0..300).map(|n| {
+        format!(
+            "u{n}@example.org:{hash}
+"
+        )
+    }));
+    let accounts = format!(
+        "dan@other.test:{hash}
 eve@example.org:{hash}
-{others}");
+{others}"
+    );
     std::fs::write(cluster.path().join("passwd"), accounts)?;
     let mbox = "From a@far.test Thu Jan  1 00:00:00 2026\nSubject: old\n\ntext\n";
     std::fs::write(cluster.path().join("old.mbox"), mbox)?;
