@@ -2,29 +2,45 @@
 //!
 //! An archive in `tests/releases/` holds the data directory of a small system, a backup of it (except
 //! the oldest archive), and what clients saw when it was written. Every later build must show the same.
+//!
+//! From feature level 9, it has two more systems, each with its own backup and `contents.json`:
+//!
+//! | Directory | System |
+//! |---|---|
+//! | `cluster/` | three encrypted stores, their key, and an encrypted incremental backup |
+//! | `bucket/` | a store whose bodies are in object storage, and those objects |
 
+mod databases;
 mod dkim;
+pub mod encrypted;
 mod features;
 mod identities;
+mod level9;
 mod logins;
 mod mail;
 mod open;
+pub mod packed;
 mod scheduled;
 mod sieve;
+mod stores;
 mod system;
 mod write;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use databases::count_flushed;
 pub use features::Features;
+pub use level9::Level9;
 pub use mail::{Message, see};
-pub use open::{open, restore};
+pub use open::{open, restore, unpack};
+pub use stores::Running;
 pub use system::{System, arrived};
 pub use write::write;
 
@@ -41,6 +57,27 @@ const CONTENTS: &str = "contents.json";
 /// The backup's directory in an archive.
 const BACKUP: &str = "backup";
 
+/// The settings of every system. With them, nothing expires while an archive is kept, and periodic jobs run
+/// during a check.
+const SETTINGS: [(&str, &str); 7] = [
+    ("queue.lifetime", "36500d"),
+    ("store.filed_ttl", "36600d"),
+    ("recovery.period", "36500d"),
+    ("store.audit.lifetime", "36500d"),
+    ("store.tracking.lifetime", "36500d"),
+    ("store.reap_interval", "1s"),
+    ("store.census_interval", "1s"),
+];
+
+/// Where a system's data came from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// The data directories of the release.
+    Data,
+    /// A restore of its backup.
+    Backup,
+}
+
 /// What was seen when the data was written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contents {
@@ -56,6 +93,26 @@ pub struct Contents {
     /// Archives before feature level 8 have none.
     #[serde(default)]
     pub features: Option<Features>,
+    /// Archives before feature level 9 have none.
+    #[serde(default)]
+    pub level9: Option<Level9>,
+}
+
+impl Contents {
+    fn read(directory: &Path) -> Result<Self> {
+        let json = fs::read(directory.join(CONTENTS)).context(CONTENTS)?;
+        serde_json::from_slice(&json).context(CONTENTS)
+    }
+
+    fn write(&self, directory: &Path) -> Result<()> {
+        let json = serde_json::to_vec(self)?;
+        Ok(fs::write(directory.join(CONTENTS), json)?)
+    }
+}
+
+/// Unix time in seconds.
+fn now() -> Result<u64> {
+    Ok(UNIX_EPOCH.elapsed()?.as_secs())
 }
 
 /// The archives of all releases.
@@ -79,13 +136,12 @@ pub fn archives() -> Result<Vec<PathBuf>> {
 /// A system whose data can lie in any place: what it calls itself is in there, and is looked for in
 /// its own process only.
 fn builder() -> Builder {
-    Postino::builder()
+    let builder = Postino::builder()
         .arguments(["--web", "127.0.0.1:0"])
         .set("grpc.advertise", "release.postino.test:2090")
         .set("store.shards", 2)
-        // A letter that waited for years is still to be tried.
-        .set("queue.lifetime", "36500d")
-        .set("store.filed_ttl", "36600d")
-        // And one of just now soon.
-        .set("queue.min_backoff", "1s")
+        // A message that was deferred a moment ago is retried soon.
+        .set("queue.min_backoff", "1s");
+    let settings = SETTINGS.into_iter();
+    settings.fold(builder, |builder, (key, value)| builder.set(key, value))
 }

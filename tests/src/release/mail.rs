@@ -11,7 +11,7 @@ use super::{CAROL, Contents, FAR, System};
 use crate::imap::{Imap, Line, inbox};
 use crate::smtp::submit;
 use crate::wait::{seconds, until};
-use crate::{ALICE, BOB, PASSWORD, Postino, smtp};
+use crate::{ALICE, BOB, PASSWORD, smtp};
 
 /// A message as IMAP shows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,29 +22,27 @@ pub struct Message {
     text: String,
 }
 
+/// The messages of an account, by mailbox.
+pub(super) type Mailboxes = BTreeMap<String, Vec<Message>>;
+
 /// Adds a domain, an account, an alias and mail. Returns the letter that has to wait.
-pub(super) async fn fill(postino: &Postino) -> Result<String> {
+pub(super) async fn fill(system: System<'_>) -> Result<String> {
+    let (smtp, imap) = (system.address("smtp")?, system.address("imap")?);
     // Releases up to feature level 7 are ready before their shards have risen.
-    postino.until_risen().await?;
-    postino.done(&["domain", "add", "kept.test"]).await?;
-    System::Single(postino).add_account(CAROL).await?;
+    system.until_risen().await?;
+    system.admin(&["domain", "add", "kept.test"]).await?;
+    system.add_account(CAROL).await?;
     let alias = ["alias", "add", "sales@kept.test", BOB, CAROL];
-    postino.done(&alias).await?;
+    system.admin(&alias).await?;
 
     for (number, lines) in [(1, 3), (2, 200), (3, 900)] {
         let letter = letter(number, "sales@kept.test", lines);
-        smtp::send(
-            postino.smtp(),
-            ALICE,
-            &["sales@kept.test"],
-            letter.as_bytes(),
-        )
-        .await?;
+        smtp::send(smtp, ALICE, &["sales@kept.test"], letter.as_bytes()).await?;
     }
     for account in [BOB, CAROL] {
-        inbox(postino.imap(), account, PASSWORD, 3).await?;
+        inbox(imap, account, PASSWORD, 3).await?;
     }
-    let mut bob = Imap::login(postino.imap(), BOB, PASSWORD).await?;
+    let mut bob = Imap::login(imap, BOB, PASSWORD).await?;
     for command in [
         "CREATE Archive",
         "SELECT INBOX",
@@ -57,15 +55,29 @@ pub(super) async fn fill(postino: &Postino) -> Result<String> {
     }
 
     let waiting = letter(4, FAR, 5);
-    let submission = postino.address("submission");
+    let submission = system.address("submission")?;
     let id = submit(submission, ALICE, PASSWORD, &[FAR], waiting.as_bytes()).await?;
     let tried = async || {
-        let shown = postino.done(&["queue", "show", &id, "--json"]).await.ok()?;
+        let shown = system.admin(&["queue", "show", &id, "--json"]).await.ok()?;
         let letter: Value = serde_json::from_str(&shown).ok()?;
         (letter["recipients"][0]["attempts"].as_u64()? > 0).then_some(())
     };
     until("an attempt", seconds(30), tried).await?;
     Ok(waiting)
+}
+
+/// Changes and deletes rows of [`fill`]. After a restart, the write-ahead log then overrides table files.
+pub(super) async fn change(system: System<'_>) -> Result<()> {
+    let mut carol = system.imap(CAROL).await?;
+    for command in [
+        "SELECT INBOX",
+        r"UID STORE 3 +FLAGS (\Seen Later)",
+        r"UID STORE 1 +FLAGS (\Deleted)",
+        "EXPUNGE",
+    ] {
+        carol.ok(command).await?;
+    }
+    Ok(())
 }
 
 /// A letter whose lines differ, and which is the same each time.
@@ -105,15 +117,22 @@ pub async fn see(system: System<'_>) -> Result<Contents> {
         waiting: String::new(),
         app_password: None,
         features: None,
+        level9: None,
     })
 }
 
-async fn mailboxes(server: SocketAddr, account: &str) -> Result<BTreeMap<String, Vec<Message>>> {
+/// Reads all mailboxes that an account sees, shared ones included.
+pub(super) async fn mailboxes(server: SocketAddr, account: &str) -> Result<Mailboxes> {
     let mut imap = Imap::login(server, account, PASSWORD).await?;
     let listed = imap.ok(r#"LIST "" "*""#).await?.untagged;
     let mut mailboxes = BTreeMap::new();
-    for line in listed {
-        let name = line.text.rsplit(' ').next().context("a name")?.to_owned();
+    for line in listed.iter().filter(|it| !it.text.contains(r"\Noselect")) {
+        let name = line
+            .text
+            .split_once(r#" "/" "#)
+            .context("a name")?
+            .1
+            .to_owned();
         imap.ok(&format!("EXAMINE {name}")).await?;
         let fetch = "UID FETCH 1:* (FLAGS INTERNALDATE BODY.PEEK[])";
         let messages = imap.ok(fetch).await?.untagged.into_iter();

@@ -1,12 +1,12 @@
 //! Starting this build on an archive.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
+use tempfile::TempDir;
 
-use super::{BACKUP, CONTENTS, Contents, builder};
+use super::{BACKUP, Contents, builder, stores};
 use crate::program::run;
 use crate::{Cluster, Postino};
 
@@ -18,8 +18,7 @@ pub async fn open(archive: &Path, next: SocketAddr) -> Result<(Postino, Contents
         .unpack(archive)
         .start()
         .await?;
-    let contents = fs::read(postino.data().join(CONTENTS))?;
-    let contents = serde_json::from_slice(&contents).context(CONTENTS)?;
+    let contents = Contents::read(postino.data())?;
     Ok((postino, contents))
 }
 
@@ -30,26 +29,26 @@ pub async fn restore(
     stores: usize,
     next: SocketAddr,
 ) -> Result<Option<(Cluster, Contents)>> {
-    let directory = tempfile::tempdir()?;
+    let directory = unpack(archive).await?;
+    let backup = directory.path().join(BACKUP);
+    if !backup.exists() {
+        return Ok(None);
+    }
+    let contents = Contents::read(directory.path())?;
+    let cluster = stores::builder(stores)
+        .restore(&backup)
+        .arguments(["--route", &format!("remote.test={next}")]);
+    Ok(Some((cluster.start().await?, contents)))
+}
+
+/// Extracts an archive into a new directory.
+pub async fn unpack(archive: &Path) -> Result<TempDir> {
+    let directory = TempDir::with_prefix("postino-release-")?;
     let (file, to) = (
         archive.to_string_lossy(),
         directory.path().to_string_lossy(),
     );
     let unpack = ["--extract", "--file", &file, "--directory", &to];
     run("tar", &unpack).await?.success()?;
-    let backup = directory.path().join(BACKUP);
-    if !backup.exists() {
-        return Ok(None);
-    }
-    let contents = fs::read(directory.path().join(CONTENTS))?;
-    let contents = serde_json::from_slice(&contents).context(CONTENTS)?;
-    let cluster = Cluster::builder()
-        .stores(stores)
-        .restore(&backup)
-        .set("listen.web", "127.0.0.1:0")
-        .set("web.console", true)
-        .set("queue.lifetime", "36500d")
-        .set("store.filed_ttl", "36600d")
-        .arguments(["--route", &format!("remote.test={next}")]);
-    Ok(Some((cluster.start().await?, contents)))
+    Ok(directory)
 }

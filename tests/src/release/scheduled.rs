@@ -4,15 +4,13 @@
 //! checked: a message that is due must be delivered, and one that is not must still wait. The first message is due
 //! a minute after the archive is written, so delivery is checked from the first day.
 
-use std::time::UNIX_EPOCH;
-
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::identities::{ADDED, id_of};
 use super::system::{System, arrived, find, message};
-use super::{CAROL, FAR};
+use super::{CAROL, FAR, now};
 use crate::PASSWORD;
 use crate::imap::Imap;
 use crate::jmap::{Jmap, text};
@@ -123,8 +121,4 @@ impl Submission {
         ensure!(set["updated"].get(&self.id).is_some(), "{set}");
         Ok(())
     }
-}
-
-fn now() -> Result<u64> {
-    Ok(UNIX_EPOCH.elapsed()?.as_secs())
 }

@@ -3,22 +3,26 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 
 use super::CAROL;
+use crate::dav::Dav;
+use crate::imap::Imap;
 use crate::jmap::{Jmap, basic};
 use crate::postfix::Postfix;
 use crate::process::binary;
 use crate::program::run_with;
-use crate::wait::until;
-use crate::{Cluster, PASSWORD, Postino};
+use crate::status::list;
+use crate::wait::{seconds, until};
+use crate::{Cluster, PASSWORD, Postino, smtp};
 
 /// A running system with the data of an archive.
 #[derive(Clone, Copy)]
 pub enum System<'a> {
     /// `postino dev` on the data directory.
     Single(&'a Postino),
-    /// A cluster that was restored from the backup.
+    /// A cluster on data directories, or one that was restored from a backup.
     Cluster(&'a Cluster),
 }
 
@@ -39,7 +43,31 @@ impl System<'_> {
         self.admin_with(arguments, "").await
     }
 
-    async fn admin_with(self, arguments: &[&str], input: &str) -> Result<String> {
+    /// Runs an admin command whose arguments contain no spaces.
+    pub(super) async fn run(self, line: &str) -> Result<String> {
+        self.admin(&Vec::from_iter(line.split(' '))).await
+    }
+
+    /// The same with `--json`.
+    pub(super) async fn json(self, line: &str) -> Result<Value> {
+        let printed = self.run(&format!("{line} --json")).await?;
+        serde_json::from_str(&printed).with_context(|| format!("{line}: {printed}"))
+    }
+
+    /// Waits until all shards have the highest feature level of the running binary, which may be an older one.
+    pub(super) async fn until_risen(self) -> Result<()> {
+        let risen = async || {
+            let status = self.json("cluster status").await.ok()?;
+            let levels = status["nodes"][0]["levels"].as_str()?;
+            let highest: u64 = levels.split_once('-')?.1.parse().ok()?;
+            let shards = list(&status, "shards");
+            let is_risen = shards.iter().all(|shard| shard["level"] == highest);
+            (!shards.is_empty() && is_risen).then_some(())
+        };
+        until("the shards have the highest level", seconds(60), risen).await
+    }
+
+    pub(super) async fn admin_with(self, arguments: &[&str], input: &str) -> Result<String> {
         let store = match self {
             Self::Single(postino) => postino.address("admin"),
             Self::Cluster(cluster) => cluster.address("store-1", "admin")?,
@@ -59,8 +87,53 @@ impl System<'_> {
 
     /// A JMAP client of [`CAROL`].
     pub(super) async fn jmap(self) -> Result<Jmap> {
-        Jmap::connect(self.address("web")?, basic(CAROL, PASSWORD)).await
+        self.jmap_of(CAROL).await
     }
+
+    pub(super) async fn jmap_of(self, user: &str) -> Result<Jmap> {
+        Jmap::connect(self.address("web")?, basic(user, PASSWORD)).await
+    }
+
+    pub(super) async fn imap(self, user: &str) -> Result<Imap> {
+        Imap::login(self.address("imap")?, user, PASSWORD).await
+    }
+
+    pub(super) fn dav(self, user: &str) -> Result<Dav> {
+        Ok(Dav::new(self.address("web")?, user, PASSWORD))
+    }
+
+    /// Sends a [`message`] without a login. Returns its queue id.
+    pub(super) async fn send(self, from: &str, to: &str, subject: &str) -> Result<String> {
+        let text = message(from, to, subject);
+        smtp::send(self.address("smtp")?, from, &[to], text.as_bytes()).await
+    }
+
+    /// Waits until a mailbox has the [`message`] with this subject, and returns it.
+    pub(super) async fn delivered(
+        self,
+        user: &str,
+        mailbox: &str,
+        subject: &str,
+    ) -> Result<String> {
+        let (mut imap, end) = (
+            self.imap(user).await?,
+            format!("\r\nThe text of {subject}.\r\n"),
+        );
+        let found = async || {
+            let mut messages = imap.messages(mailbox).await.ok()?.into_iter();
+            messages.find(|message| message.ends_with(end.as_bytes()))
+        };
+        let what = format!("{subject} is in {mailbox} of {user}");
+        Ok(String::from_utf8(until(&what, seconds(60), found).await?)?)
+    }
+}
+
+/// Appends a [`message`]. `mailbox` may be followed by flags and a date.
+pub(super) async fn append(imap: &mut Imap, mailbox: &str, subject: &str) -> Result<()> {
+    let text = message(super::FAR, CAROL, subject);
+    let reply = imap.append(mailbox, text.as_bytes()).await?.tagged;
+    ensure!(reply.starts_with("OK"), "APPEND {mailbox}: {reply}");
+    Ok(())
 }
 
 /// The message at the next hop that ends with `sent`.

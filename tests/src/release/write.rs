@@ -4,42 +4,35 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use tempfile::TempDir;
 
-use super::{BACKUP, CAROL, CONTENTS, Contents, Features, System, builder, mail, see};
+use super::{BACKUP, CAROL, Contents, Features, Level9, System};
+use super::{builder, count_flushed, encrypted, level9, mail, packed, see};
+use crate::port::Port;
 use crate::program::run;
 
 /// The most that an archive may have: the repository keeps them all.
 const LARGEST: u64 = 1 << 20;
 
-/// Writes the data directory of this build into an archive.
+/// Writes the data directories and backups of this build into an archive.
 pub async fn write(archive: &Path) -> Result<()> {
-    fs::create_dir_all(archive.parent().context("a folder")?)?;
-    let mut postino = builder()
-        // Small bodies go with their command, larger ones ahead of it: both kinds are to be there.
-        .set("store.inline_limit", "8 KiB")
-        .set("store.chunk_size", "16 KiB")
-        .arguments(["--route", "remote.test=127.0.0.1:1"])
-        .start()
-        .await?;
-    let waiting = mail::fill(&postino).await?;
-    let features = Features::fill(System::Single(&postino)).await?;
-    let add = ["account", "app-password", "add", CAROL, "phone"];
-    let contents = Contents {
-        waiting,
-        app_password: Some(postino.done(&add).await?.trim().to_owned()),
-        features: Some(features.clone()),
-        ..see(System::Single(&postino)).await?
-    };
-    let backup = postino.data().join(BACKUP).display().to_string();
-    postino.done(&["backup", "create", &backup]).await?;
-    postino.stop().await?;
-    features.ensure_nothing_is_due()?;
-    let data = postino.data();
-    fs::write(data.join(CONTENTS), serde_json::to_vec_pretty(&contents)?)?;
-    let (data, file) = (data.display().to_string(), archive.display().to_string());
-    let arguments = [
+    let directory = TempDir::with_prefix("postino-release-")?;
+    let top = directory.path();
+    single(top).await.context("the single process")?;
+    encrypted::write(top).await.context("the cluster")?;
+    packed::write(top).await.context("the bucket")?;
+    count_flushed(top)?;
+
+    let mut names = Vec::new();
+    for entry in fs::read_dir(top)? {
+        names.push(entry?.file_name().to_string_lossy().into_owned());
+    }
+    names.sort();
+    let (top, partial) = (top.to_string_lossy(), tempfile::NamedTempFile::new()?);
+    let file = partial.path().to_string_lossy();
+    let mut arguments = vec![
         "--create",
-        "--gzip",
+        "--use-compress-program=gzip -9",
         "--owner=0",
         "--group=0",
         "--numeric-owner",
@@ -49,14 +42,51 @@ pub async fn write(archive: &Path) -> Result<()> {
         "--file",
         &file,
         "--directory",
-        &data,
-        "store",
-        "demo-accounts",
-        BACKUP,
-        CONTENTS,
+        &top,
     ];
+    arguments.extend(names.iter().map(String::as_str));
     run("tar", &arguments).await?.success()?;
-    let size = fs::metadata(archive)?.len();
-    ensure!(size < LARGEST, "{file} has {size} octets");
-    Ok(())
+    let bytes = fs::read(partial.path())?;
+    let size = u64::try_from(bytes.len())?;
+    ensure!(size < LARGEST, "the archive would have {size} bytes");
+    fs::create_dir_all(archive.parent().context("a folder")?)?;
+    Ok(fs::write(archive, bytes)?)
+}
+
+/// Writes the data and the backup of `postino dev` into `top`.
+async fn single(top: &Path) -> Result<()> {
+    let refusing = Port::reserve()?;
+    let mut postino = builder()
+        // Small bodies go with their command, larger ones ahead of it: both kinds are to be there.
+        .set("store.inline_limit", "8 KiB")
+        .set("store.chunk_size", "16 KiB")
+        .set("web_egress.allowed_networks", level9::PUSH_NETWORKS)
+        .arguments(["--route", &format!("remote.test={}", refusing.address())])
+        .start()
+        .await?;
+    let waiting = mail::fill(System::Single(&postino)).await?;
+    let level9 = Level9::fill(System::Single(&postino)).await?;
+    // RocksDB flushes the write-ahead log to table files when it opens.
+    postino.stop().await?;
+    postino.start_again().await?;
+
+    let system = System::Single(&postino);
+    mail::change(system).await?;
+    let features = Features::fill(system).await?;
+    let add = ["account", "app-password", "add", CAROL, "phone"];
+    let contents = Contents {
+        waiting,
+        app_password: Some(system.admin(&add).await?.trim().to_owned()),
+        features: Some(features.clone()),
+        level9: Some(level9),
+        ..see(system).await?
+    };
+    let backup = top.join(BACKUP).display().to_string();
+    system.admin(&["backup", "create", &backup]).await?;
+    postino.stop().await?;
+    features.ensure_nothing_is_due()?;
+    for name in ["store", "demo-accounts"] {
+        fs::rename(postino.data().join(name), top.join(name))?;
+    }
+    contents.write(top)
 }
