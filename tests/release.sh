@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Records a release in tests/releases/. Run it once per release, and commit the result.
 # usage: release.sh [NAME [COMMIT]]      defaults: the version, and HEAD
-#   NAME.tar.gz   a small data directory and its backup; tests/tests/parallel/releases.rs opens and restores them
+#   NAME.tar.gz   small data directories and their backups; tests/tests/parallel/releases.rs opens and restores them
 #   NAME.binpb    the protobuf descriptor set of COMMIT, for tests/proto.sh
-#   latest        NAME and COMMIT: the baseline of tests/proto.sh, tests/api.sh and tests/upgrade.sh
+#   latest        NAME and COMMIT: the baseline of tests/proto.sh and tests/upgrade.sh
+# It also adds the release to tests/api/releases, for tests/api.sh. It needs SeaweedFS (deploy/packages.sh).
 # This tree's build writes the data. For another COMMIT, set $POSTINO_BIN to its binary.
 set -euo pipefail
 [ $# -le 2 ] || { sed -n '3s/^# //p' "$0" >&2; exit 2; }
@@ -14,10 +15,11 @@ if [ -z "${POSTINO_BIN:-}" ] && ! git diff --quiet "$commit" -- Cargo.toml Cargo
     echo "this tree differs from $commit: commit the changes, or set POSTINO_BIN" >&2
     exit 1
 fi
-deploy/packages.sh build
+deploy/packages.sh test
 settings=$(deploy/cargo-env.sh)
 eval "$settings"
 cargo build --release --locked --workspace --bins
 "$CARGO_TARGET_DIR/release/release" "$name"
 tests/proto.sh --save "$name" "$commit"
 echo "$name $commit" >tests/releases/latest
+echo "$name $commit" >>tests/api/releases

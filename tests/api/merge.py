@@ -1,6 +1,6 @@
 """Merges the rustdoc JSON of several crates into one crate, `workspace`, with a public module for each.
 
-usage: merge.py DIRECTORY >FILE
+usage: merge.py CRATE.json... >FILE
 
 cargo-semver-checks sees one crate at a time, so an item that another crate defines and this one re-exports counts as
 missing. In the merged crate it follows the re-export and checks the item under each of its paths.
@@ -129,7 +129,7 @@ def load(path: Path) -> Json:
 
 
 def main() -> None:
-    files = sorted(Path(sys.argv[1]).glob("*.json")) if len(sys.argv) == 2 else []
+    files = sorted(map(Path, sys.argv[1:]))
     if not files:
         raise SystemExit(__doc__)
     print(json.dumps(Workspace({file.stem: load(file) for file in files}).merge()))
