@@ -123,7 +123,7 @@ impl Scanner {
         let found = match self.state {
             State::Text => memchr2(b'<', b'&', html),
             State::TagName => html.iter().position(|byte| !byte.is_ascii_lowercase()),
-            State::AttributeName => html.iter().position(|byte| b"=/>".contains(byte)),
+            State::AttributeName => end_of_name(html),
             State::Declaration => memchr(b'>', html),
             State::Quoted(quote) => memchr(quote, html),
             State::Comment(0) => memchr(b'-', html),
@@ -226,6 +226,22 @@ impl Scanner {
     }
 }
 
+/// The position of the first `=`, `/` or `>`, not counting values of the usual form `="…" next`.
+fn end_of_name(html: &[u8]) -> Option<usize> {
+    let mut at = 0;
+    loop {
+        at += html[at..]
+            .iter()
+            .position(|byte| matches!(byte, b'=' | b'/' | b'>'))?;
+        let value = html[at..].strip_prefix(b"=\"");
+        let rest = value.and_then(|value| Some(&value[memchr(b'"', value)? + 1..]));
+        match rest {
+            Some(rest @ [b' ', b'a'..=b'z', ..]) => at = html.len() - rest.len(),
+            _ => return Some(at),
+        }
+    }
+}
+
 /// Decodes the text after a `&`. An unknown reference stands for itself.
 fn reference(text: &str) -> Token<'_> {
     if let Some(character) = numeric(text) {
@@ -276,6 +292,7 @@ mod tests {
             r#"<a b="c"="x>"#,
             r#"<a b/="x>"#,
             r#"<a b = "x>y" c='>' d=e>"#,
+            r#"<a b="x>y" c="z" d ="y>">"#,
         ] {
             let html = format!("{tag}shown");
             let (mut scanner, mut rest) = (Scanner::new(&[]), html.as_str());
