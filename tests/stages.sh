@@ -71,7 +71,10 @@ causes() {
         /^ +[A-Z][A-Z +-]+ \[[ >0-9.]+s\] / {
             left = 0
             if ($1 !~ /^(PASS|SLOW|SKIP|LEAK|TERMINATING)$/) show(1)
+            is_killed = $1 ~ /^(SIG|ABORT)/
         }
+        # A test that ends by a signal has no panic message.
+        is_killed && /^── stderr ──/ { show(5) }
         # Rust tests, rustc and rustfmt.
         /^ *(thread .* (panicked at|has overflowed)|Error: |Caused by:)/ { show(6) }
         /^error(\[.*\])?: / || (stage == "warnings" && /^warning: /) { show(2) }

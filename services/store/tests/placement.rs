@@ -38,7 +38,10 @@ struct Server(Option<Runtime>);
 impl Drop for Server {
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
+            // Its tasks may close the database, and RocksDB aborts if the process exits meanwhile.
+            // A runtime cannot be awaited on another one's thread.
+            let ending = std::thread::spawn(move || runtime.shutdown_timeout(DEADLINE));
+            ending.join().unwrap();
         }
     }
 }
