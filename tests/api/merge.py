@@ -6,6 +6,7 @@ cargo-semver-checks sees one crate at a time, so an item that another crate defi
 missing. In the merged crate it follows the re-export and checks the item under each of its paths.
 """
 
+import gc
 import json
 import re
 import sys
@@ -132,6 +133,8 @@ def main() -> None:
     files = sorted(map(Path, sys.argv[1:]))
     if not files:
         raise SystemExit(__doc__)
+    # The collector would walk millions of objects again and again, and there are no cycles.
+    gc.disable()
     print(json.dumps(Workspace({file.stem: load(file) for file in files}).merge()))
 
 
