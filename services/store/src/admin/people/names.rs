@@ -20,7 +20,7 @@ use postino_store_db::Family;
 use postino_store_directory::{renames, saga};
 use postino_store_raft::Group;
 use postino_store_request::lookup::{self, in_force};
-use postino_store_request::names::{account_address, address, display_name, domain};
+use postino_store_request::names::{Folded, account_address, address, display_name, domain};
 use postino_store_spool::letter_filter::LetterFilter;
 use postino_store_state::model::directory::{self, DomainRow};
 use postino_store_state::model::{Rows, names};
@@ -54,6 +54,19 @@ impl DirectoryAdmin {
             tracing::info!(account, %status, "an account change is still in progress");
         }
         Ok(())
+    }
+
+    /// Where the account or group of a rename is now. A repeated call finds the alias that the first one
+    /// has left.
+    pub(in crate::admin) async fn current_address(
+        &self,
+        group: &Group,
+        old: &Folded,
+        new: &Folded,
+    ) -> Result<String, Status> {
+        let row = self.address_row(group, old).await?;
+        let is_done = row.is_some_and(|row| row.targets == [new.address.as_str()]);
+        Ok(if is_done { new } else { old }.address.clone())
     }
 
     /// Proposes a rename, and suspends the new address of each suspended sender.
@@ -156,14 +169,9 @@ impl Names for DirectoryAdmin {
             address(&request.address)?,
             account_address(&request.new_address)?,
         );
-        // A repeated call finds the alias that the first one has left.
-        let row = self.address_row(&group, &old).await?;
-        let current = match row.is_some_and(|row| row.targets == [new.address.as_str()]) {
-            true => &new.address,
-            false => &old.address,
-        };
+        let current = self.current_address(&group, &old, &new).await?;
         let command = RenameAccountCommand {
-            account: lookup::find_account(&self.shards, &group, current)
+            account: lookup::find_account(&self.shards, &group, &current)
                 .await?
                 .account,
             domain: new.domain,

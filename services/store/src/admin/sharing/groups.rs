@@ -89,12 +89,7 @@ impl Groups for DirectoryAdmin {
             let why = "the new address is the same as the old one";
             return Err(Status::invalid_argument(why));
         }
-        // A repeated call finds the alias that the first one has left.
-        let row = self.address_row(&control, &old).await?;
-        let current = match row.is_some_and(|row| row.targets == [new.address.as_str()]) {
-            true => new.address.clone(),
-            false => old.address.clone(),
-        };
+        let current = self.current_address(&control, &old, &new).await?;
         let found = self.shards.read(&control, move |rows, space| {
             listing::find(rows, space, &current)
         });
