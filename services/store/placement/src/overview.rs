@@ -43,6 +43,7 @@ pub(super) fn overview(told_by: &Identity, facts: &Facts, heard: &Heard) -> Over
             lowest_level: report.map_or(0, |report| report.lowest_level),
             highest_level: report.map_or(0, |report| report.highest_level),
             version: report.map_or_else(String::new, |report| report.version.clone()),
+            ..NodeOverview::default()
         }
     });
     let nodes = nodes.collect();
@@ -93,6 +94,7 @@ fn shard_overview(shard: ShardId, heard: &Heard) -> ShardOverview {
             lag: group.last_index.saturating_sub(known),
             halted: told.map_or_else(String::new, |told| told.halted.clone()),
             snapshot_bytes: progress.snapshot_bytes,
+            stalled: false,
         }
     };
     let voters = group.voters.iter().map(|node| replica(node.id, true));

@@ -105,6 +105,7 @@ fn report(context: &Context, node: &RaftNode) -> ReportRequest {
         clock_ms: postino_clock::wall_ms(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         newcomer: cluster.newcomer().is_one(),
+        ..ReportRequest::default()
     }
 }
 

@@ -67,6 +67,7 @@ impl Beat {
         let beat = Kind::Beat(proto::Beat {
             leader: self.network.node.get(),
             leads: leads.collect(),
+            ..proto::Beat::default()
         });
         let receipt = self.link.send(ShardId::new(0), beat).await.ok()?;
         receipt.answer().await.ok()
