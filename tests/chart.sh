@@ -4,7 +4,7 @@
 # dashboard; the rendered settings read, and the scripts run, by the binary where it is built. And, as
 # far as that goes without their programs, deploy/'s systemd unit and compose.yaml.
 # usage: chart.sh [--update | --pods [kubernetes | podman | namespaces] [--only PART] | --compose]
-#   --update   writes values.schema.json and the golden files anew
+#   --update   writes values.schema.json, files/added-values.yaml and the golden files anew
 #   --pods     instead: installs the chart in a Kubernetes of three nodes that it starts on this machine. Where that
 #              cannot run, podman runs the pods; where neither can, they are processes in network namespaces. Kills
 #              each, backs up and restores, scales and replaces them, empties nodes, all under load, and counts the

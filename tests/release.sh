@@ -3,6 +3,7 @@
 # usage: release.sh [NAME [COMMIT]]      defaults: the version, and HEAD
 #   NAME.tar.gz   small data directories and their backups; tests/tests/parallel/releases.rs opens and restores them
 #   NAME.binpb    the protobuf descriptor set of COMMIT, for tests/proto.sh
+#   NAME.values.yaml   the chart's values.yaml of COMMIT, for tests/chart/test_reuse.py
 #   latest        NAME and COMMIT: the baseline of tests/proto.sh and tests/upgrade.sh
 # It also adds the release to tests/api/releases, for tests/api.sh. It needs SeaweedFS (deploy/packages.sh).
 # This tree's build writes the data. For another COMMIT, set $POSTINO_BIN to its binary.
@@ -21,5 +22,6 @@ eval "$settings"
 cargo build --release --locked --workspace --bins
 "$CARGO_TARGET_DIR/release/release" "$name"
 tests/proto.sh --save "$name" "$commit"
+git show "$commit:charts/postino/values.yaml" >"tests/releases/$name.values.yaml"
 echo "$name $commit" >tests/releases/latest
 echo "$name $commit" >>tests/api/releases

@@ -1,4 +1,4 @@
-"""Files that are kept of what was right once: values.schema.json, and manifests of every set."""
+"""Files that are kept of what was right once: values.schema.json, added-values.yaml, and manifests of every set."""
 import json
 import os
 
@@ -6,6 +6,7 @@ import yaml
 
 import binary
 import chart
+import defaults
 import schema
 
 SCHEMA = f"{chart.CHART}/values.schema.json"
@@ -41,6 +42,7 @@ def path(name):
 
 
 def update():
+    defaults.PATH.write_text(defaults.text())
     text = wanted_schema()
     with open(SCHEMA, "w") as file:
         file.write(text)

@@ -1,15 +1,11 @@
 {{/*
-A bucket's values with their defaults, as JSON: (list $ "objectStorage") or (list $ "backup.bucket"). Empty without a
-URL. `helm upgrade --reuse-values` supplies no defaults for values that the installed chart did not have.
+A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket"). Empty without a URL.
 */}}
 {{- define "postino.bucket" -}}
 {{- $ := index . 0 -}}
 {{- $path := index . 1 -}}
 {{- $bodies := eq $path "objectStorage" -}}
-{{- $bucket := ternary $.Values.objectStorage $.Values.backup.bucket $bodies | default dict | deepCopy -}}
-{{- $bucket = merge $bucket (dict
-      "accessKeyIdKey" "AWS_ACCESS_KEY_ID" "secretAccessKeyKey" "AWS_SECRET_ACCESS_KEY"
-      "ca" (dict "key" "ca.crt") "serviceAccount" dict) -}}
+{{- $bucket := ternary $.Values.objectStorage $.Values.backup.bucket $bodies | deepCopy -}}
 {{- $account := $bucket.serviceAccount -}}
 {{- if and $account.create (not $account.name) -}}
 {{- $_ := set $account "name" (printf "%s-%s" (include "postino.fullname" $) (ternary "store" "backup" $bodies)) -}}

@@ -2,6 +2,7 @@
 All objects of the chart. Each kind of thing has a file of its own, _NAME.yaml beside this one; here the
 patches of the values are applied to them (_patches.tpl).
 */ -}}
+{{- include "postino.defaults" . -}}
 {{- include "postino.guards" . -}}
 {{- $files := list "serviceaccount" "configmap" "tls" "grpc" "store" "tiers" "services" "private" "gateway" "web" "pdb"
       "networkpolicy" "cluster-init" "provision" "backup" "monitoring" "jaeger" "rspamd" "check" "guard" "extra" -}}

@@ -1,0 +1,179 @@
+# Generated from values.yaml by tests/chart.sh --update, for templates/_defaults.tpl.
+removable:
+- rspamd.config
+- rspamd.resources
+- rspamd.valkey.resources
+- services.managesieve.ports
+- services.web.ingress.annotations
+- services.web.ports
+values:
+  backup:
+    bucket:
+      accessKeyIdKey: AWS_ACCESS_KEY_ID
+      ca:
+        existingConfigMap: ''
+        key: ca.crt
+      egress: []
+      endpoint: ''
+      existingSecret: ''
+      region: ''
+      secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+      serviceAccount:
+        annotations: {}
+        create: false
+        name: ''
+      url: ''
+  console:
+    enabled: false
+    from: []
+  encryption:
+    existingSecret: ''
+    key: key
+    previousKeys: []
+  identity:
+    ldap:
+      enabled: false
+      ports:
+      - 389
+      - 636
+      to: []
+    oidc:
+      enabled: false
+      ports:
+      - 443
+      to: []
+  lmtp:
+    enabled: false
+    from: []
+    networks: []
+    port: 24
+  objectStorage:
+    accessKeyIdKey: AWS_ACCESS_KEY_ID
+    age: 30d
+    ca:
+      existingConfigMap: ''
+      key: ca.crt
+    cacheSize: 128 MiB
+    deleteWithin: 30d
+    egress: []
+    endpoint: ''
+    existingSecret: ''
+    region: ''
+    secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+    serviceAccount:
+      annotations: {}
+      create: false
+      name: ''
+    url: ''
+  outboundCa:
+    existingConfigMap: ''
+    key: ca.crt
+  prometheusRule:
+    pinAge: ''
+  provision:
+    accounts: []
+    administrators: []
+    aliases: []
+    domains: []
+  relay:
+    enabled: false
+    from: []
+    networks: []
+    port: 25
+    senderDomains: []
+  rspamd:
+    config:
+      classifier-bayes.conf: expire = 8640000;
+      dkim_signing.conf: enabled = false;
+      greylist.conf: enabled = false;
+      worker-normal.inc: count = 2;
+    enabled: false
+    existingSecret: ''
+    image: docker.io/rspamd/rspamd:4.1.5
+    networkPolicy:
+      extraEgress: []
+      extraIngress: []
+    nodeSelector: {}
+    passwordKey: password
+    priorityClassName: ''
+    replicas: 2
+    resources:
+      limits:
+        memory: 2Gi
+      requests:
+        cpu: 200m
+        memory: 512Mi
+    tolerations: []
+    training: true
+    valkey:
+      image: docker.io/valkey/valkey:8.1.10-alpine
+      maxMemory: 512mb
+      persistence:
+        existingClaim: ''
+        size: 2Gi
+        storageClassName: ''
+      resources:
+        limits:
+          memory: 1Gi
+        requests:
+          cpu: 50m
+          memory: 128Mi
+  services:
+    managesieve:
+      annotations: {}
+      enabled: false
+      externalTrafficPolicy: Local
+      hostname: ''
+      labels: {}
+      loadBalancerClass: ''
+      loadBalancerIP: ''
+      loadBalancerSourceRanges: []
+      nodePorts: {}
+      ports:
+        managesieve: 4190
+      type: LoadBalancer
+    web:
+      annotations: {}
+      enabled: false
+      externalTrafficPolicy: Local
+      hostname: ''
+      httpRoute:
+        annotations: {}
+        enabled: false
+        parentRefs: []
+        proxies: []
+        timeout: 0s
+      ingress:
+        annotations:
+          nginx.ingress.kubernetes.io/proxy-body-size: '0'
+          nginx.ingress.kubernetes.io/proxy-request-buffering: 'off'
+        className: ''
+        enabled: false
+        proxies: []
+        tlsSecret: ''
+      labels: {}
+      loadBalancerClass: ''
+      loadBalancerIP: ''
+      loadBalancerSourceRanges: []
+      nodePorts: {}
+      ports:
+        web: 443
+      type: LoadBalancer
+  smartHost:
+    existingSecret: ''
+    host: ''
+    oauth:
+      clientId: ''
+      clientSecretKey: client-secret
+      refreshTokenKey: ''
+      scope: ''
+      tokenKey: ''
+      tokenUrl: ''
+    passwordKey: password
+    port: 587
+    username: ''
+  store:
+    quorumWaitSeconds: 86400
+  tls:
+    acme: false
+  trial: false
