@@ -100,5 +100,7 @@ fi
 printf 'export ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR=%q\n' "$place"
 # A failed build of the front end is an error. Set it to the empty string to build without one.
 printf 'export POSTINO_REQUIRE_UI=%q\n' "${POSTINO_REQUIRE_UI-1}"
+# jemalloc refuses to start with larger pages than it was built for, and aarch64 kernels use up to 64 KiB.
+[ "$(uname -m)" != aarch64 ] || echo 'export JEMALLOC_SYS_WITH_LG_PAGE=16'
 printf 'export CARGO_TARGET_DIR=%q\n' "$target"
 printf 'export CARGO_BUILD_JOBS=%q\n' "$jobs"
