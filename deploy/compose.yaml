@@ -113,7 +113,7 @@ services:
     volumes: ["certificates:/etc/postino/certificates:ro"]
 
   jaeger:
-    image: docker.io/jaegertracing/jaeger:2.11.0
+    image: docker.io/jaegertracing/jaeger:2.17.0
     command: [--config, /etc/jaeger/jaeger.yaml]
     read_only: true
     cap_drop: [ALL]

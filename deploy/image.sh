@@ -28,7 +28,7 @@ packages=(
     ca-certificates
 )
 applets=(awk cat cp date df du env false grep head hostname id kill ls mkdir mv nslookup od ps rm sed sleep
-    sort stat tail tee test touch tr true uname wc wget xargs)
+    sort stat tail tar tee test touch tr true uname wc wget xargs)
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

@@ -10,7 +10,7 @@
 #              each, backs up and restores, scales and replaces them, empties nodes, all under load, and counts the
 #              letters; a quarter of an hour, as root, with the binary. PART: trial (values-trial.yaml and the
 #              commands of its notes), or a function of STORY in pods/run.py. Exits with 3 if nothing failed, but the
-#              part "scale" was inconclusive, as it is on a full machine
+#              part "scale" was inconclusive, as it is on a full machine. After a failed part, the others still run
 #   --compose  instead: runs deploy/compose.yaml in podman, and kills a node; two minutes, as root
 # What it needs is kept in $POSTINO_CHART_TOOLS (~/.cache/postino-chart); promtool comes with
 # deploy/packages.sh test. The programs of Kubernetes come from conda-forge, where there is a micromamba, and are kept

@@ -22,13 +22,9 @@ console: {enabled: true}
 cluster: {shards: 4}
 preStopSeconds: 2
 config:
-  auth: {concurrency: 1}
   store:
-    database: {block_cache: 16 MiB, write_buffer: 16 MiB, reserve: 128 MiB}
-  access:
-    imap: {cache: 16 MiB}
-  # letter_memory is the alias of message_memory. Your values can override it under either name.
-  ingress: {max_size: 10 MiB, letter_memory: 48 MiB}
+    database: {reserve: 128 MiB}
+  ingress: {max_size: 10 MiB}
   web: {jaeger_url: "http://localhost:16686"}
 
 store:

@@ -213,6 +213,7 @@ serviceAccount:
 
 # ---- Tiers ------------------------------------------------------------------------------------
 # Each tier also accepts the keys of podDefaults. Its own values win, and lists are merged by name.
+# Caches and buffers follow resources.limits.memory, unless `config` sets them: see "Memory and disk" in README.md.
 # autoscaling.metrics adds HorizontalPodAutoscaler metrics, and autoscaling.triggers adds KEDA triggers.
 # autoscaling.perPod is the target for one pod, with `keda` or `customMetrics`: waiting messages (queue), open sessions
 # (ingress, access) or calls in flight (routing). customMetrics counts IMAP and POP3 sessions separately.
@@ -239,12 +240,16 @@ store:
   replicas: 3
   # `helm upgrade` fails while a store pod is not ready, unless this is the number of the new revision. The error gives it.
   repairRevision: 0
-  # How long a deleted store pod keeps running while a shard needs it for quorum. 0: it does not wait.
-  quorumWaitSeconds: 86400
+  # How long a deleted store pod keeps running while a shard needs it for quorum. 0: it does not wait. With
+  # Karpenter, keep it well below the node pool's terminationGracePeriod: see README.md.
+  quorumWaitSeconds: 7200
   # The startup timeout. The store replays its log, whose size is bounded.
   startupSeconds: 600
   persistence:
     size: 20Gi
+    # The percentage of `size` that the tracking history may take. Lowering it deletes the oldest events. 0: Postino's
+    # limits, whatever the size. null: 10 in a new cluster, and unchanged in an existing one.
+    trackingPercent: null
     # Empty: the cluster's default class.
     storageClassName: ""
     accessModes: [ReadWriteOnce]
@@ -386,8 +391,8 @@ objectStorage:
   age: 30d
   # A deleted body leaves the bucket within this time, unless a backup needs it.
   deleteWithin: 30d
-  # Memory in each store pod for data that was recently read from the bucket.
-  cacheSize: 128 MiB
+  # Memory in each store pod for data that was recently read from the bucket. Empty: it follows the memory limit.
+  cacheSize: ""
 
 # Encryption at rest of the store volumes and the backups. The chart never generates a key. If you lose the key, you
 # lose all mail and all backups: keep a copy outside the cluster.
@@ -627,10 +632,10 @@ telemetry:
   logFormat: json
   log: info,openraft=error
 
-# A Jaeger that keeps traces in memory, for trials.
+# A Jaeger that keeps traces in memory, for trials. It takes nodeSelector, tolerations and priorityClassName from podDefaults.
 jaeger:
   enabled: false
-  image: docker.io/jaegertracing/jaeger:2.11.0
+  image: docker.io/jaegertracing/jaeger:2.17.0
   maxTraces: 50000
   resources:
     requests: {cpu: 100m, memory: 256Mi}

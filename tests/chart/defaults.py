@@ -8,10 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 import chart
 import schema
+import yaml
 
 Values = dict[str, Any]
 PATH = Path(chart.CHART, "files/added-values.yaml")

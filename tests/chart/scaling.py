@@ -1,8 +1,7 @@
 """Whether throughput grows with the number of processes. For `bench.sh scale` and `chart.sh --pods`."""
 
 import enum
-from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,6 +11,8 @@ TARGET = 0.8
 LEAST_IDLE = 0.15
 # A process that uses this share of its CPU cap is limited by it.
 AT_CAP = 0.85
+# The annotation of a Service whose load balancer weights each node by its pods.
+BY_POD = {"networking.gke.io/weighted-load-balancing": "pods-per-node"}
 
 
 class Verdict(enum.Enum):
@@ -78,9 +79,13 @@ def overall(verdicts: Iterable[Verdict]) -> Verdict:
     return max(verdicts, key=[Verdict.PASS, Verdict.INCONCLUSIVE, Verdict.FAIL].index)
 
 
-def usable_pods(nodes: Iterable[str]) -> int:
-    """How many pods' worth of load a balancer can place if it gives each node the same share.
+def median(samples: Iterable[Point]) -> Point:
+    """The sample with the middle rate; of two, the slower."""
+    ordered = sorted(samples, key=lambda point: point.per_second)
+    return ordered[(len(ordered) - 1) // 2]
 
-    `nodes` has the node of each pod. The node with the fewest pods saturates first."""
-    pods = Counter(nodes)
-    return len(pods) * min(pods.values())
+
+def shares(pods: Mapping[str, int], annotations: Mapping[str, str]) -> list[str]:
+    """The targets among which a Service's load balancer chooses evenly. `pods` has the ready pods of each node."""
+    by_pod = BY_POD.items() <= annotations.items()
+    return [node for node, count in pods.items() for _ in range(count if by_pod else min(count, 1))]

@@ -92,12 +92,16 @@ class Hook(unittest.TestCase):
         for answer in ("", test_scripts.NOWHERE, test_scripts.member("c1", 1)):
             self.assertEqual(played(answer, limit=60, timeout=0), "preStop: stopping: the cluster does not answer\n")
 
+    def test_a_chosen_wait_sets_the_grace_period(self):
+        pod = dict(chart.tiers(chart.rendered({"store": {"quorumWaitSeconds": 86400}})))["store"]
+        self.assertEqual(pod["terminationGracePeriodSeconds"], 86460)
+
     def test_only_a_deletion_gets_the_long_grace_period(self):
         objects = chart.rendered({})
         pod = dict(chart.tiers(objects))["store"]
         (container,) = pod["containers"]
         settle, limit, ready, _ = container["lifecycle"]["preStop"]["exec"]["command"][4:]
-        self.assertEqual((settle, limit, pod["terminationGracePeriodSeconds"]), ("5", "86405", 86460))
+        self.assertEqual((settle, limit, pod["terminationGracePeriodSeconds"]), ("5", "7205", 7260))
         self.assertEqual(
             [container[probe]["terminationGracePeriodSeconds"] for probe in ("startupProbe", "livenessProbe")], [60, 60]
         )

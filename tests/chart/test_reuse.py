@@ -6,10 +6,9 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 import chart
 import defaults
+import yaml
 from defaults import Values
 
 # Optional features, each with the fewest values.

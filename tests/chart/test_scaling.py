@@ -2,8 +2,11 @@
 
 import unittest
 from dataclasses import replace
+from pathlib import Path
 
-from scaling import Point, Verdict, judge, overall, usable_pods
+import chart
+from scaling import BY_POD, Point, Verdict, judge, median, overall, shares
+from story import Story
 
 
 def series(*rates: float) -> list[Point]:
@@ -60,5 +63,36 @@ class Scaling(unittest.TestCase):
         self.assertEqual(overall([Verdict.PASS, Verdict.INCONCLUSIVE]), Verdict.INCONCLUSIVE)
         self.assertEqual(overall([Verdict.INCONCLUSIVE, Verdict.FAIL]), Verdict.FAIL)
 
-    def test_the_node_with_the_fewest_pods_limits_the_load(self) -> None:
-        self.assertEqual([usable_pods(nodes) for nodes in ("a", "aa", "ab", "aabc", "aabb")], [1, 2, 2, 3, 4])
+    def test_one_stray_sample_decides_nothing(self) -> None:
+        for rates, verdict in (((230, 400, 390), Verdict.PASS), ((230, 400, 240), Verdict.FAIL)):
+            samples = [Point(4, rate, 0.5, 1) for rate in rates]
+            self.expect([LINEAR[0], median(samples)], verdict, "from 1 to 4")
+
+    def test_the_readme_s_annotation_gives_each_pod_the_same_share(self) -> None:
+        ((key, value),) = BY_POD.items()
+        self.assertIn(f"`{key}: {value}`", Path(chart.CHART, "README.md").read_text())
+        service = chart.named(chart.rendered({"services": {"smtp": {"annotations": BY_POD}}}), "Service", "-smtp")
+        pods = {"a": 2, "b": 1, "c": 1, "d": 0}
+        self.assertEqual(shares(pods, service["metadata"]["annotations"]), ["a", "a", "b", "c"])
+        self.assertEqual(shares(pods, {}), ["a", "b", "c"])
+
+
+class Parts(unittest.TestCase):
+    def test_the_others_run_after_a_failed_one_and_the_run_fails(self) -> None:
+        def scale() -> Verdict:
+            return Verdict.INCONCLUSIVE
+
+        def resize() -> None:
+            raise AssertionError("no replicas")
+
+        def upgrade() -> None:
+            pass
+
+        reports: dict[str, str] = {}
+        story, codes = Story(reports.__setitem__), []
+        for part in (scale, resize, upgrade):
+            story.run(part)
+            codes.append(story.exit_code())
+        self.assertEqual(codes, [3, 1, 1])
+        self.assertEqual([story.named(verdict) for verdict in Verdict], [["upgrade"], ["resize"], ["scale"]])
+        self.assertIn("no replicas", reports["resize"])

@@ -4,11 +4,14 @@ import concurrent.futures
 import itertools
 import json
 import os
+import re
 import threading
+import urllib.request
 
 import policies
+import scaling
 from engine import USER
-from shell import answers, run, say
+from shell import run, say
 
 BALANCED = "10.216.0"
 # Tables of nftables.
@@ -70,12 +73,13 @@ class Cloud:
         there = {one["metadata"]["uid"] for one in services}
         self.addresses = {name: address for name, address in self.addresses.items() if name in there}
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
-            asked = {(node.address, port): pool.submit(takes, node.address, port)
+            asked = {(node.address, port): pool.submit(ready_pods, node.address, port)
                      for node in self.cluster.nodes.values() for port in {one["spec"].get("healthCheckNodePort") for one in services}}
         rules, chains = [], []
         for service in services:
             spec, address = service["spec"], self.address(service)
-            there = [node for (node, port), answer in asked.items() if port == spec.get("healthCheckNodePort") and answer.result()]
+            pods = {node: answer.result() for (node, port), answer in asked.items() if port == spec.get("healthCheckNodePort")}
+            there = scaling.shares(pods, service["metadata"].get("annotations", {}))
             if not there and f"ip daddr {address} " in self.balancers:
                 say(f"the load balancer of {service['metadata']['name']} has no healthy node")
             for port in spec["ports"]:
@@ -83,7 +87,8 @@ class Cloud:
                     continue
                 choice = ", ".join(f"{number} : goto to-{node}-{port['nodePort']}" for number, node in enumerate(there))
                 rules.append(f"ip daddr {address} tcp dport {port['port']} numgen random mod {len(there)} vmap {{ {choice} }}")
-                chains += [f"chain to-{node}-{port['nodePort']} {{ ip protocol tcp dnat to {node}:{port['nodePort']}; }}" for node in there]
+                chains += [f"chain to-{node}-{port['nodePort']} {{ ip protocol tcp dnat to {node}:{port['nodePort']}; }}"
+                           for node in dict.fromkeys(there)]
         # Chains first: rules name them.
         text = "\n".join([*chains, "chain choose {", *rules, "}",
                           "chain before { type nat hook prerouting priority dstnat; jump choose; }",
@@ -109,8 +114,12 @@ class Cloud:
 
     def serves(self, address, nodes):
         """Whether connections to port 25 of this address are led to all of these."""
+        return {node.address for node in nodes} <= set(self.shares(address))
+
+    def shares(self, address):
+        """The node of each equal share of the connections to port 25 of this address."""
         rule = next((line for line in self.balancers.splitlines() if line.startswith(f"ip daddr {address} tcp dport 25 ")), "")
-        return all(f"to-{node.address}-" in rule for node in nodes)
+        return re.findall(r"goto to-([\d.]+)-", rule)
 
     # ---- Policies -----------------------------------------------------------------------------
 
@@ -130,9 +139,15 @@ def is_there(pod):
     return "podIP" in pod["status"] and pod["status"]["phase"] not in ("Succeeded", "Failed")
 
 
-def takes(node, port):
-    """What a load balancer asks a node; without such a port, every node takes all."""
-    return not port or answers(f"http://{node}:{port}/healthz", 1)
+def ready_pods(node, port):
+    """A Service's ready pods on a node, as kube-proxy tells load balancers. Without such a port, every node counts once."""
+    if not port:
+        return 1
+    try:
+        with urllib.request.urlopen(f"http://{node}:{port}/healthz", timeout=1) as page:
+            return json.load(page)["localEndpoints"]
+    except OSError:
+        return 0
 
 
 def load(table, text, *inside):

@@ -157,9 +157,11 @@ class Kubernetes:
     def store_down(self, number):
         """The pod is deleted, and its successor finds no node."""
         self.kubectl("cordon", *self.nodes)
-        self.kubectl("delete", "pod", f"{self.release}-postino-store-{number}")
-        yield
-        self.kubectl("uncordon", *self.nodes)
+        try:
+            self.kubectl("delete", "pod", f"{self.release}-postino-store-{number}")
+            yield
+        finally:
+            self.kubectl("uncordon", *self.nodes)
 
     # ---- Nodes --------------------------------------------------------------------------------
 
@@ -208,6 +210,11 @@ class Kubernetes:
     def serves(self, pods):
         """Whether connections to port 25 are led to the nodes of all of these."""
         return self.cloud.serves(self.service("-smtp"), [self.cluster.nodes[pod.node] for pod in pods])
+
+    def serves_evenly(self, pods):
+        """Whether each of these gets the same share of the connections to port 25, and no other pod gets any."""
+        nodes = [self.cluster.nodes[pod.node].address for pod in pods]
+        return sorted(self.cloud.shares(self.service("-smtp"))) == sorted(nodes)
 
     def close(self):
         self.cloud.close()

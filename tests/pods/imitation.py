@@ -117,6 +117,9 @@ class Imitation:
         """Whether each of these is behind one."""
         return all(f" {pod.address}:" in self.served for pod in pods)
 
+    # Its Services choose among pods, not nodes.
+    serves_evenly = serves
+
     # ---- Pods ---------------------------------------------------------------------------------
 
     def start(self, owner, number=None):

@@ -1,6 +1,7 @@
 """Installs the chart, and does to it what operators and accidents do, under load."""
 import argparse
 import fcntl
+import functools
 import glob
 import json
 import os
@@ -24,6 +25,7 @@ import sink
 import trial
 from cluster import Cluster
 from shell import run, say, uninterrupted, until
+from story import Story
 
 USER, OTHER, PASSWORD = "you@example.org", "other@example.org", "correct horse"
 # An alias, and where it leads.
@@ -68,6 +70,8 @@ LITTLE = f"{MILLICORES}m"
 SCALE_SENDERS = 32
 # Seconds for which messages are counted.
 WHILE = 20
+# Counts for each number of pods. The median is judged.
+SAMPLES = 3
 # Seconds for which a deleted store must keep serving: longer than the hook's own timeouts.
 HELD = 45
 
@@ -134,34 +138,43 @@ def cpu_seconds(cluster, pod):
     return time.monotonic(), float(used[1])
 
 
+def sample(cluster, load, pods):
+    """Counts messages for WHILE seconds."""
+    used = [cpu_seconds(cluster, pod) for pod in pods]
+    before, machine = time.monotonic(), scaling.Machine()
+    time.sleep(WHILE)
+    per_second, idle_share = load.since(before) / (time.monotonic() - before), machine.idle()
+    after = [cpu_seconds(cluster, pod) for pod in pods]
+    cores = max((cpu - first_cpu) / (at - first_at) for (first_at, first_cpu), (at, cpu) in zip(used, after))
+    return scaling.Point(len(pods), per_second, idle_share, cores * 1000 / MILLICORES)
+
+
 def rate(cluster, load, replicas):
-    """Measures with so many ingress pods."""
-    deploy(cluster, ingress={"replicas": replicas, "resources": share(LITTLE)})
+    """Measures with so many ingress pods, balanced by pod as the chart's README shows."""
+    deploy(cluster, ingress={"replicas": replicas, "resources": share(LITTLE)}, services={"smtp": {"annotations": scaling.BY_POD}})
     pods = pods_of(cluster, "ingress")
-    until("new connections go to each of them", lambda: cluster.serves(pods))
-    usable = scaling.usable_pods(pod.node for pod in pods) if cluster.nodes else replicas
-    senders = SCALE_SENDERS * usable
+    assert len(pods) == replicas, f"{len(pods)} ingress pods run, not {replicas}"
+    until("each of them gets the same share of new connections", lambda: cluster.serves_evenly(pods))
+    senders = SCALE_SENDERS * replicas
     with load.changed([[USER], [OTHER]], senders - SENDERS):
         changed = time.monotonic()
         until("all senders have come anew", lambda: load.since(changed) > 2 * senders * letters.LETTERS)
-        used = [cpu_seconds(cluster, pod) for pod in pods]
-        before, machine = time.monotonic(), scaling.Machine()
-        time.sleep(WHILE)
-        per_second, idle_share = load.since(before) / (time.monotonic() - before), machine.idle()
-        after = [cpu_seconds(cluster, pod) for pod in pods]
-    cores = max((cpu - first_cpu) / (at - first_at) for (first_at, first_cpu), (at, cpu) in zip(used, after))
-    point = scaling.Point(usable, per_second, idle_share, cores * 1000 / MILLICORES)
-    say(f"{replicas} ingress pods of {LITTLE}, of which the load balancer can fill {usable}: {per_second:.0f} messages a second; "
-        f"the busiest at {point.use:.0%} of its limit; machine {idle_share:.0%} idle")
+        samples = [sample(cluster, load, pods) for _ in range(SAMPLES)]
+    point, rates = scaling.median(samples), ", ".join(f"{one.per_second:.0f}" for one in samples)
+    say(f"{replicas} ingress pods of {LITTLE}: {point.per_second:.0f} messages a second, the median of {rates}; "
+        f"the busiest at {point.use:.0%} of its limit; machine {point.idle:.0%} idle")
     return point
 
 
 def scale(cluster, load):
     """More pods accept more messages. Each message is for one mailbox, which costs the other tiers least."""
-    verdict, reason = scaling.judge([rate(cluster, load, replicas) for replicas in (1, 2, 4)])
+    try:
+        verdict, reason = scaling.judge([rate(cluster, load, replicas) for replicas in (1, 2, 4)])
+    finally:
+        # The later parts need ingress without its CPU limit.
+        deploy(cluster)
     assert verdict is not scaling.Verdict.FAIL, f"ingress does not scale: {reason}"
     say(f"ingress scales: {reason}" if verdict is scaling.Verdict.PASS else f"!!!! SCALING IS INCONCLUSIVE: {reason}")
-    deploy(cluster)
     return verdict
 
 
@@ -307,21 +320,26 @@ def judge(cluster, load, far):
         f"{len(accepted)} for another server, none missing, {again} of them more than once")
 
 
-def under_load(cluster, parts):
-    """Returns the parts that were inconclusive."""
-    inconclusive = []
+def report(cluster, part, error):
+    say(f"!!!! FAILED: {part}\n{error}")
+    try:
+        for words in cluster.last_words():
+            say(words)
+    except FAILURES as silent:
+        say(f"the cluster's logs cannot be read: {silent}")
+
+
+def under_load(cluster, parts, story):
     install(cluster)
     far = sink.Sink(cluster.gateway)
     load = letters.Letters(cluster.service("-smtp"), TURNS, SENDERS)
     for part in parts:
         if cluster.nodes or part not in NEED_KUBERNETES:
-            if part(cluster, load) is scaling.Verdict.INCONCLUSIVE:
-                inconclusive.append(part.__name__)
+            story.run(part, cluster, load)
         else:
             say(f"!!!! LEFT OUT, SINCE IT TAKES KUBERNETES: {part.__name__}")
     load.stop()
-    judge(cluster, load, far)
-    return inconclusive
+    story.run(judge, cluster, load, far)
 
 
 def only_one():
@@ -386,19 +404,20 @@ def main():
         sys.exit(f"THE CHART WAS NOT RUN: there is no {os.environ['POSTINO_BIN']}")
     # So that all is taken away then, too.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    lock, inconclusive = only_one(), []
+    lock = only_one()
     with lock, tempfile.TemporaryDirectory(prefix=PREFIX) as scratch:
         runtime, kind = choose(scratch, wanted.runtime)
         try:
             cluster = kind(runtime, secrets(scratch))
+            story = Story(functools.partial(report, cluster))
             try:
                 if not wanted.only or "trial" in wanted.only:
                     if cluster.nodes:
-                        trial.trial(cluster)
+                        story.run(trial.trial, cluster)
                     else:
                         say("!!!! LEFT OUT, SINCE IT TAKES KUBERNETES: trial")
                 if parts := [part for part in STORY if not wanted.only or part.__name__ in wanted.only]:
-                    inconclusive = under_load(cluster, parts)
+                    under_load(cluster, parts, story)
             except BaseException:
                 for words in cluster.last_words():
                     say(words)
@@ -408,9 +427,10 @@ def main():
         finally:
             with uninterrupted():
                 runtime.close()
-    if inconclusive:
-        say(f"!!!! NOTHING FAILED, BUT INCONCLUSIVE: {', '.join(inconclusive)}")
-        sys.exit(scaling.Verdict.INCONCLUSIVE.value)
+    for verdict in (scaling.Verdict.INCONCLUSIVE, scaling.Verdict.FAIL):
+        if names := story.named(verdict):
+            say(f"!!!! {verdict.name}: {', '.join(names)}")
+    sys.exit(story.exit_code())
 
 
 main()

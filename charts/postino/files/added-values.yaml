@@ -53,7 +53,7 @@ values:
     ca:
       existingConfigMap: ''
       key: ca.crt
-    cacheSize: 128 MiB
+    cacheSize: ''
     deleteWithin: 30d
     egress: []
     endpoint: ''
@@ -173,7 +173,7 @@ values:
     port: 587
     username: ''
   store:
-    quorumWaitSeconds: 86400
+    quorumWaitSeconds: 7200
   tls:
     acme: false
   trial: false

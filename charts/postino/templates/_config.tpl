@@ -164,8 +164,6 @@ these are others than before, its pods must start anew.
 {{- /* Who hashes passwords: also the store, when users change theirs. */ -}}
 {{- if has $role (list "store" "ingress" "access") -}}
 {{- $sections = append $sections "auth" -}}
-{{- /* By itself the binary takes the number of processors, which is the node's, and their memory is the pod's. */ -}}
-{{- $own = set $own "auth" (dict "concurrency" (dig "auth" "concurrency" 0 $.Values.config | int | default 8)) -}}
 {{- end -}}
 {{- /* The binary trusts loopback. In a pod nobody is a neighbour there: the sidecar of a mesh brings all clients from it. */ -}}
 {{- $all := mergeOverwrite (dict
@@ -182,6 +180,11 @@ these are others than before, its pods must start anew.
 {{- if eq $name "relay" }}{{- $limits = set $limits "sender_domains" $.Values.relay.senderDomains }}{{- end -}}
 {{- $all = mergeOverwrite $all (dict "ingress" (dict $name $limits)) -}}
 {{- end -}}
+{{- $budgets := include "postino.memoryBudgets" (list $ $role $all) | fromJson -}}
+{{- if eq $role "store" }}{{- $budgets = merge $budgets (include "postino.trackingBudgets" $ | fromJson) }}{{- end -}}
+{{- /* The operator's settings win over the budgets, except a concurrency of 0. */ -}}
+{{- $own = merge $own (pick $budgets "auth") -}}
+{{- $all = mergeOverwrite (omit $budgets "auth") $all -}}
 {{- $chosen := $all -}}
 {{- if eq $which "own" -}}
 {{- $chosen = dict -}}

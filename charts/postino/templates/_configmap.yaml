@@ -6,6 +6,7 @@ metadata:
     # What an upgrade is checked against.
     postino/shards: {{ .Values.cluster.shards | int | quote }}
     postino/store-replicas: {{ .Values.store.replicas | int | quote }}
+    postino/tracking-percent: {{ include "postino.trackingPercent" . | quote }}
     postino/grpc: {{ include "postino.grpcMode" .Values }}
     {{- with include "postino.encryption" . | fromJson }}
     postino/encryption-key: {{ printf "%s/%s" .secret (first .keys) | quote }}

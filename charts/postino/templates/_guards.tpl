@@ -183,5 +183,11 @@ says whether the cluster has been made: before, no store can be ready.
 {{- define "postino.bytes" -}}
 {{- $units := dict "m" 0.001 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18
       "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 "Ei" 0x1p60 -}}
-{{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[A-Za-z]*$" .)) -}}
+{{- $text := toString . -}}
+{{- $number := regexFind "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]+)?" $text -}}
+{{- $unit := trimPrefix $number $text -}}
+{{- if not (and $number (hasKey $units $unit)) -}}
+{{- fail (printf "\n\n%q is not a quantity of Kubernetes, such as 512Mi, 1.5Gi or 2G" $text) -}}
+{{- end -}}
+{{- mulf $number (get $units $unit) -}}
 {{- end -}}

@@ -24,6 +24,11 @@ spec:
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- range $key := list "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- with get $.Values.podDefaults $key }}
+      {{- dict $key . | toYaml | nindent 6 }}
+      {{- end }}
+      {{- end }}
       securityContext:
         {{- include "postino.podSecurity" . | nindent 8 }}
       containers:

@@ -108,6 +108,9 @@ by which the others know it again when it comes back without its disk.
 {{- $preStop := ternary (int $.Values.preStopSeconds) (min 5 (int $.Values.preStopSeconds) | int) $front -}}
 {{- $grace := add $preStop (mul 2 (int $.Values.drainSeconds)) 15 -}}
 {{- $quorumWait := ternary (int $.Values.store.quorumWaitSeconds) 0 (and (eq $name "store") (gt (int $.Values.store.replicas) 1)) -}}
+{{- /* For commands such as `postino import`, unless the values mount their own. */ -}}
+{{- $tmp := eq $name "store" -}}
+{{- range $tier.extraVolumeMounts }}{{- if eq (clean .mountPath) "/tmp" }}{{- $tmp = false }}{{- end }}{{- end -}}
 metadata:
   labels:
     {{- merge (include "postino.podLabels" . | fromYaml) $tier.podLabels | toYaml | nindent 4 }}
@@ -116,7 +119,9 @@ metadata:
     {{- if and $front $.Values.tls.certificate }}
     checksum/tls: {{ printf "%s%s" $.Values.tls.certificate $.Values.tls.key | sha256sum }}
     {{- end }}
-    {{- with $tier.podAnnotations }}
+    {{- /* Otherwise the Cluster Autoscaler would never remove the pod's node. */}}
+    {{- $evictable := ternary (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "postino-tmp") dict $tmp }}
+    {{- with mergeOverwrite $evictable ($tier.podAnnotations | default dict) }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
@@ -271,6 +276,9 @@ spec:
           readOnly: true
         - name: data
           mountPath: /var/lib/postino/postino-data
+        {{- if $tmp }}
+        - {name: postino-tmp, mountPath: /tmp}
+        {{- end }}
         {{- with include "postino.certificateMounts" . | trim }}
         {{- . | nindent 8 }}
         {{- end }}
@@ -300,6 +308,10 @@ spec:
     - name: data
       emptyDir:
         sizeLimit: 16Mi
+    {{- end }}
+    {{- if $tmp }}
+    # No sizeLimit: exceeding it would evict the store.
+    - {name: postino-tmp, emptyDir: {}}
     {{- end }}
     {{- with include "postino.certificateVolumes" . | trim }}
     {{- . | nindent 4 }}

@@ -85,7 +85,8 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 {{- $sections := dict -}}
 {{- with include "postino.bucketOf" (list . "store") | fromJson -}}
 {{- $folder := "/etc/postino/object-storage/%s" -}}
-{{- $section := dict "url" .url "age" .age "delete_within" .deleteWithin "cache_size" .cacheSize -}}
+{{- $section := dict "url" .url "age" .age "delete_within" .deleteWithin -}}
+{{- with .cacheSize }}{{- $section = set $section "cache_size" . }}{{- end -}}
 {{- with .endpoint }}{{- $section = set $section "endpoint" . }}{{- end -}}
 {{- with .region }}{{- $section = set $section "region" . }}{{- end -}}
 {{- if .existingSecret -}}

@@ -847,6 +847,7 @@ metadata:
     # What an upgrade is checked against.
     postino/shards: "64"
     postino/store-replicas: "3"
+    postino/tracking-percent: "10"
     postino/grpc: spiffe://postino.internal
     postino/encryption-key: "keys/key-2"
     postino/object-storage: "s3://mail/bodies"
@@ -910,6 +911,14 @@ data:
     join = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
     shards = 64
     
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+    
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+    
     [store_client]
     endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
     
@@ -954,6 +963,9 @@ data:
     
     [net]
     drain = "20s"
+    
+    [routing]
+    cached_domains = 100000
     
     [store_client]
     endpoints = ["http://mail-postino-store-0.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-1.mail-postino-store.post.svc.cluster.local:2090","http://mail-postino-store-2.mail-postino-store.post.svc.cluster.local:2090"]
@@ -1000,6 +1012,10 @@ data:
     [net]
     drain = "20s"
     
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+    
     [routing_client]
     endpoints = ["http://mail-postino-routing.post.svc.cluster.local:2090"]
     
@@ -1033,6 +1049,9 @@ data:
     certificate = "/etc/postino/grpc/tls.crt"
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
+    
+    [ingress]
+    letter_memory = "256 MiB"
     
     [ingress.authentication]
     exempt = []
@@ -1070,6 +1089,12 @@ data:
   access.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
+    
+    [access]
+    letter_memory = "192 MiB"
+    
+    [access.imap]
+    cache = "256 MiB"
     
     [access.rates]
     exempt = []
@@ -1545,7 +1570,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 2b01e2252b03a34d002247be8624c7d51bfdbbf86c764273ecf7d46177d73475
+        checksum/config: fda4dae67a46f8e57c484e1473eb6cec83df80850324d0c409ac79813f253663
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -1691,7 +1716,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: b85aadfb2e6535992eed31dbbe99b4c0657a40df44d096534ce4d9e7534f8084
+        checksum/config: 24bf7fcd9a59d0457e3ae07aaa4b2753f5b733ffde8f9c8e824ef818062544f7
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -1837,7 +1862,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 34129737831d6c8edb6a0277903ac7e3172eb28fa7468558cec910c7eb1dfd6c
+        checksum/config: 916909253298d33008a7c19860f37e42b8af63262a338dceb557390e3fc65254
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -1978,7 +2003,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 342d0635e3e35964cddab99a7a4b729e0b122d60a6dedf0436ad0abb411dacee
+        checksum/config: bfa56370d93bb5c333a160740a7bd878af93ec7218ff1d0e1552148e02c7ab03
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -2130,7 +2155,8 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 5e61a36d41057c133dcf96dd82a5e43482ec70b99532c05f72321ab7582ad376
+        checksum/config: a5c045e59a8a8b013cac9f135e8e76ae7fdde22938c30fa8ce3c0decc01ece56
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: mail-postino
       automountServiceAccountToken: false
@@ -2145,7 +2171,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       # What comes in is drained first, then gRPC and the rest; each may take the drain time.
-      terminationGracePeriodSeconds: 86460
+      terminationGracePeriodSeconds: 7260
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -2312,7 +2338,7 @@ spec:
                     done
                   - quorum.sh
                   - "5"
-                  - "86405"
+                  - "7205"
                   - mail-postino-store-ready.post.svc.cluster.local.
                   - /proc/1/fd/2
           resources:
@@ -2328,6 +2354,7 @@ spec:
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
+            - {name: postino-tmp, mountPath: /tmp}
             - name: admin
               mountPath: /etc/postino/admin
               readOnly: true
@@ -2342,6 +2369,8 @@ spec:
             name: mail-postino-config
             items:
               - {key: store.toml, path: postino.toml}
+        # No sizeLimit: exceeding it would evict the store.
+        - {name: postino-tmp, emptyDir: {}}
         - name: admin
           secret:
             secretName: mail-postino-grpc-admin

@@ -1168,6 +1168,7 @@ metadata:
     # What an upgrade is checked against.
     postino/shards: "64"
     postino/store-replicas: "5"
+    postino/tracking-percent: "10"
     postino/grpc: spiffe://mail.example
 data:
   store.toml: |
@@ -1248,9 +1249,14 @@ data:
     
     [store.database]
     block_cache = "256 MiB"
+    write_buffer = "64 MiB"
     
     [store.raft]
     heartbeat = "200ms"
+    
+    [store.tracking]
+    refusals_size = "91022 KiB"
+    size = "728176 KiB"
     
     [store_client]
     call_timeout = "20s"
@@ -1325,6 +1331,7 @@ data:
     site_limit = 10
     
     [routing]
+    cached_domains = 100000
     own_addresses = ["192.0.2.25"]
     postmaster = "postmaster@example.org"
     
@@ -1410,6 +1417,8 @@ data:
     delay_notice = "4h"
     jitter = 0.5
     lifetime = "20d"
+    local_memory = "8 MiB"
+    waiting_letters = 20000
     
     [queue.remote]
     site_limit = 10
@@ -1475,6 +1484,7 @@ data:
     
     [ingress]
     from_check = "owned"
+    letter_memory = "256 MiB"
     max_size = "80 MiB"
     
     [ingress.authentication]
@@ -1546,6 +1556,12 @@ data:
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
     
+    [access]
+    letter_memory = "192 MiB"
+    
+    [access.imap]
+    cache = "174 MiB"
+    
     [access.rates]
     exempt = []
     
@@ -1590,6 +1606,9 @@ data:
     
     [ingress_client]
     endpoints = ["http://mail-postino-submit.post.svc.cluster.example:2090"]
+    
+    [jmap]
+    index_memory = "174 MiB"
     
     [listen]
     account = "[::]:2443"
@@ -2851,7 +2870,7 @@ spec:
         app.kubernetes.io/version: 0.3.0
         team: mail
       annotations:
-        checksum/config: 1d1e7bf1085a07cc688154b3548cf3d6a264d93af0542343638930b008b0c4f3
+        checksum/config: 077aa5bd0b7076256f3747500e3c35bb3390a24ea1c764a0994aae7b5fd00864
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3006,7 +3025,7 @@ spec:
         app.kubernetes.io/version: 0.3.0
         team: mail
       annotations:
-        checksum/config: 7f03a89c501caf70335dbd67aacaee2b5a4a44b0053761a3b090b11f403689d2
+        checksum/config: 9f083c99fb97aa8411adf3137b414a6b1e40efb1e853fee2d18f7ee8b3a47574
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3164,7 +3183,7 @@ spec:
         app.kubernetes.io/version: 0.3.0
         team: mail
       annotations:
-        checksum/config: fdb4235568760bfb920ec93e3deba8e83c033549193660560e72635aab30c1c0
+        checksum/config: 732cbacae3814c65ee55e319e96d3a424ff0a7f4e23e9901b495d4c6efac2a18
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3336,7 +3355,7 @@ spec:
         app.kubernetes.io/version: 0.3.0
         team: mail
       annotations:
-        checksum/config: fda5156deb8f57c598df22ac2844552c7c2aa16956251579bee92d2192caf6ad
+        checksum/config: 9f9b9040ad0f52a60a34b41114e3763e4c218c7c4e1a968d2242496f4789247f
         example.org/team: mail
     spec:
       serviceAccountName: postman
@@ -3510,6 +3529,10 @@ spec:
       enableServiceLinks: false
       imagePullSecrets:
         - name: pull
+      tolerations:
+      - key: mail
+        operator: Exists
+      priorityClassName: mail
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -3520,7 +3543,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: jaeger
-          image: "docker.io/jaegertracing/jaeger:2.11.0"
+          image: "docker.io/jaegertracing/jaeger:2.17.0"
           args: [--config, /etc/jaeger/jaeger.yaml]
           securityContext:
             allowPrivilegeEscalation: false
@@ -3796,7 +3819,8 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/config: 43f6eb64ec78afb5f3bc57844ee41e888889ac939d53f94639c2371c2c086e23
+        checksum/config: e1c496b65dba6c5a37081ce777ea9873f0ccc5d8c308fcd40bd9268c85c1bb9e
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
         example.org/team: mail
       labels:
         app.kubernetes.io/component: store
@@ -3941,7 +3965,7 @@ spec:
                 done
               - quorum.sh
               - "5"
-              - "86405"
+              - "7205"
               - mail-postino-store-ready.post.svc.cluster.example.
               - /proc/1/fd/2
         livenessProbe:
@@ -3992,6 +4016,8 @@ spec:
           subPath: postino.toml
         - mountPath: /var/lib/postino/postino-data
           name: data
+        - mountPath: /tmp
+          name: postino-tmp
         - mountPath: /etc/postino/admin
           name: admin
           readOnly: true
@@ -4014,7 +4040,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: postman
-      terminationGracePeriodSeconds: 86480
+      terminationGracePeriodSeconds: 7280
       tolerations:
       - key: mail
         operator: Exists
@@ -4036,6 +4062,8 @@ spec:
             path: postino.toml
           name: mail-postino-config
         name: config
+      - emptyDir: {}
+        name: postino-tmp
       - name: admin
         secret:
           defaultMode: 288

@@ -771,6 +771,7 @@ metadata:
     # What an upgrade is checked against.
     postino/shards: "64"
     postino/store-replicas: "3"
+    postino/tracking-percent: "10"
     postino/grpc: spiffe://postino.internal
 data:
   store.toml: |
@@ -818,6 +819,14 @@ data:
     join = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
     shards = 64
     
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+    
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+    
     [store_client]
     endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
     
@@ -863,6 +872,9 @@ data:
     
     [net]
     drain = "20s"
+    
+    [routing]
+    cached_domains = 100000
     
     [store_client]
     endpoints = ["http://mail-mta-store-0.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-1.mail-mta-store.post.svc.cluster.local:2090","http://mail-mta-store-2.mail-mta-store.post.svc.cluster.local:2090"]
@@ -910,6 +922,10 @@ data:
     [net]
     drain = "20s"
     
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+    
     [routing_client]
     endpoints = ["http://mail-mta-routing.post.svc.cluster.local:2090"]
     
@@ -944,6 +960,9 @@ data:
     certificate = "/etc/postino/grpc/tls.crt"
     key = "/etc/postino/grpc/tls.key"
     trust_domain = "postino.internal"
+    
+    [ingress]
+    letter_memory = "256 MiB"
     
     [ingress.authentication]
     exempt = []
@@ -983,6 +1002,12 @@ data:
   access.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mx.example.net"
+    
+    [access]
+    letter_memory = "192 MiB"
+    
+    [access.imap]
+    cache = "256 MiB"
     
     [access.rates]
     exempt = []
@@ -1460,7 +1485,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: e1a8a97feb676f921c6ffda5d439ea5708f7bd5a9c964e4e5846c1c32218ca21
+        checksum/config: e76ab26547a5e48b1fd3373746696ec92a4e2b02b7823a512db5e30ebc7c6898
     spec:
       serviceAccountName: mail-mta
       automountServiceAccountToken: false
@@ -1605,7 +1630,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 2642199a1989a121e7c3d0c246e006c8c97c56ea8b828368e87b579c4392acf2
+        checksum/config: 095e831dd37ab442e81d452cd3aa3ab6deabde9eba2da7e21470cee381a18ff5
     spec:
       serviceAccountName: mail-mta
       automountServiceAccountToken: false
@@ -1751,7 +1776,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 208cc4da127e535b2a7e78d64af91181b352c53d426752723c418e4f78c69f99
+        checksum/config: d639444f50ec2a525cd3156d3474c2eb685d12b2030bc4f4ac0a072988ffc24c
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
     spec:
       serviceAccountName: mail-mta
@@ -1900,7 +1925,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: a28a48eda6bb92218579bad1883d4b1c80afee0d85983b9972218fa7d8b8ba6f
+        checksum/config: 64593faa0b80a3e9d60d94b4be7d9fa021e6abdd8613e0d06dc3f4e05bff2e03
         checksum/tls: df379a87d388652eda2d8b7b08a00dcf060bbc6cc9f34024cf8b2a2d0a317b32
     spec:
       serviceAccountName: mail-mta
@@ -2106,7 +2131,8 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 3dbc24d846e012f97c9b788ecdde272dc07b4291a904f1c9a4a414ddb9cf06db
+        checksum/config: a319f8225d580e1946c6320e73c30503b29435d5b383f3f45dadf81335d26691
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: mail-mta
       automountServiceAccountToken: false
@@ -2121,7 +2147,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       # What comes in is drained first, then gRPC and the rest; each may take the drain time.
-      terminationGracePeriodSeconds: 86460
+      terminationGracePeriodSeconds: 7260
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -2288,7 +2314,7 @@ spec:
                     done
                   - quorum.sh
                   - "5"
-                  - "86405"
+                  - "7205"
                   - mail-mta-store-ready.post.svc.cluster.local.
                   - /proc/1/fd/2
           resources:
@@ -2304,6 +2330,7 @@ spec:
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
+            - {name: postino-tmp, mountPath: /tmp}
             - name: admin
               mountPath: /etc/postino/admin
               readOnly: true
@@ -2316,6 +2343,8 @@ spec:
             name: mail-mta-config
             items:
               - {key: store.toml, path: postino.toml}
+        # No sizeLimit: exceeding it would evict the store.
+        - {name: postino-tmp, emptyDir: {}}
         - name: admin
           secret:
             secretName: mail-grpc-admin

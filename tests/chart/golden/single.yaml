@@ -18,6 +18,7 @@ metadata:
     # What an upgrade is checked against.
     postino/shards: "16"
     postino/store-replicas: "1"
+    postino/tracking-percent: "10"
     postino/grpc: insecure
 data:
   store.toml: |
@@ -59,6 +60,14 @@ data:
     join = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
     shards = 16
     
+    [store.database]
+    block_cache = "128 MiB"
+    write_buffer = "64 MiB"
+    
+    [store.tracking]
+    refusals_size = "3640 KiB"
+    size = "29120 KiB"
+    
     [store_client]
     endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
     
@@ -97,6 +106,9 @@ data:
     
     [net]
     drain = "20s"
+    
+    [routing]
+    cached_domains = 100000
     
     [store_client]
     endpoints = ["http://mail-store-0.mail-store.post.svc.cluster.local:2090"]
@@ -137,6 +149,10 @@ data:
     [net]
     drain = "20s"
     
+    [queue]
+    local_memory = "8 MiB"
+    waiting_letters = 20000
+    
     [routing_client]
     endpoints = ["http://mail-routing.post.svc.cluster.local:2090"]
     
@@ -164,6 +180,9 @@ data:
     
     [grpc]
     insecure = true
+    
+    [ingress]
+    letter_memory = "256 MiB"
     
     [ingress.authentication]
     exempt = []
@@ -202,6 +221,12 @@ data:
   access.toml: |
     data = "/var/lib/postino/postino-data"
     hostname = "mail.example.org"
+    
+    [access]
+    letter_memory = "192 MiB"
+    
+    [access.imap]
+    cache = "256 MiB"
     
     [access.rates]
     exempt = []
@@ -663,7 +688,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 81872bebdcd527e00d2820cee2e45d10fa1c90718fbc628b02299adde83bf202
+        checksum/config: 14433fe3b6d7cecf77dfbfe089c9f5f0f571a627f46e3bf24be2f7f11239768e
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -799,7 +824,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: 96339567d54e40b3895ea644776c9d49dde2960f025518f508516b4797082693
+        checksum/config: 417f737f8e53ef33e00e8081a35e7b8087e2c2182d9be93770a9505eee99ab38
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -935,7 +960,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: de5b4f6fdc4490f03ff8ca6227a4888084e66107d8b0de0a7ea3483e0026dc02
+        checksum/config: ba7569bf2e771319f75799916967f4f1fbe02fc6a7cab0133c0090416671dcd7
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -1073,7 +1098,7 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: ab899df59c265bcebc3af586f58a8a512008018d0956a28923c30384e63a7050
+        checksum/config: c71a43c9310dd8d1d28daecd88963863c8f9aee0dc951e1a46f46d609a65f79b
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -1223,7 +1248,8 @@ spec:
         app.kubernetes.io/part-of: postino
         app.kubernetes.io/version: 0.3.0
       annotations:
-        checksum/config: d681403f0e11c670efaf1a809a534ff5e9db30a921ca83c922c50a9caf9979fe
+        checksum/config: addd29627c1688009f68c9b161962d157f2806abf30ddcad0bec9218b5bba921
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: postino-tmp
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -1324,12 +1350,15 @@ spec:
               readOnly: true
             - name: data
               mountPath: /var/lib/postino/postino-data
+            - {name: postino-tmp, mountPath: /tmp}
       volumes:
         - name: config
           configMap:
             name: mail-config
             items:
               - {key: store.toml, path: postino.toml}
+        # No sizeLimit: exceeding it would evict the store.
+        - {name: postino-tmp, emptyDir: {}}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

@@ -1,0 +1,95 @@
+{{/* A size of Postino's settings, such as "50 MiB", in whole MiB, rounded up. */}}
+{{- define "postino.mebibytes" -}}
+{{- $units := dict "kib" 0x1p10 "mib" 0x1p20 "gib" 0x1p30 "tib" 0x1p40 -}}
+{{- $unit := get $units (regexFind "[a-z]*$" (lower . | trim)) | default 1 -}}
+{{- divf (mulf (regexFind "[0-9]+" .) $unit) 0x1p20 | ceil | int64 -}}
+{{- end -}}
+
+{{/* The memory limit of a role's pods in whole MiB, or 0: (list $ "access"). */}}
+{{- define "postino.memoryLimit" -}}
+{{- $resources := (index (index . 0).Values (index . 1)).resources | default dict -}}
+{{- divf (include "postino.bytes" (($resources.limits | default dict).memory | default 0)) 0x1p20 | floor | int64 -}}
+{{- end -}}
+
+{{/*
+The settings that follow from a role's memory limit, as JSON: (list $ "access" SETTINGS). SETTINGS are the operator's, with
+resolved aliases. The caller lets them win, and the caches of access take the memory that they leave. Sizes are in MiB.
+*/}}
+{{- define "postino.memoryBudgets" -}}
+{{- $ := index . 0 -}}
+{{- $role := index . 1 -}}
+{{- $chosen := index . 2 -}}
+{{- $limit := include "postino.memoryLimit" (list $ $role) | int64 -}}
+{{- $mib := "%d MiB" -}}
+{{- $budgets := dict -}}
+{{- /* The rest is for the process itself and its sessions. */ -}}
+{{- $free := sub $limit (add 32 (div $limit 5)) -}}
+{{- if has $role (list "store" "ingress" "access") -}}
+{{- /* By itself the binary takes the number of processors, which is the node's. */ -}}
+{{- $hash := include "postino.mebibytes" (dig "auth" "argon2" "memory" "19 MiB" $chosen) | int64 | max 1 -}}
+{{- $fitting := ternary (div $limit (mul 6 $hash) | max 1 | min 8) 8 (gt $limit 0) -}}
+{{- $concurrency := dig "auth" "concurrency" 0 $chosen | int64 | default $fitting -}}
+{{- $budgets = set $budgets "auth" (dict "concurrency" $concurrency) -}}
+{{- $free = sub $free (mul $concurrency $hash) -}}
+{{- end -}}
+{{- if not $limit -}}
+{{- else if eq $role "store" -}}
+{{- /* The search cache and uploads take 72, and writing an object to the bucket 150. */ -}}
+{{- $bucket := ne $.Values.objectStorage.url "" -}}
+{{- $share := div (sub $free (ternary 222 72 $bucket)) (ternary 3 2 $bucket) | min (div $limit 16) | max 8 -}}
+{{- if $bucket }}{{- $budgets = set $budgets "object_storage" (dict "cache_size" (printf $mib $share)) }}{{- end -}}
+{{- /* The default write buffer is the most: the disk reserve must hold two. */ -}}
+{{- $budgets = set $budgets "store" (dict "database" (dict "block_cache" (printf $mib $share) "write_buffer" (printf $mib (min 64 $share)))) -}}
+{{- else if eq $role "routing" -}}
+{{- $budgets = set $budgets "routing" (dict "cached_domains" (div (mul 100000 (min 512 $limit)) 512)) -}}
+{{- else if eq $role "queue" -}}
+{{- $budgets = set $budgets "queue" (dict
+      "local_memory" (printf $mib (div $limit 32 | max 4 | min 8))
+      "waiting_letters" (div (mul 20000 (min 1024 $limit)) 1024 | max 1000)) -}}
+{{- else if eq $role "ingress" -}}
+{{- /* Unsent tracking events take up to 18. Small messages take half as much again, and milters have a second pool. */ -}}
+{{- $pools := ternary 1 2 (empty (dig "ingress" "milters" list $chosen)) -}}
+{{- $messages := div (mul 2 (sub $free 18)) (mul 3 $pools) | min (div $limit 4) | max 32 -}}
+{{- $budgets = set $budgets "ingress" (dict "letter_memory" (printf $mib $messages)) -}}
+{{- else if eq $role "access" -}}
+{{- $messages := printf $mib (div (mul 3 $limit) 16 | max 32) -}}
+{{- $budgets = set $budgets "access" (dict "letter_memory" $messages) -}}
+{{- $taken := include "postino.mebibytes" (dig "access" "letter_memory" $messages $chosen) | int64 -}}
+{{- $free = sub $free (add $taken (div $taken 2 | min 128)) -}}
+{{- $caches := list (dig "access" "imap" "cache" "" $chosen) -}}
+{{- if include "postino.web.mail" $ }}{{- $caches = append $caches (dig "jmap" "index_memory" "" $chosen) }}{{- end -}}
+{{- range compact $caches }}{{- $free = sub $free (include "postino.mebibytes" .) }}{{- end -}}
+{{- $cache := printf $mib (div $free (sub (len $caches) (len (compact $caches)) | max 1) | min (div $limit 4) | max 4) -}}
+{{- $_ := set $budgets.access "imap" (dict "cache" $cache) -}}
+{{- if include "postino.web.mail" $ }}{{- $budgets = set $budgets "jmap" (dict "index_memory" $cache) }}{{- end -}}
+{{- end -}}
+{{- toJson $budgets -}}
+{{- end -}}
+
+{{/*
+The percentage of a store volume that the tracking history may take; 0 leaves Postino's limits. A lower limit deletes
+events, so a cluster with data keeps what its ConfigMap says, or else 0.
+*/}}
+{{- define "postino.trackingPercent" -}}
+{{- $full := include "postino.fullname" . -}}
+{{- $percent := .Values.store.persistence.trackingPercent -}}
+{{- if kindIs "invalid" $percent -}}
+{{- $config := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-config" $full) | default dict -}}
+{{- $exists := or $config .Release.IsUpgrade (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-store-0" $full)) -}}
+{{- $percent = dig "metadata" "annotations" "postino/tracking-percent" (ternary 10 0 (not $exists)) $config -}}
+{{- end -}}
+{{- int $percent -}}
+{{- end -}}
+
+{{/* The limits of the tracking history for each shard, as JSON settings. One volume may hold a replica of every shard. */}}
+{{- define "postino.trackingBudgets" -}}
+{{- $budgets := dict -}}
+{{- with include "postino.trackingPercent" . | int -}}
+{{- $volume := divf (include "postino.bytes" $.Values.store.persistence.size) 1024 | int64 -}}
+{{- /* Refusals get a ninth, as in Postino's defaults. In KiB. */ -}}
+{{- $ninth := div (mul $volume .) (mul 900 $.Values.cluster.shards) -}}
+{{- $budgets = dict "store" (dict "tracking" (dict
+      "size" (printf "%d KiB" (mul 8 $ninth | max 64)) "refusals_size" (printf "%d KiB" (max 64 $ninth)))) -}}
+{{- end -}}
+{{- toJson $budgets -}}
+{{- end -}}
