@@ -2,9 +2,11 @@
 //! and errors of what letters need here (the log and its sync, proposals, apply, memory, the disk),
 //! then how replicas and the cluster are, and what waits in the queue.
 
+use std::collections::BTreeMap;
+
 use postino_clock::now_ms;
 use postino_store_db::{Db, Family};
-use postino_store_raft::{GroupStatus, RaftNode};
+use postino_store_raft::{GroupStatus, RaftNode, label};
 use postino_store_state::model::Rows;
 use postino_store_state::model::directory::{self, ControlRow};
 use postino_telemetry::metric::{Durations, Exposition};
@@ -43,6 +45,7 @@ pub(crate) fn write(services: &Services, to: &mut Exposition) {
         return;
     };
     log(&node, to);
+    health(context, &node, to);
     let groups: Vec<GroupStatus> = node.groups().iter().map(|group| group.status()).collect();
     replicas(&groups, to);
     if let Ok(shards) = context.shards.mail_shards() {
@@ -194,6 +197,33 @@ fn replicas(groups: &[GroupStatus], to: &mut Exposition) {
 }
 
 /// How the cluster is: told by the node that leads the control group.
+fn health(context: &Jobs, node: &RaftNode, to: &mut Exposition) {
+    to.gauge(
+        "postino_store_pending_sync_seconds",
+        "How long the current sync of the write-ahead log has taken so far",
+    )
+    .put(&[], node.pending_sync().as_secs_f64());
+    let read_errors = (
+        "postino_store_read_errors",
+        "Database reads that failed with an I/O error",
+        node.db().read_errors(),
+    );
+    counters(to, &[read_errors]);
+    let verdicts = context.placement.verdicts();
+    // A node that has replaced another one has the same name, and comes later.
+    let healths = verdicts
+        .iter()
+        .map(|it| (it.name.as_str(), label(it.health)));
+    let healths: BTreeMap<&str, &str> = healths.collect();
+    if healths.is_empty() {
+        return;
+    }
+    let mut nodes = to.gauge("postino_store_node_health", "1 for the health of each node");
+    for (name, health) in healths {
+        nodes.put(&[("name", name), ("health", health)], 1);
+    }
+}
+
 fn cluster(context: &Jobs, to: &mut Exposition) {
     let Some(health) = context.placement.health() else {
         return;

@@ -258,7 +258,8 @@ impl Cluster {
     async fn start(&self, identity: Identity) -> Result<(), ClusterError> {
         let parts = &self.inner.parts;
         parts.channels.belong_to(&identity.cluster.to_string())?;
-        let node = RaftNode::start(
+        let node = RaftNode::start_among(
+            self.inner.peers.all(),
             parts.db.clone(),
             identity,
             parts.endpoint.clone(),

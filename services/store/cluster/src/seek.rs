@@ -5,7 +5,8 @@ use std::time::Duration;
 use postino_client::Channels;
 use postino_proto::cluster::v1::placement_client::PlacementClient;
 use postino_proto::cluster::v1::{
-    GetOverviewRequest, JoinRequest, Overview, ReplicaOverview, ShardOverview,
+    GetOverviewRequest, JoinRequest, NodeHealth, NodeOverview, Overview, ReplicaOverview,
+    ShardOverview,
 };
 use postino_store_raft::CAUGHT_UP;
 use tokio::time::{Instant, sleep};
@@ -118,13 +119,19 @@ async fn overview(channels: &Channels, node: &str) -> Result<Overview, Status> {
         .map(tonic::Response::into_inner)
 }
 
+/// Whether a node runs, and its disk can be relied on. An older leader gives no verdict.
+fn is_sound(node: &NodeOverview) -> bool {
+    use NodeHealth::{Down, HungDisk, OldVolume, ReadErrors};
+    node.alive && !matches!(node.health(), Down | HungDisk | ReadErrors | OldVolume)
+}
+
 /// Whether most voters of every shard are elsewhere, live, and have what was committed. Whoever says that
 /// it leads may have lost its majority.
 fn is_spared(overview: &Overview, endpoint: &str) -> bool {
     // Several ids may have served here: who was damaged before is listed until it is replaced.
     let lives_elsewhere = |id: u64| {
         let mut nodes = overview.nodes.iter();
-        nodes.any(|node| node.node == id && node.alive && node.endpoint != endpoint)
+        nodes.any(|node| node.node == id && is_sound(node) && node.endpoint != endpoint)
     };
     let is_fit = |replica: &&ReplicaOverview| {
         let is_whole = replica.halted.is_empty() && replica.lag <= CAUGHT_UP;
@@ -153,8 +160,6 @@ async fn ask(channels: &Channels, node: &str, endpoint: &str) -> Result<(), Stat
 
 #[cfg(test)]
 mod tests {
-    use postino_proto::cluster::v1::NodeOverview;
-
     use super::*;
 
     /// Nodes 1 to 3 hold all shards, and node 1 leads them; node 2 has served here.

@@ -587,6 +587,10 @@ pub fn broken(error: DbError) -> Status {
     if !error.would_block() {
         tracing::error!(%error, "a read failed");
     }
+    if error.is_io_failure() {
+        // This node gives up its leadership, so the client's next attempts reach another replica.
+        return Fault::new(FaultKind::Unknown, "the store cannot read its disk").into();
+    }
     Status::internal("the store cannot read its data")
 }
 

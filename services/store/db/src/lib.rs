@@ -46,6 +46,7 @@ mod lookup;
 mod number;
 mod range;
 mod read;
+mod read_errors;
 mod remote;
 mod room;
 mod settings;
@@ -77,6 +78,7 @@ pub use ingest::{SortedFile, SortedFiles};
 pub use number::{last_u32, last_u64};
 pub use range::{Direction, KeyRange};
 pub use read::{LentRow, Read, Row, Scan, Snapshot};
+use read_errors::ReadErrors;
 pub use remote::{BodyStream, RemoteBodies};
 pub use room::{Disk, Room, RoomSettings, RoomWatch};
 pub use settings::DbSettings;
@@ -104,6 +106,7 @@ struct Inner {
     damage: watch::Sender<Option<String>>,
     /// How far the write-ahead log is synced.
     synced: Synced,
+    read_errors: ReadErrors,
     /// Why a write or a sync failed, once one did.
     failure: watch::Sender<Option<String>>,
     #[cfg(any(test, feature = "faults"))]
@@ -153,6 +156,7 @@ impl Db {
                 room: watch::Sender::new(Room::Ample),
                 damage: watch::Sender::new(None),
                 synced,
+                read_errors: ReadErrors::default(),
                 failure: watch::Sender::new(None),
                 #[cfg(any(test, feature = "faults"))]
                 faults: Faults::default(),
@@ -266,6 +270,9 @@ impl Db {
             let error = DbError::from(error);
             if error.is_damage() {
                 first(&self.inner.damage, &error);
+            } else if error.is_io_failure() {
+                // After a failed write the process ends, so only reads remain here.
+                self.inner.read_errors.record(error.to_string());
             }
             error
         })

@@ -59,6 +59,17 @@ impl Directory for DirectoryService {
         }))
     }
 
+    async fn report_unreachable(
+        &self,
+        request: Request<ReportUnreachableRequest>,
+    ) -> Result<Response<ReportUnreachableResponse>, Status> {
+        let (node, request) = (self.shards.node()?, request.into_inner());
+        for endpoint in &request.endpoints {
+            node.hear_complaint(endpoint, &request.reporter);
+        }
+        Ok(Response::new(ReportUnreachableResponse {}))
+    }
+
     async fn announce(
         &self,
         request: Request<AnnounceRequest>,

@@ -16,10 +16,12 @@ use super::driver::Drivers;
 use super::facts::Facts;
 use super::health::Health;
 use super::levels::{Raise, Raises};
+use super::offers::Offers;
 use super::outages::Outages;
 use super::picture::{Lead, Move, Picture};
 use super::plan::{Limits, Plan, moves_in_cluster, plan};
 use super::reports::Heard;
+use super::verdicts::{Announcer, sightings, verdicts};
 use super::{Context, balancer, growth};
 
 /// How long a lead may take to go to another node.
@@ -48,6 +50,8 @@ async fn place(context: &Context, control: &Group) {
         raises: Raises::default(),
         drivers: Drivers::default(),
         outages: Outages::default(),
+        offers: Offers::default(),
+        announcer: Announcer::default(),
     };
     loop {
         let pause = match conductor.round().await {
@@ -70,7 +74,8 @@ struct Judging<'a>(&'a Context);
 
 impl Drop for Judging<'_> {
     fn drop(&mut self) {
-        self.0.placement.judge(None);
+        self.0.placement.judge(None, Vec::new());
+        self.0.placement.barred().clear();
         self.0.placement.set_lost([].into());
         self.0.placement.remember(Facts::default());
     }
@@ -86,6 +91,8 @@ struct Conductor<'a> {
     raises: Raises,
     drivers: Drivers,
     outages: Outages,
+    offers: Offers,
+    announcer: Announcer,
 }
 
 impl Conductor<'_> {
@@ -118,6 +125,8 @@ impl Conductor<'_> {
         if done > 0 || !self.sees_all(&facts, &heard) {
             return Ok(done);
         }
+        *self.context.placement.barred() =
+            self.offers.barred(&facts.picture(&heard), Instant::now());
         let next = self.context.next_steps(&facts, &heard, facts.moves.len());
         let limit = moves_in_cluster(&self.context.config.placement, facts.active());
         for planned in &next.moves {
@@ -130,8 +139,11 @@ impl Conductor<'_> {
         if !next.leads.is_empty() {
             self.give(&next.leads, &heard).await;
             self.acted = Instant::now();
+            for lead in &next.leads {
+                self.offers.made(*lead, self.acted);
+            }
         }
-        if next.len() == 0 && facts.moves.is_empty() {
+        if next.len() == 0 && facts.moves.is_empty() && self.context.placement.barred().is_empty() {
             self.context.placement.rebalanced();
         }
         Ok(done)
@@ -155,11 +167,15 @@ impl Conductor<'_> {
         facts.lost = lost;
     }
 
-    fn judge(&self, facts: &Facts, heard: &Heard) {
+    fn judge(&mut self, facts: &Facts, heard: &Heard) {
         let replicas = self.context.config.placement.replicas;
         let replicas = usize::try_from(replicas).unwrap_or(usize::MAX);
         let health = Health::of(&facts.picture(heard), replicas, facts.moves.len());
-        self.context.placement.judge(Some(health));
+        let now = Instant::now();
+        let verdicts = verdicts(&sightings(facts, heard, now), heard);
+        self.announcer.announce(&verdicts, now);
+        let verdicts = verdicts.into_values().collect();
+        self.context.placement.judge(Some(health), verdicts);
     }
 
     /// Raises the feature level of shards, if that is due. Returns of how many.
@@ -253,7 +269,11 @@ impl Context {
     /// The reports of now.
     pub(super) fn heard(&self) -> Heard {
         let now = Instant::now();
-        self.placement.reports.heard(now, self.silence())
+        let mut heard = self.placement.reports.heard(now, self.silence());
+        if let Some(node) = self.shards.cluster().node() {
+            (heard.beats, heard.demoted) = (node.sightings(), node.demoted());
+        }
+        heard
     }
 
     /// After how long without a report a node is taken for dead.
@@ -277,7 +297,8 @@ impl Context {
     /// What the planner would do next while so many moves are under way, of what it may do. Shards that
     /// rest have their turn once nothing else is to be moved.
     pub(super) fn next_steps(&self, facts: &Facts, heard: &Heard, under_way: usize) -> Plan {
-        let picture = facts.picture(heard);
+        let mut picture = facts.picture(heard);
+        picture.bar(&self.placement.barred());
         let limits = Limits::of(&self.config.placement, &picture, under_way);
         let steps = |picture: &Picture| {
             let planned = plan(picture, &limits);

@@ -239,6 +239,7 @@ impl Facts {
                 standing,
                 alive: heard.is_alive(*id) && !stopping,
                 full: heard.nodes.get(id).is_some_and(|report| report.full),
+                sick: heard.demoted.contains(id),
             };
             Some((*id, node))
         });
@@ -273,7 +274,7 @@ impl Facts {
         let caught_up = |node: u64| {
             let matched = matched.get(&node).copied().unwrap_or(0);
             let near = node == leader.get() || matched + CAUGHT_UP >= group.last_index;
-            near && !halted(node)
+            near && !halted(node) && !heard.demoted.contains(&NodeId::new(node))
         };
         let member = |node: &postino_proto::cluster::v1::Node, voter| {
             let replica = Replica {

@@ -55,6 +55,7 @@ mod tests {
             standing: Standing::Active,
             alive,
             full: false,
+            sick: false,
         }
     }
 

@@ -8,7 +8,8 @@
 //! (`conductor`): leads are given away at once, moves are recorded, so that the next leader goes on
 //! with them, and driven to their end (`driver`). The feature levels of shards are raised on the
 //! way, once every node supports more (`levels`). Shards are added by `growth`. The `balancer` moves
-//! accounts and weighs shards, and `outages` finds the nodes whose replicas are to be rebuilt.
+//! accounts and weighs shards, and `outages` finds the nodes whose replicas are to be rebuilt. Nodes that are not
+//! healthy (`verdicts`) get neither leads nor replicas, and `offers` backs off from transfers that fail.
 //!
 //! What a shard's members are is decided in its own log alone. A move is one exchange of members
 //! (`raft/exchange`): learner, caught up, one joint change.
@@ -21,6 +22,7 @@ mod growth;
 mod health;
 mod leads;
 mod levels;
+mod offers;
 mod outages;
 mod overview;
 mod picture;
@@ -30,11 +32,13 @@ mod replicas;
 mod reporter;
 mod reports;
 mod service;
+mod verdicts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use postino_store_raft::Verdict;
 use postino_types::{NodeId, ShardId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -77,6 +81,10 @@ pub struct Placement {
     facts: Mutex<Arc<Facts>>,
     /// How the cluster is, while this node leads the control group and knows it.
     health: Mutex<Option<Health>>,
+    /// The health of each node, likewise.
+    verdicts: Mutex<Vec<Verdict>>,
+    /// Shards and the nodes that have lately failed to take them over.
+    barred: Mutex<Vec<(ShardId, NodeId)>>,
     /// Something is to be reported before its time.
     report_now: Notify,
     /// Something is to be planned before its time.
@@ -205,7 +213,19 @@ impl Placement {
         *self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn judge(&self, health: Option<Health>) {
+    /// The health of each node; empty unless this node leads the control group.
+    #[doc(hidden)]
+    pub fn verdicts(&self) -> Vec<Verdict> {
+        let verdicts = self.verdicts.lock();
+        verdicts.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn barred(&self) -> MutexGuard<'_, Vec<(ShardId, NodeId)>> {
+        self.barred.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn judge(&self, health: Option<Health>, verdicts: Vec<Verdict>) {
+        *self.verdicts.lock().unwrap_or_else(PoisonError::into_inner) = verdicts;
         *self.health.lock().unwrap_or_else(PoisonError::into_inner) = health;
     }
 

@@ -1,21 +1,28 @@
 //! What operators see: nodes, shards, moves, from rows and reports.
 
+use std::collections::BTreeMap;
+
 use postino_proto::cluster::v1::{
     Group, MoveOverview, NodeOverview, Overview, Progress, ReplicaOverview, ShardOverview,
 };
 use postino_proto::store::v1::NodeState;
 use postino_store_db::identity::Identity;
+use postino_store_raft::Sighting;
 use postino_types::{NodeId, ShardId};
+use tokio::time::Instant;
 
 use super::facts::Facts;
 use super::reports::Heard;
+use super::verdicts::{sightings, verdicts};
 
 /// Everything at once, as this node tells it. Removed nodes are left out.
 pub(super) fn overview(told_by: &Identity, facts: &Facts, heard: &Heard) -> Overview {
+    let sightings = sightings(facts, heard, Instant::now());
+    let verdicts = verdicts(&sightings, heard);
     let shards: Vec<ShardOverview> = heard
         .shards()
         .into_iter()
-        .map(|shard| shard_overview(shard, heard))
+        .map(|shard| shard_overview(shard, heard, &sightings))
         .collect();
     let nodes = facts.nodes.iter();
     let nodes = nodes.filter(|(_, row)| row.standing() != NodeState::Removed);
@@ -30,6 +37,7 @@ pub(super) fn overview(told_by: &Identity, facts: &Facts, heard: &Heard) -> Over
             let mut replicas = shard.replicas.iter();
             replicas.any(|replica| replica.node == id.get())
         };
+        let verdict = verdicts.get(&id.get());
         NodeOverview {
             node: id.get(),
             endpoint: told.map_or_else(|| row.endpoint.clone(), |node| node.endpoint.clone()),
@@ -43,7 +51,9 @@ pub(super) fn overview(told_by: &Identity, facts: &Facts, heard: &Heard) -> Over
             lowest_level: report.map_or(0, |report| report.lowest_level),
             highest_level: report.map_or(0, |report| report.highest_level),
             version: report.map_or_else(String::new, |report| report.version.clone()),
-            ..NodeOverview::default()
+            health: verdict.map_or(0, |verdict| verdict.health.into()),
+            cause: verdict.map_or_else(String::new, |verdict| verdict.cause.clone()),
+            name: verdict.map_or_else(String::new, |verdict| verdict.name.clone()),
         }
     });
     let nodes = nodes.collect();
@@ -73,12 +83,21 @@ pub(super) fn overview(told_by: &Identity, facts: &Facts, heard: &Heard) -> Over
     }
 }
 
-fn shard_overview(shard: ShardId, heard: &Heard) -> ShardOverview {
+fn shard_overview(shard: ShardId, heard: &Heard, nodes: &BTreeMap<u64, Sighting>) -> ShardOverview {
     let Some((leader, group)) = heard.leader(shard) else {
         return ShardOverview {
             shard: shard.get(),
             ..ShardOverview::default()
         };
+    };
+    let is_stalled = |node: u64| {
+        let witnesses = [node, leader.get()]
+            .into_iter()
+            .filter_map(|id| nodes.get(&id));
+        let mut stalls = witnesses
+            .filter(|it| it.silent.is_some())
+            .flat_map(|it| &it.vitals.stalls);
+        stalls.any(|stall| (stall.node, stall.shard) == (node, shard.get()))
     };
     let replica = |node: u64, voter: bool| {
         let told = heard.of(NodeId::new(node), shard);
@@ -94,7 +113,7 @@ fn shard_overview(shard: ShardId, heard: &Heard) -> ShardOverview {
             lag: group.last_index.saturating_sub(known),
             halted: told.map_or_else(String::new, |told| told.halted.clone()),
             snapshot_bytes: progress.snapshot_bytes,
-            stalled: false,
+            stalled: is_stalled(node),
         }
     };
     let voters = group.voters.iter().map(|node| replica(node.id, true));

@@ -25,6 +25,8 @@ pub(crate) struct Node {
     pub(crate) alive: bool,
     /// Its disk has no room for anything new.
     pub(crate) full: bool,
+    /// It is not healthy, or was not lately.
+    pub(crate) sick: bool,
 }
 
 /// What a node is there for.
@@ -90,10 +92,22 @@ impl Picture {
         }
     }
 
+    /// Keeps the planner from giving these nodes the leadership of these shards.
+    pub(crate) fn bar(&mut self, offers: &[(ShardId, NodeId)]) {
+        for (shard, node) in offers {
+            let shard = self.shards.get_mut(shard);
+            if let Some(replica) = shard.and_then(|shard| shard.replicas.get_mut(node)) {
+                replica.caught_up = false;
+            }
+        }
+    }
+
     /// Whether a node may get replicas and leads.
     pub(crate) fn takes(&self, node: NodeId) -> bool {
         let node = self.nodes.get(&node);
-        node.is_some_and(|node| node.alive && !node.full && node.standing == Standing::Active)
+        node.is_some_and(|node| {
+            node.alive && !node.full && !node.sick && node.standing == Standing::Active
+        })
     }
 
     /// Nodes that replicas may be on in the long run, whether they are up or not.

@@ -74,6 +74,7 @@ async fn tell(context: &Context, node: &RaftNode) -> Result<(), Status> {
     }
     let nodes = answer.nodes.into_iter().map(node_in).collect();
     context.shards.cluster().peers().learn(nodes);
+    node.set_nodes(context.shards.cluster().peers().all());
     // Beside the reports, which others wait for.
     if let Some(shard) = answer.left.first() {
         let shard = ShardId::new(*shard);
@@ -105,7 +106,8 @@ fn report(context: &Context, node: &RaftNode) -> ReportRequest {
         clock_ms: postino_clock::wall_ms(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         newcomer: cluster.newcomer().is_one(),
-        ..ReportRequest::default()
+        vitals: Some(node.vitals()),
+        relay: false,
     }
 }
 
@@ -119,6 +121,15 @@ async fn tell_leader(
     let mut candidates: VecDeque<String> = candidates(context, node, control).into();
     let mut asked = vec![node.address().endpoint];
     let mut outcome = Status::unavailable("no other node is known");
+    // Nodes without a link come last, and the others pass the report on to a leader among them.
+    let cut_off = unreachable(node);
+    candidates
+        .make_contiguous()
+        .sort_by_key(|endpoint| cut_off.contains(endpoint));
+    let report = ReportRequest {
+        relay: !cut_off.is_empty(),
+        ..report
+    };
     while let Some(endpoint) = candidates.pop_front() {
         if asked.contains(&endpoint) || asked.len() > TRIES {
             continue;
@@ -141,6 +152,16 @@ async fn tell_leader(
         }
     }
     Err(outcome)
+}
+
+/// The endpoints of the nodes that this one cannot connect to.
+fn unreachable(node: &RaftNode) -> Vec<String> {
+    let ids = node.vitals().unreachable;
+    let nodes = node
+        .sightings()
+        .into_iter()
+        .filter(|(id, _)| ids.contains(id));
+    nodes.map(|(_, node)| node.endpoint).collect()
 }
 
 /// The control group's leader as far as this node knows, its members, and all nodes it heard of.

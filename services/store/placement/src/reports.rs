@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use postino_proto::cluster::v1::{Group, LeaderOfShard, ReportRequest};
+use postino_store_raft::Sighting;
 use postino_types::{NodeId, ShardId};
 use tokio::time::Instant;
 
@@ -26,6 +27,10 @@ pub(super) struct Heard {
     pub(super) nodes: BTreeMap<NodeId, Arc<ReportRequest>>,
     /// Of those that have reported lately.
     alive: BTreeMap<NodeId, Instant>,
+    /// What this node knows from the beats of the others.
+    pub(super) beats: BTreeMap<u64, Sighting>,
+    /// The nodes that are sick, or were lately.
+    pub(super) demoted: BTreeSet<NodeId>,
 }
 
 impl Reports {
@@ -52,6 +57,7 @@ impl Reports {
                 .into_iter()
                 .map(|(id, received)| (id, received.report))
                 .collect(),
+            ..Heard::default()
         }
     }
 
@@ -73,6 +79,11 @@ impl Heard {
 
     pub(super) fn is_alive(&self, node: NodeId) -> bool {
         self.alive.contains_key(&node)
+    }
+
+    /// The time since the last report of a node that lives.
+    pub(super) fn silent(&self, node: NodeId, now: Instant) -> Option<Duration> {
+        Some(now.saturating_duration_since(*self.alive.get(&node)?))
     }
 
     /// Whether every node that lives has reported since `instant`.

@@ -26,6 +26,7 @@ use super::levels::is_rise_pending;
 use super::overview::overview;
 use super::plan::moves_in_cluster;
 use super::renewal;
+use super::reporter::ANSWER;
 
 /// How long it may take until a change of members that is done shows as committed.
 const SHOWN: Duration = Duration::from_secs(1);
@@ -133,7 +134,16 @@ impl Placement for Context {
         &self,
         request: Request<ReportRequest>,
     ) -> Result<Response<ReportResponse>, Status> {
-        hear(self, request.into_inner()).map(Response::new)
+        let report = request.into_inner();
+        let control = self.shards.group(ShardId::CONTROL)?;
+        if !report.relay || control.is_leader() {
+            return hear(self, report).map(Response::new);
+        }
+        let mut leader = self.placement_at(&self.shards.leader_endpoint(&control)?)?;
+        let relay = false;
+        let mut onward = Request::new(ReportRequest { relay, ..report });
+        onward.set_timeout(ANSWER / 2);
+        leader.report(onward).await
     }
 
     async fn get_overview(

@@ -2,6 +2,7 @@
 //! proposed together.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -27,6 +28,8 @@ use super::types::{Batch, Body, Command, Config, Raft};
 pub(crate) struct Pending {
     pub proposal: Proposal,
     pub answer: oneshot::Sender<Result<Applied, ProposeError>>,
+    /// Set by the batcher when it submits the proposal, or by the caller when it withdraws it.
+    pub claimed: Arc<AtomicBool>,
     /// Its bytes of the shard's budget, and of its account's share; given back when it is answered.
     pub(crate) budget: (OwnedSemaphorePermit, Option<OwnedSemaphorePermit>),
 }
@@ -124,6 +127,9 @@ impl Batcher {
         let mut commands = Vec::with_capacity(batch.len());
         let mut waiting = Vec::with_capacity(batch.len());
         for pending in batch {
+            if pending.claimed.swap(true, Ordering::Relaxed) {
+                continue;
+            }
             commands.push(Command {
                 command: pending.proposal.command,
                 body: match pending.proposal.body {
@@ -132,6 +138,9 @@ impl Batcher {
                 },
             });
             waiting.push((pending.answer, pending.budget));
+        }
+        if commands.is_empty() {
+            return None;
         }
         let entry = Batch {
             time_ms: postino_clock::now_ms(),

@@ -1,6 +1,6 @@
 //! One shard on this node: proposing commands, reading linearizably, knowing the leader.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -18,9 +18,11 @@ use super::beat;
 use super::counters::Counters;
 use super::error::{ProposeError, ReadError};
 use super::halt::Halted;
+use super::health::Monitor;
 use super::lease::Lease;
 use super::log::SyncTimes;
 use super::network::{Prober, Spares};
+use super::recall::Gate;
 use super::release::{Place, log_end};
 use super::retention::Retention;
 use super::round::Rounds;
@@ -127,6 +129,10 @@ struct Inner {
     /// Who leads, as other nodes said: for a shard that this node holds no replica of.
     heard: Mutex<Option<(u64, NodeAddress)>>,
     removed_at: Place,
+    gate: Gate,
+    monitor: Arc<Monitor>,
+    /// The last term whose leadership this node has given up.
+    resigned: watch::Sender<u64>,
     ended: tokio::sync::Mutex<mpsc::Receiver<()>>,
 }
 
@@ -153,6 +159,8 @@ pub(crate) struct Parts {
     pub(crate) rounds: Arc<Rounds>,
     /// Where the log must be again before this node votes, since it let its rows go.
     pub(crate) removed_at: Place,
+    pub(crate) gate: Gate,
+    pub(crate) monitor: Arc<Monitor>,
     /// Ends when nothing of the replica writes any more.
     pub ended: mpsc::Receiver<()>,
 }
@@ -179,7 +187,9 @@ impl Group {
         ));
         let lead_changes = Arc::default();
         let addresses = Arc::clone(&parts.addresses);
-        let leadership = watch_leadership(&parts.raft, addresses, Arc::clone(&lead_changes));
+        let (resigned, resignations) = watch::channel(0);
+        let changes = Arc::clone(&lead_changes);
+        let leadership = watch_leadership(&parts.raft, addresses, changes, resignations);
         let budget = parts.settings.queued_bytes.min(Semaphore::MAX_PERMITS);
         let shares = Shares::new(parts.settings.account_bytes);
         Self {
@@ -206,6 +216,9 @@ impl Group {
                 receiving: tokio::sync::Mutex::default(),
                 heard: Mutex::default(),
                 removed_at: parts.removed_at,
+                gate: parts.gate,
+                monitor: parts.monitor,
+                resigned,
                 ended: tokio::sync::Mutex::new(parts.ended),
             }),
         }
@@ -263,6 +276,25 @@ impl Group {
 
     pub(crate) fn lease(&self) -> &Arc<Lease> {
         &self.inner.lease
+    }
+
+    pub(crate) fn gate(&self) -> &Gate {
+        &self.inner.gate
+    }
+
+    pub(crate) fn monitor(&self) -> &Monitor {
+        &self.inner.monitor
+    }
+
+    pub(crate) fn removed_at(&self) -> Place {
+        self.inner.removed_at
+    }
+
+    /// From now on, this node does not call itself the leader of `term`.
+    pub(crate) fn resign(&self, term: u64) {
+        self.inner.lease.revoke(term);
+        let resigned = &self.inner.resigned;
+        resigned.send_modify(|resigned| *resigned = term.max(*resigned));
     }
 
     pub(crate) fn spares(&self) -> &Spares {
@@ -339,15 +371,24 @@ impl Group {
             .try_acquire_many_owned(permits)
             .map_err(|_| ProposeError::Overloaded)?;
         let (answer, answered) = oneshot::channel();
+        let claimed = Arc::new(AtomicBool::new(false));
         let pending = Pending {
             proposal,
             answer,
+            claimed: Arc::clone(&claimed),
             budget: (budget, share),
         };
         let queued = self.inner.proposals.send(pending);
         queued.map_err(|_| ProposeError::Stopped)?;
-        // The batcher answers everything that it takes, unless the runtime ends.
-        answered.await.unwrap_or(Err(ProposeError::Unknown))
+        tokio::select! {
+            biased;
+            // The batcher answers everything that it takes, unless the runtime ends.
+            answer = answered => answer.unwrap_or(Err(ProposeError::Unknown)),
+            () = self.stuck() => Err(match claimed.swap(true, Ordering::Relaxed) {
+                true => ProposeError::Unknown,
+                false => ProposeError::NotLeader { leader: None },
+            }),
+        }
     }
 
     /// Returns once a read on this node sees every write that was acknowledged, on
@@ -363,15 +404,22 @@ impl Group {
         let (waiter, passed) = oneshot::channel();
         let queued = self.inner.barriers.send(waiter);
         queued.map_err(|_| ReadError::Stopped)?;
-        passed.await.unwrap_or(Err(ReadError::Stopped))
+        let passed = async { passed.await.unwrap_or(Err(ReadError::Stopped)) };
+        self.unless_stuck(passed).await
     }
 
     /// As [`Group::read_index`], but without a round while this leader's lease holds. It relies on the
     /// nodes' clocks running at rates within 10 % of each other.
     #[postino_boxed::boxed]
     pub async fn leased_read_index(&self) -> Result<u64, ReadError> {
-        match beat::lease_index(&self.inner.raft, &self.inner.lease).await {
-            Some(index) => self.applied(index).await.map(|()| index),
+        let leased = async {
+            match beat::lease_index(&self.inner.raft, &self.inner.lease).await {
+                Some(index) => self.applied(index).await.map(|()| Some(index)),
+                None => Ok(None),
+            }
+        };
+        match self.unless_stuck(leased).await? {
+            Some(index) => Ok(index),
             None => self.read_index().await,
         }
     }

@@ -25,6 +25,7 @@ impl RaftNode {
                 continue;
             }
             let group = self.inner.starter.start(shard).await?;
+            group.review_gate().await;
             {
                 let groups = self.inner.groups.write();
                 let mut groups = groups.unwrap_or_else(PoisonError::into_inner);
@@ -50,7 +51,7 @@ impl Group {
             shard: self.shard(),
             reason: error.to_string(),
         };
-        if self.halted().why().is_some() || self.is_mute() {
+        if self.halted().why().is_some() || !self.may_lead() {
             return Ok(());
         }
         let is_known = self.raft().is_initialized().await;

@@ -27,6 +27,8 @@ struct Halt {
 pub(crate) enum Cure {
     /// To have its rows anew.
     Rows,
+    /// To start again, once the disk can be read.
+    Restart,
     /// Nothing that it could do by itself.
     Operator,
 }
@@ -64,8 +66,13 @@ impl Halted {
         self.halt.get().map(|halt| halt.why.as_str())
     }
 
+    /// What helps, if it has halted.
+    pub(super) fn cure(&self) -> Option<Cure> {
+        self.halt.get().map(|halt| halt.cure)
+    }
+
     /// Whether it would go on if it had its rows anew.
     pub(super) fn wants_rows(&self) -> bool {
-        self.halt.get().is_some_and(|halt| halt.cure == Cure::Rows)
+        self.cure() == Some(Cure::Rows)
     }
 }

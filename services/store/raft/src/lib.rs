@@ -21,6 +21,9 @@
 //! One timer per node (`pulse`) sends heartbeats (`beat`) and starts elections (`election`). The responses to
 //! beats give a leader the `lease` under which it reads.
 //!
+//! Beats also carry each node's vitals (`health`). A sick leader steps down (`succession`), and a node that starts
+//! asks what it may have forgotten (`recall`).
+//!
 //! A replica that the log no longer reaches gets a snapshot of the state (`snapshot`).
 
 mod address;
@@ -36,6 +39,7 @@ mod exchange;
 mod group;
 mod growth;
 mod halt;
+mod health;
 mod lease;
 mod log;
 mod logging;
@@ -46,6 +50,7 @@ mod node;
 mod pulse;
 mod purge;
 mod reader;
+mod recall;
 mod release;
 mod retention;
 mod round;
@@ -54,7 +59,9 @@ mod settings;
 pub mod shares;
 mod shipments;
 mod snapshot;
+mod standing;
 mod status;
+mod succession;
 mod sync;
 mod tail;
 mod types;
@@ -64,6 +71,8 @@ pub use counters::{CounterSnapshot, Counters};
 pub use error::{MembershipError, ProposeError, RaftError, ReadError};
 pub use exchange::{Exchange, Exchanged};
 pub use group::{Applied, Group, Proposal};
+#[doc(hidden)]
+pub use health::{Sighting, Verdict, judge, label};
 pub use logging::quiet_log_filter;
 pub use machine::{ApplyHalt, BodyRef, CommittedCommand, CommittedEntry, Machine, Progress};
 pub use membership::CAUGHT_UP;

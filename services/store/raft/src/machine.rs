@@ -138,6 +138,7 @@ impl From<DbError> for ApplyHalt {
     fn from(error: DbError) -> Self {
         let cure = match error {
             DbError::Corrupt(_) => Cure::Rows,
+            _ if error.is_io_failure() => Cure::Restart,
             _ => Cure::Operator,
         };
         Self {

@@ -16,9 +16,11 @@ use super::address::AddressBook;
 use super::beat;
 use super::error::MembershipError;
 use super::group::Group;
+use super::health::Fitness;
 use super::lease::Lease;
 use super::logging::read_state;
 use super::release::Place;
+use super::succession::{self, Heir};
 use super::types::{Config, Raft, StoredMembership};
 
 /// Entries that a learner may be behind when it is made a voter.
@@ -164,22 +166,31 @@ impl Group {
     #[postino_boxed::boxed]
     pub async fn transfer_leadership(&self, deadline: Duration) -> Result<(), MembershipError> {
         let chosen = |tries| {
-            let best = self.best_successors();
-            // Different shards choose different ones, so that a node that goes does not leave all
-            // its leads to one other.
-            let first = self.shard().get() as usize + tries;
-            best.get(first % best.len().max(1)).copied()
+            let mut heirs = self.heirs();
+            heirs.retain(|it| !self.addresses().has_full_disk(NodeId::new(it.node)));
+            succession::choose(heirs, self.shard(), tries)
         };
         self.hand_over(chosen, deadline).await
     }
 
+    /// Transfers the leadership of a sick node to a healthy one.
+    pub(crate) async fn step_down(&self) {
+        let chosen =
+            |tries| succession::choose(succession::sound(self.heirs()), self.shard(), tries);
+        // If it fails, the leader abdicates.
+        let _ = self.hand_over(chosen, self.settings().election_max).await;
+    }
+
     /// Hands the lead to this voter, and waits until this node no longer leads. Does
-    /// nothing if it does not lead, or if that node does not vote or does not answer.
+    /// nothing if it does not lead, or if that node does not vote, does not answer or is not healthy.
     #[postino_boxed::boxed]
     pub async fn give_lead(&self, to: NodeId, deadline: Duration) -> Result<(), MembershipError> {
         let chosen = |_| {
-            let others = self.other_voters().into_iter();
-            others.map(|(id, _)| id).find(|id| *id == to.get())
+            let fit = self
+                .heirs()
+                .into_iter()
+                .filter(|it| it.fitness == Fitness::Fit);
+            fit.map(|heir| heir.node).find(|id| *id == to.get())
         };
         self.hand_over(chosen, deadline).await
     }
@@ -192,11 +203,14 @@ impl Group {
         let deadline = Instant::now() + deadline;
         let mut leadership = self.leadership();
         let mut tries = 0;
-        while self.is_leader() {
+        let term = leadership.borrow().term;
+        while self.is_leader() && leadership.borrow().term == term {
             let Some(to) = choose(tries) else {
                 return Ok(());
             };
             tries += 1;
+            // Now, so that the leader abdicates in time even if openraft waits for a hung disk.
+            self.lease().revoke(term);
             let asked = self.raft().trigger().transfer_leader(to).await;
             asked.map_err(|_| MembershipError::Stopped)?;
             // A successor that is a little behind refuses; it is asked again.
@@ -215,30 +229,9 @@ impl Group {
         Ok(())
     }
 
-    /// The voters that have most of the log, of those whose disk has room.
-    fn best_successors(&self) -> Vec<u64> {
-        let mut others = self.other_voters();
-        others.retain(|(id, _)| !self.addresses().has_full_disk(NodeId::new(*id)));
-        let furthest = others.iter().map(|(_, index)| *index).max().flatten();
-        let near = |index: Option<u64>| {
-            index == furthest || index.map(|index| index + CAUGHT_UP) >= furthest
-        };
-        let best = others.into_iter().filter(|(_, index)| near(*index));
-        best.map(|(id, _)| id).collect()
-    }
-
-    /// The other voters that answer, and how much of the log they have; none unless this node
-    /// leads.
-    fn other_voters(&self) -> Vec<(u64, Option<u64>)> {
-        let metrics = self.raft().metrics();
-        let now = metrics.borrow_watched();
-        let answering = answering(&now, self.lease(), self.patience());
-        let voters: BTreeSet<u64> = now.membership_config.voter_ids().collect();
-        let matched = now.replication.iter().flatten();
-        matched
-            .filter(|(id, _)| **id != now.id && voters.contains(id) && answering.contains(id))
-            .map(|(id, matched)| (*id, matched.as_ref().map(|id| id.index)))
-            .collect()
+    fn heirs(&self) -> Vec<Heir> {
+        let (raft, lease) = (self.raft(), self.lease());
+        succession::heirs(self.shard(), raft, lease, self.monitor(), self.settings())
     }
 
     /// Whether this node leads, and has heard of a majority lately: a leader that was cut off from the

@@ -20,6 +20,7 @@ use super::counters::Counters;
 use super::error::RaftError;
 use super::group::{Group, Parts};
 use super::halt::{Cure, Halted};
+use super::health::check::{self, Wellbeing};
 use super::lease::Lease;
 use super::log::LogStore;
 use super::logging::read_state;
@@ -27,7 +28,8 @@ use super::machine::Machine;
 use super::network::{Factory, Network, Prober};
 use super::pulse;
 use super::purge::Purger;
-use super::release::{Alive, Place, removed_at};
+use super::recall::Gate;
+use super::release::{Alive, removed_at};
 use super::retention::{Extent, Retention};
 use super::round::Rounds;
 use super::settings::RaftSettings;
@@ -73,6 +75,7 @@ pub(super) struct Starter {
     counters: Arc<Counters>,
     sync: SyncQueue,
     rounds: Arc<Rounds>,
+    wellbeing: Wellbeing,
 }
 
 impl RaftNode {
@@ -91,11 +94,36 @@ impl RaftNode {
         settings: RaftSettings,
         machine: Arc<dyn Machine>,
     ) -> Result<Self, RaftError> {
+        Self::start_among(
+            Vec::new(),
+            db,
+            identity,
+            endpoint,
+            channels,
+            settings,
+            machine,
+        )
+        .await
+    }
+
+    /// As [`Self::start`], with the last known nodes of the cluster.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn start_among(
+        nodes: Vec<NodeAddress>,
+        db: Db,
+        identity: Identity,
+        endpoint: String,
+        channels: Channels,
+        settings: RaftSettings,
+        machine: Arc<dyn Machine>,
+    ) -> Result<Self, RaftError> {
         let openraft = settings
             .openraft(identity.cluster.to_string())
             .map_err(|error| RaftError::Settings(error.to_string()))?;
         // Nobody receives a snapshot yet: these files are of an earlier process.
         db.clear_sorted_files()?;
+        let wellbeing = Wellbeing::new(identity.node, &endpoint, &db)?;
         let settings = Arc::new(settings);
         let counters = Arc::new(Counters::default());
         let sync = SyncThread::start(db.clone(), Arc::clone(&counters))?;
@@ -122,6 +150,7 @@ impl RaftNode {
             counters: Arc::clone(&counters),
             sync: sync.queue(),
             rounds: Arc::new(Rounds::new(sync.queue())),
+            wellbeing,
         };
         let mut groups = Vec::with_capacity(identity.shard_count as usize + 1);
         for shard in identity.shards() {
@@ -142,8 +171,13 @@ impl RaftNode {
                 sync: Mutex::new(Some(sync)),
             }),
         };
-        let closed = node.network().closed();
-        tokio::spawn(closed.run_until_cancelled_owned(pulse::run(node.clone())));
+        node.set_nodes(nodes);
+        node.observe(&node.groups());
+        // A node without peers has nobody to ask.
+        node.review_gates().await;
+        let closed = || node.network().closed();
+        tokio::spawn(closed().run_until_cancelled_owned(pulse::run(node.clone())));
+        tokio::spawn(closed().run_until_cancelled_owned(check::run(node.clone())));
         Ok(node)
     }
 
@@ -226,6 +260,14 @@ impl RaftNode {
     /// Waits until everything that was written before this call is durable.
     pub(crate) async fn synced(&self) -> std::io::Result<()> {
         self.inner.starter.sync.synced().await
+    }
+
+    pub(crate) fn sync_queue(&self) -> &SyncQueue {
+        &self.inner.starter.sync
+    }
+
+    pub(crate) fn wellbeing(&self) -> &Wellbeing {
+        &self.inner.starter.wellbeing
     }
 
     /// Announces appends that are about to be made, so that they share a sync.
@@ -337,7 +379,6 @@ impl Starter {
         );
         let found = log.get_log_state().await?.last_log_id;
         let removed_at = removed_at(&self.db, shard)?;
-        let is_mute = found.map_or(Place::default(), Place::from) < removed_at;
         let (sync_times, tail) = (log.sync_times(), log.tail());
         let state = StateMachine::new(
             self.db.clone(),
@@ -367,11 +408,8 @@ impl Starter {
         };
         let found = found.map_or(0, |id| id.index);
         tokio::spawn(purger.run(self.db.clone(), found, self.network.closed()));
-        if !is_mute && is_only_voter(&raft, self.id).await {
-            // Nobody else can lead, so there is no reason to wait for silence. A replica that has ended
-            // since says itself why.
-            let _ = raft.trigger().elect(false).await;
-        }
+        // Right after its start, the metrics of a replica know of no members yet.
+        read_state(&raft, |_| ()).await;
         Ok(Group::start(Parts {
             shard,
             raft,
@@ -389,6 +427,8 @@ impl Starter {
             tail,
             rounds: Arc::clone(&self.rounds),
             removed_at,
+            gate: Gate::new(Arc::clone(&self.wellbeing.inquiry), shard),
+            monitor: Arc::clone(&self.wellbeing.monitor),
             ended,
         }))
     }
@@ -416,13 +456,4 @@ pub(super) async fn sweep(db: Db, closed: CancellationToken) {
             () = Config::sleep(SWEEP) => {}
         }
     }
-}
-
-/// Asks the replica itself: right after its start, its metrics know of no members yet.
-async fn is_only_voter(raft: &Raft, id: u64) -> bool {
-    let asked = read_state(raft, move |state| {
-        let membership = state.membership_state.effective();
-        membership.voter_ids().eq([id])
-    });
-    asked.await.unwrap_or(false)
 }

@@ -1,4 +1,4 @@
-//! The one timer of a node: it sends the beats of all groups, and starts their elections.
+//! The one timer of a node: it sends the beats of all groups, starts their elections, and has sick leaders step down.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -15,6 +15,8 @@ use super::group::Group;
 use super::lease::Lease;
 use super::network::Beat;
 use super::node::RaftNode;
+use super::recall::vote_for_nobody;
+use super::succession::{Duty, Tenure};
 
 /// The timers of one replica.
 struct Timers {
@@ -22,6 +24,7 @@ struct Timers {
     lease: Arc<Lease>,
     election: Timer,
     beater: Beater,
+    tenure: Tenure,
 }
 
 impl Timers {
@@ -30,6 +33,7 @@ impl Timers {
             lease: Arc::clone(lease),
             election: Timer::new(lease.now(), fastrand::f64()),
             beater: Beater::default(),
+            tenure: Tenure::default(),
         }
     }
 }
@@ -47,11 +51,21 @@ pub(crate) async fn run(node: RaftNode) {
         }
         let mut beats = BTreeMap::new();
         let mut wake = next_beat;
-        for group in node.groups() {
+        let groups = node.groups();
+        if is_beat {
+            for (peer, recorded) in node.observe(&groups) {
+                beats.insert(peer, Beat::new(&node, peer, &recorded));
+            }
+        }
+        for group in groups {
             let timers = all.entry(group.shard());
             let timers = timers.or_insert_with(|| Timers::new(group.lease()));
             if !Arc::ptr_eq(&timers.lease, group.lease()) {
                 *timers = Timers::new(group.lease());
+            }
+            if is_beat && group.gate().is_due() {
+                let group = group.clone();
+                tokio::spawn(async move { group.review_gate().await });
             }
             if group.halted().why().is_some() {
                 continue;
@@ -59,8 +73,9 @@ pub(crate) async fn run(node: RaftNode) {
             if is_beat {
                 group.tail().age();
                 plan_beat(&node, &group, &mut timers.beater, &mut beats);
+                retire(&group, &mut timers.tenure);
             }
-            if let Some(wait) = elect(&group, &mut timers.election) {
+            if let Some(wait) = elect(&group, timers) {
                 wake = wake.min(now + wait);
             }
         }
@@ -95,15 +110,40 @@ fn plan_beat(node: &RaftNode, group: &Group, beater: &mut Beater, beats: &mut BT
         .filter(|(id, _)| plan.beats && **id != me);
     for (id, member) in others {
         let beat = beats.entry(*id);
-        let beat = beat.or_insert_with(|| Beat::new(node.shared_network(), *id, &member.addr));
+        let beat = beat.or_insert_with(|| Beat::new(node, *id, &member.addr));
         beat.add(group.shard(), plan.term, Arc::clone(group.lease()));
     }
 }
 
+/// Ends a leadership that this node should not keep.
+fn retire(group: &Group, tenure: &mut Tenure) {
+    let (shard, raft) = (group.shard(), group.raft());
+    match tenure.duty(
+        shard,
+        raft,
+        group.lease(),
+        group.monitor(),
+        group.settings(),
+    ) {
+        Duty::Stay => {}
+        Duty::StepDown => {
+            tracing::info!(%shard, "this node transfers its leadership to a healthier one");
+            let group = group.clone();
+            tokio::spawn(async move { group.step_down().await });
+        }
+        Duty::Abdicate(term) => {
+            tracing::info!(%shard, term, "a leadership transfer has timed out; an election follows");
+            group.resign(term);
+            let raft = raft.clone();
+            tokio::spawn(async move { vote_for_nobody(&raft, term + 1).await });
+        }
+    }
+}
+
 /// Starts an election if one is due. Returns when to look again.
-fn elect(group: &Group, timer: &mut Timer) -> Option<Duration> {
+fn elect(group: &Group, timers: &mut Timers) -> Option<Duration> {
     let (raft, shard) = (group.raft(), group.shard().get());
-    match timer.step(
+    match timers.election.step(
         raft,
         group.lease(),
         group.settings(),
@@ -113,7 +153,8 @@ fn elect(group: &Group, timer: &mut Timer) -> Option<Duration> {
         Step::Rest => None,
         Step::Wait(wait) => Some(wait),
         Step::Campaign(vote, wait) => {
-            if !group.is_mute() {
+            let fitness = group.monitor().fitness(group.shard(), *raft.node_id());
+            if group.may_lead() && !timers.tenure.defers(vote.leader_id.term, fitness) {
                 tokio::spawn(election::campaign(raft.clone(), vote));
             }
             Some(wait)

@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 
 use super::error::RaftError;
 use super::group::Group;
-use super::halt::Halted;
+use super::halt::{Cure, Halted};
 use super::node::RaftNode;
 use super::rows;
 use super::types::{LogId, Raft};
@@ -127,8 +127,43 @@ impl RaftNode {
             tracing::info!(%shard, ?removed_at, "the data of a replica was released");
         }
         let anew = self.inner.starter.start(shard).await?;
+        anew.review_gate().await;
         self.replace(anew);
         Ok(removed_at.is_some())
+    }
+
+    /// Restarts the replicas that a read error has stopped.
+    pub(crate) async fn restart_stopped(&self) {
+        let _alone = self.inner.releasing.lock().await;
+        for group in self.groups() {
+            let has_stopped = group
+                .raft()
+                .metrics()
+                .borrow_watched()
+                .running_state
+                .is_err();
+            if !has_stopped || group.halted().cure().is_some_and(|it| it != Cure::Restart) {
+                continue;
+            }
+            let (node, shard) = (self.clone(), group.shard());
+            // A task of its own: a replica that has started must be ended, also when the node stops meanwhile.
+            let restart = tokio::spawn(async move { node.restart(&group).await });
+            match restart.await {
+                Ok(Ok(())) => tracing::info!(%shard, "a replica has restarted after a read error"),
+                Ok(Err(error)) => tracing::warn!(%shard, %error, "a replica cannot restart yet"),
+                Err(_) => return,
+            }
+        }
+    }
+
+    async fn restart(&self, stopped: &Group) -> Result<(), RaftError> {
+        self.end(stopped).await?;
+        let group = self.inner.starter.start(stopped.shard()).await?;
+        self.replace(group.clone());
+        if self.network().closed().is_cancelled() {
+            group.end().await;
+        }
+        Ok(())
     }
 
     /// Ends a replica, until nothing of it writes any more.

@@ -102,7 +102,8 @@ impl RaftSettings {
             enable_tick: false,
             enable_heartbeat: false,
             enable_pre_vote: Some(true),
-            allow_log_reversion: Some(false),
+            // A follower may have started on an old volume. `recall` keeps its vote safe meanwhile.
+            allow_log_reversion: Some(true),
             // A leader replicates entries before its own disk has them. After a power
             // failure it may have lost the last of them, and must not go on in the same
             // term, where it could give their indexes to other entries.

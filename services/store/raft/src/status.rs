@@ -78,18 +78,23 @@ pub struct MemberProgress {
     pub snapshot_bytes: u64,
 }
 
-/// Follows openraft's metrics for as long as the group runs.
+/// Follows openraft's metrics for as long as the group runs. Up to the term in `resigned`, this node does not lead,
+/// whatever they say: openraft publishes none while it waits for a hung disk.
 pub(crate) fn watch_leadership(
     raft: &Raft,
     addresses: Arc<AddressBook>,
     changes: Arc<AtomicU64>,
+    mut resigned: watch::Receiver<u64>,
 ) -> watch::Receiver<Leadership> {
     let mut metrics = raft.server_metrics();
     let (sender, receiver) = watch::channel(Leadership::default());
     tokio::spawn(async move {
         let mut last_leader = None;
         loop {
-            let now = leadership(&metrics.borrow_watched(), &addresses);
+            let mut now = leadership(&metrics.borrow_watched(), &addresses);
+            if now.term <= *resigned.borrow_and_update() && now.is_leader {
+                (now.is_leader, now.leader) = (false, None);
+            }
             if let Some(leader) = &now.leader {
                 let leader = Some((now.term, leader.id));
                 // The first one that is heard of took over from nobody.
@@ -105,6 +110,7 @@ pub(crate) fn watch_leadership(
             });
             tokio::select! {
                 changed = metrics.changed() => if changed.is_err() { break },
+                Ok(()) = resigned.changed() => {}
                 () = sender.closed() => break,
             }
         }

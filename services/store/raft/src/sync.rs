@@ -18,6 +18,18 @@ use super::counters::Counters;
 /// How long a sync waits for writes that were announced.
 const LINGER: Duration = Duration::from_millis(1);
 
+/// Two syncs in a row that take this long make a disk slow.
+const SLOW: Duration = Duration::from_secs(1);
+
+/// How the disk keeps up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Pace {
+    /// How long the current sync has taken so far.
+    pub pending: Duration,
+    /// How long the last sync took, if the disk is slow.
+    pub slow: Option<Duration>,
+}
+
 /// How a sync ended: how long it took, or why it failed.
 pub(crate) type SyncOutcome = Result<Duration, Arc<str>>;
 
@@ -41,6 +53,10 @@ struct Waiting {
     /// Callbacks that are about to arrive.
     expected: usize,
     stopping: bool,
+    /// When the current sync began.
+    syncing: Option<Instant>,
+    /// How long the last two syncs took, the last one first.
+    took: [Duration; 2],
 }
 
 impl Shared {
@@ -77,6 +93,14 @@ impl SyncQueue {
     /// How many callbacks wait for the next sync.
     pub(crate) fn waiting(&self) -> usize {
         self.shared.lock().callbacks.len()
+    }
+
+    pub(crate) fn pace(&self) -> Pace {
+        let waiting = self.shared.lock();
+        Pace {
+            pending: waiting.syncing.map_or(Duration::ZERO, |at| at.elapsed()),
+            slow: (waiting.took.iter().all(|took| *took >= SLOW)).then_some(waiting.took[0]),
+        }
     }
 
     /// A queue that no thread attends to: a simulation takes what waits, when it will.
@@ -148,6 +172,7 @@ fn run(shared: &Shared, db: &Db, counters: &Counters) {
     loop {
         let callbacks = {
             let mut waiting = shared.lock();
+            waiting.syncing = None;
             while waiting.callbacks.is_empty() && !waiting.stopping {
                 waiting = shared
                     .arrived
@@ -162,6 +187,7 @@ fn run(shared: &Shared, db: &Db, counters: &Counters) {
                 .wait_timeout_while(waiting, LINGER, |waiting| waiting.expected > 0);
             let (mut waiting, _) = lingered.unwrap_or_else(PoisonError::into_inner);
             waiting.expected = 0;
+            waiting.syncing = Some(Instant::now());
             std::mem::take(&mut waiting.callbacks)
         };
         let started = Instant::now();
@@ -172,6 +198,11 @@ fn run(shared: &Shared, db: &Db, counters: &Counters) {
                 counters.synced(callbacks.len(), took);
                 for done in callbacks {
                     done(Ok(took));
+                }
+                {
+                    let mut waiting = shared.lock();
+                    waiting.took = [took, waiting.took[0]];
+                    waiting.syncing = Some(Instant::now());
                 }
                 // Nobody waits for this one.
                 db.note_sync();

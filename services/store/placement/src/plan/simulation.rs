@@ -51,6 +51,7 @@ impl World {
             standing: Standing::Active,
             alive: true,
             full: false,
+            sick: false,
         };
         let mut world = Self {
             random: fastrand::Rng::with_seed(seed),

@@ -26,6 +26,7 @@ fn node(zone: &str) -> Node {
         standing: Standing::Active,
         alive: true,
         full: false,
+        sick: false,
     }
 }
 

@@ -79,7 +79,9 @@ impl Link {
 
     /// Takes down where the membership says the peer is.
     pub(super) fn record(&self, recorded: &str) {
-        recorded.clone_into(&mut lock(&self.recorded));
+        if !recorded.is_empty() {
+            recorded.clone_into(&mut lock(&self.recorded));
+        }
     }
 
     /// Records that the peer has answered a beat on this connection.
@@ -107,12 +109,16 @@ impl Link {
 
     /// Returns once there is a connection, which is tried for now if it is not up.
     pub(super) async fn up(&self) {
-        let mut connection = self.connection.subscribe();
-        if connection.borrow_and_update().is_none() {
+        if self.is_down() {
             self.wake();
         }
+        self.connected().await;
+    }
+
+    /// Returns once there is a connection.
+    pub(super) async fn connected(&self) {
         // The sender is in this link, and outlives the wait.
-        let _ = connection.wait_for(Option::is_some).await;
+        let _ = self.connection.subscribe().wait_for(Option::is_some).await;
     }
 
     /// Takes `bytes` of the peer's budget, waiting for answers to earlier entries.

@@ -151,12 +151,21 @@ impl Network {
 
     /// Takes down where a peer says it is; its link, if it waits, tries at once.
     fn announced(&self, peer: NodeId, endpoint: &str) {
-        if self.addresses.announce(peer, endpoint) {
-            let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(link) = links.get(&peer) {
-                link.wake();
-            }
+        let has_moved = self.addresses.announce(peer, endpoint);
+        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(link) = links.get(&peer).filter(|it| has_moved || it.is_down()) {
+            link.wake();
         }
+    }
+
+    /// Where a peer is, and whether this node is connected to it.
+    pub(crate) fn reach(self: &Arc<Self>, peer: u64, recorded: &str) -> (String, bool) {
+        let link = self.link(NodeId::new(peer), recorded);
+        (link.endpoint(&self.addresses), !link.is_down())
+    }
+
+    pub(crate) fn has_full_disk(&self, peer: u64) -> bool {
+        self.addresses.has_full_disk(NodeId::new(peer))
     }
 
     /// Cancelled once every connection is to end.

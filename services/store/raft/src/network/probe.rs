@@ -113,7 +113,7 @@ impl Prober {
 
 /// This node's answer to a probe.
 pub(super) fn answer(db: &Db, group: Option<Group>) -> Kind {
-    let group = group.filter(|group| group.halted().why().is_none() && !group.is_mute());
+    let group = group.filter(Group::can_confirm);
     let row = group.and_then(|group| db.get(Family::Raft, rows::vote_key(group.shard())).ok()?);
     match row.and_then(|row| rows::decode(&row).ok()) {
         Some(vote) => Kind::Probed(vote),

@@ -22,10 +22,14 @@ use crate::beat::hear_append;
 use crate::election;
 use crate::group::Group;
 use crate::node::RaftNode;
+use crate::release::Place;
 use crate::types::Config;
 
 /// How long a caller may take to say hello.
 pub(super) const HELLO: Duration = Duration::from_secs(5);
+
+/// Why a replica refuses everything right after its start.
+pub(super) const ASKING: &str = "this node has started, and waits for replies from its peers";
 
 /// Answers that may wait for the transport.
 const QUEUE: usize = 1024;
@@ -85,6 +89,7 @@ impl RaftApi for RaftService {
         check(&hello, node)?;
         let network = node.network();
         network.announced(NodeId::new(hello.from), &hello.endpoint);
+        node.wellbeing().inquiry.contact();
 
         let (answers, queue) = mpsc::channel(QUEUE);
         let answer = network.hello(NodeId::new(hello.from));
@@ -158,8 +163,8 @@ async fn handle(node: &RaftNode, message: proto::Message, answers: &mpsc::Sender
     let room = *node.db().room().borrow();
     let mut answer = Box::pin(match kind {
         Kind::Probe(_) => Either::Left(ready(probe::answer(node.db(), group))),
-        Kind::Beat(request) => Either::Left(ready(beat::answer(node, &request))),
-        kind => Either::Right(answer(group, room, kind)),
+        Kind::Beat(request) => Either::Right(Either::Left(beat::answer(node.clone(), request))),
+        kind => Either::Right(Either::Right(answer(group, room, kind))),
     });
     let reply = move |kind| proto::Message {
         id,
@@ -189,12 +194,14 @@ pub(crate) async fn answer(group: Option<Group>, room: Room, kind: Kind) -> Kind
         && let Some(vote) = append.vote
     {
         hear_append(group.raft(), group.lease(), vote.node_id, vote.term);
+        group.yield_to(vote.term);
     }
     match group {
         Some(group) if group.halted().why().is_some() => {
             refused("this replica has halted".to_owned())
         }
-        Some(group) if group.is_mute() && is_about_leading(&kind) => {
+        Some(group) if group.gate().is_closed() => refused(ASKING.to_owned()),
+        Some(group) if is_about_leading(&kind) && !may_elect(&group, &kind) => {
             refused("this node has not yet recovered the log that it once had".to_owned())
         }
         // As if this node were away: the others go on, and it catches up later.
@@ -209,6 +216,19 @@ pub(crate) async fn answer(group: Option<Group>, room: Room, kind: Kind) -> Kind
 /// Whether a request is for a vote, or to take the lead.
 fn is_about_leading(kind: &Kind) -> bool {
     matches!(kind, Kind::Vote(_) | Kind::PreVote(_) | Kind::Transfer(_))
+}
+
+/// Whether a replica that may have forgotten entries can help the leader that a request would make.
+fn may_elect(group: &Group, kind: &Kind) -> bool {
+    let is_admitted = match kind {
+        Kind::Vote(request) | Kind::PreVote(request) => {
+            let proto::LogId { term, index } = request.last.unwrap_or_default();
+            group.gate().admits(Place { term, index })
+        }
+        Kind::Transfer(request) if request.to != *group.raft().node_id() => true,
+        _ => group.gate().is_passed(group.raft()),
+    };
+    is_admitted && !group.is_mute()
 }
 
 fn brings_entries(kind: &Kind) -> bool {

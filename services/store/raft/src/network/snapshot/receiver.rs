@@ -17,7 +17,7 @@ use tonic::{Status, Streaming};
 use super::GRACE;
 use crate::Group;
 use crate::codec::vote_out;
-use crate::network::service::{HELLO, check};
+use crate::network::service::{ASKING, HELLO, check};
 use crate::network::{guard, message};
 use crate::node::RaftNode;
 use crate::snapshot::{self, Incoming, Meta, ShardSnapshot, SnapshotError};
@@ -67,6 +67,9 @@ pub(crate) async fn receive(node: &RaftNode, mut parts: Streaming<proto::Snapsho
     if is_new {
         if let Some(why) = group.halted().why() {
             return Err(Status::unavailable(why));
+        }
+        if group.gate().is_closed() {
+            return Err(Status::unavailable(ASKING));
         }
         let known = group.raft().metrics().borrow_watched().vote;
         if known > vote {

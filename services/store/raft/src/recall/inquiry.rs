@@ -1,0 +1,308 @@
+//! The replies of the peers, and what follows from them for each shard. It does no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use postino_proto::raft::v1 as proto;
+use postino_types::ShardId;
+
+use crate::lease::Clock;
+use crate::release::Place;
+
+/// How long a node waits for the other peers after its first contact, unless its volume is known to be old.
+const WAIT: Duration = Duration::from_secs(3);
+/// How long the end of a peer's log counts as a floor, unless the volume is known to be old. That peer has the time
+/// to win an election. If it cannot, the others must be able to do without its uncommitted entries.
+const TENTATIVE: Duration = Duration::from_secs(4);
+
+/// What a replica must respect before it takes part again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Terms {
+    /// It may have voted in this term.
+    pub term: u64,
+    /// It may have acknowledged entries up to here.
+    pub floor: Place,
+    /// Whether the floor can still lapse.
+    pub is_tentative: bool,
+}
+
+/// How a replica takes part.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Part {
+    /// It needs a peer for a quorum, and does not take part yet.
+    Waiting,
+    /// It is the only voter, and does not take part yet.
+    Alone,
+    /// It takes part already. Only the proof of an old volume makes it wait again.
+    Active,
+}
+
+/// The inquiry of one process.
+pub(crate) struct Inquiry {
+    clock: Clock,
+    started: Duration,
+    /// The number of the last sync on the volume at the start.
+    started_syncs: u64,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The other nodes of the cluster.
+    peers: BTreeSet<u64>,
+    replies: BTreeMap<u64, Reply>,
+    first_contact: Option<Duration>,
+    is_old: bool,
+    /// Rises with each change, so that settled replicas need not look again.
+    version: u64,
+}
+
+struct Reply {
+    at: Duration,
+    /// `None` from an older build.
+    shards: Option<BTreeMap<u32, Terms>>,
+    /// The nodes that this peer cannot reach. They may have joined after the volume was copied.
+    unreachable: Vec<u64>,
+}
+
+impl Inquiry {
+    pub(crate) fn new(clock: Clock, started_syncs: u64) -> Self {
+        Self {
+            started: clock(),
+            clock,
+            started_syncs,
+            state: Mutex::default(),
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn started_syncs(&self) -> u64 {
+        self.started_syncs
+    }
+
+    pub(crate) fn set_peers(&self, peers: BTreeSet<u64>) {
+        let mut state = self.state();
+        state.version += u64::from(state.peers != peers);
+        state.peers = peers;
+    }
+
+    /// Records whether the volume is known to be old.
+    pub(crate) fn set_old(&self, is_old: bool) {
+        let mut state = self.state();
+        state.version += u64::from(state.is_old != is_old);
+        state.is_old = is_old;
+    }
+
+    pub(crate) fn is_old(&self) -> bool {
+        self.state().is_old
+    }
+
+    /// Records that some peer is there. Without one, nothing can be decided anyway.
+    pub(crate) fn contact(&self) {
+        let now = (self.clock)();
+        self.state().first_contact.get_or_insert(now);
+    }
+
+    /// Whether a peer has replied. Until then, it must hear no sync number of this process.
+    pub(crate) fn has_reply(&self, peer: u64) -> bool {
+        self.state().replies.contains_key(&peer)
+    }
+
+    /// Whether the next beat to a peer asks for its recollection.
+    pub(crate) fn asks(&self, peer: u64) -> bool {
+        self.is_old() || !self.has_reply(peer)
+    }
+
+    /// Whether a reply is the peer's first, and shows that the volume is old. The caller must then make that
+    /// durable, and call [`Self::set_old`], before it calls [`Self::take`].
+    pub(crate) fn is_proof(&self, peer: u64, reply: &proto::Recollection) -> bool {
+        reply.syncs > self.started_syncs && !self.has_reply(peer)
+    }
+
+    /// Records a reply; `None` is that of an older build.
+    pub(crate) fn take(
+        &self,
+        peer: u64,
+        reply: Option<&proto::Recollection>,
+        unreachable: Vec<u64>,
+    ) {
+        let at = (self.clock)();
+        let mut state = self.state();
+        state.version += 1;
+        state.first_contact.get_or_insert(at);
+        let known = state.replies.entry(peer).or_insert(Reply {
+            at,
+            shards: None,
+            unreachable: Vec::new(),
+        });
+        known.unreachable = unreachable;
+        let Some(reply) = reply else { return };
+        let shards = known.shards.get_or_insert_default();
+        for shard in &reply.shards {
+            let told = Terms::from(shard);
+            let known = shards.entry(shard.shard).or_insert(told);
+            // The log has grown without this node, or has lost an end that was not committed.
+            if known.is_tentative && (!told.is_tentative || told.floor < known.floor) {
+                *known = told;
+            }
+        }
+    }
+
+    /// The peers whose reply is missing.
+    pub(crate) fn awaited(&self, me: u64) -> Vec<u64> {
+        self.state().awaited(me).into_iter().collect()
+    }
+
+    pub(crate) fn version(&self) -> u64 {
+        self.state().version
+    }
+
+    /// The terms on which the replica of node `me` takes part; `None` while it has to wait.
+    pub(crate) fn terms(&self, me: u64, shard: ShardId, part: Part) -> Option<Terms> {
+        let now = (self.clock)();
+        let state = self.state();
+        let told = || {
+            let replies = state.replies.values();
+            replies.filter_map(|it| Some((it.at, *it.shards.as_ref()?.get(&shard.get())?)))
+        };
+        let term = told().map(|(_, told)| told.term).max().unwrap_or(0);
+        // A leader that holds its lease knows all that is committed.
+        let certain = told().filter(|(_, told)| !told.is_tentative);
+        if let Some(floor) = certain.map(|(_, told)| told.floor).max() {
+            return Some(Terms {
+                term,
+                floor,
+                is_tentative: false,
+            });
+        }
+        let has_waited = match part {
+            Part::Waiting => state.first_contact.is_some_and(|at| now >= at + WAIT),
+            Part::Alone => now >= self.started + WAIT,
+            Part::Active => true,
+        };
+        if !state.awaited(me).is_empty() && (state.is_old || !has_waited) {
+            return None;
+        }
+        let valid = told().filter(|(at, _)| state.is_old || now < *at + TENTATIVE);
+        let floor = valid.map(|(_, told)| told.floor).max();
+        Some(Terms {
+            term,
+            floor: floor.unwrap_or_default(),
+            is_tentative: floor.is_some(),
+        })
+    }
+}
+
+impl State {
+    fn awaited(&self, me: u64) -> BTreeSet<u64> {
+        let mut awaited = self.peers.clone();
+        if self.is_old {
+            awaited.extend(self.replies.values().flat_map(|reply| &reply.unreachable));
+        }
+        let counts = |reply: &Reply| reply.shards.is_some() || !self.is_old;
+        awaited.retain(|id| *id != me && !self.replies.get(id).is_some_and(counts));
+        awaited
+    }
+}
+
+impl From<&proto::recollection::Shard> for Terms {
+    fn from(shard: &proto::recollection::Shard) -> Self {
+        let proto::LogId { term, index } = shard.reached.unwrap_or_default();
+        Self {
+            term: shard.vote.map_or(0, |vote| vote.term),
+            floor: Place { term, index },
+            is_tentative: shard.tentative,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use super::*;
+
+    /// The inquiry of node 1 of three, and a function that sets its clock in seconds.
+    fn started() -> (Inquiry, impl Fn(u64)) {
+        let time = Arc::new(AtomicU64::new(0));
+        let read = Arc::clone(&time);
+        let clock = Arc::new(move || Duration::from_secs(read.load(Ordering::Relaxed)));
+        let inquiry = Inquiry::new(clock, 100);
+        inquiry.set_peers([2, 3].into());
+        (inquiry, move |at| time.store(at, Ordering::Relaxed))
+    }
+
+    fn reply(term: u64, index: u64, tentative: bool) -> proto::Recollection {
+        let shard = proto::recollection::Shard {
+            shard: 1,
+            vote: Some(proto::Vote {
+                term,
+                ..proto::Vote::default()
+            }),
+            reached: Some(proto::LogId { term: 1, index }),
+            tentative,
+        };
+        proto::Recollection {
+            shards: vec![shard],
+            syncs: 100,
+        }
+    }
+
+    /// The term and the floor's index.
+    fn terms(inquiry: &Inquiry) -> Option<(u64, u64)> {
+        let terms = inquiry.terms(1, ShardId::new(1), Part::Waiting)?;
+        Some((terms.term, terms.floor.index))
+    }
+
+    #[test]
+    fn a_silent_peer_is_waited_for_briefly_and_an_uncommitted_end_lapses() {
+        let (inquiry, set) = started();
+        set(50);
+        assert_eq!(terms(&inquiry), None);
+        assert!(inquiry.terms(1, ShardId::new(1), Part::Alone).is_some());
+        inquiry.take(2, Some(&reply(4, 70, true)), vec![3]);
+        set(52);
+        assert_eq!(terms(&inquiry), None);
+        set(53);
+        assert_eq!(terms(&inquiry), Some((4, 70)));
+        set(54);
+        assert_eq!(terms(&inquiry), Some((4, 0)));
+    }
+
+    #[test]
+    fn the_reply_of_a_leader_is_enough() {
+        let (inquiry, set) = started();
+        inquiry.set_old(true);
+        inquiry.take(2, Some(&reply(4, 70, false)), vec![3]);
+        set(1000);
+        assert_eq!(terms(&inquiry), Some((4, 70)));
+    }
+
+    #[test]
+    fn an_old_volume_waits_for_every_peer_even_one_that_joined_later() {
+        let (inquiry, set) = started();
+        let mut proof = reply(4, 70, true);
+        assert!(!inquiry.is_proof(2, &proof));
+        proof.syncs += 1;
+        assert!(inquiry.is_proof(2, &proof));
+        inquiry.set_old(true);
+        inquiry.take(2, Some(&proof), vec![4]);
+        // By now the peer has heard this process.
+        assert!(!inquiry.is_proof(2, &proof));
+        inquiry.take(3, None, Vec::new());
+        set(1000);
+        assert_eq!((terms(&inquiry), inquiry.awaited(1)), (None, vec![3, 4]));
+        inquiry.take(3, Some(&reply(5, 60, true)), Vec::new());
+        inquiry.take(4, Some(&reply(4, 90, true)), Vec::new());
+        set(2000);
+        assert_eq!(terms(&inquiry), Some((5, 90)));
+        // A power cut has taken the end of that log.
+        inquiry.take(4, Some(&reply(4, 80, true)), Vec::new());
+        assert_eq!(terms(&inquiry), Some((5, 80)));
+    }
+}

@@ -1,0 +1,15 @@
+//! A node that starts asks its peers what it may have forgotten, because its volume may be an old snapshot.
+//!
+//! Such a volume has lost entries that the node acknowledged, and votes that it gave. So a replica answers nobody
+//! until enough peers have replied (`inquiry`). It then adopts the highest term that it was told, and until its log
+//! is as long as theirs, it votes only for candidates whose log is (`gate`). Its leader sends it the missing entries.
+//!
+//! Peers also remember the number of the node's last sync. A higher one than the volume has proves the volume old.
+//! The node then waits for all peers, also after another restart (`marker`).
+
+mod gate;
+mod inquiry;
+pub(crate) mod marker;
+
+pub(crate) use gate::{Gate, recollect, vote_for_nobody};
+pub(crate) use inquiry::Inquiry;

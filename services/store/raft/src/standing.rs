@@ -1,0 +1,94 @@
+//! What a replica may do at present, and when its callers stop waiting for it.
+
+use std::future::Future;
+use std::time::Duration;
+
+use openraft::async_runtime::watch::WatchReceiver;
+use tokio::time::{Instant, sleep};
+
+use super::error::ReadError;
+use super::group::Group;
+use super::logging::read_state;
+
+/// How long a caller waits for a leader that applies nothing, as when the disks of its followers hang.
+const NO_PROGRESS: Duration = Duration::from_secs(8);
+/// How often a waiting caller looks at the group.
+const LOOK: Duration = Duration::from_millis(200);
+
+impl Group {
+    /// Whether this replica may confirm its leader's beats and probes.
+    pub(crate) fn can_confirm(&self) -> bool {
+        self.halted().why().is_none() && !self.is_mute() && !self.gate().is_closed()
+    }
+
+    /// Whether this replica has all that it may have acknowledged, so that it may campaign.
+    pub(crate) fn may_lead(&self) -> bool {
+        !self.is_mute() && self.gate().is_passed(self.raft())
+    }
+
+    /// Follows the node's inquiry. A sole voter then leads at once, since no other node can.
+    pub(crate) async fn review_gate(&self) {
+        let (raft, me) = (self.raft(), *self.raft().node_id());
+        if !self.gate().review(raft).await {
+            return;
+        }
+        let is_sole = read_state(raft, move |state| {
+            state.membership_state.effective().voter_ids().eq([me])
+        });
+        if is_sole.await == Some(true) && self.may_lead() {
+            // A replica that has stopped has logged why.
+            let _ = raft.trigger().elect(false).await;
+        }
+    }
+
+    /// The members and their recorded endpoints.
+    pub(crate) fn member_endpoints(&self) -> Vec<(u64, String)> {
+        let metrics = self.raft().server_metrics();
+        let now = metrics.borrow_watched();
+        let members = now.membership_config.nodes();
+        members.map(|(id, node)| (*id, node.addr.clone())).collect()
+    }
+
+    /// Resigns if another node leads in `term`. openraft does so only when it has synced its vote.
+    pub(crate) fn yield_to(&self, term: u64) {
+        if self.is_leader() {
+            let own = self.leadership().borrow().term;
+            if own < term {
+                self.resign(own);
+            }
+        }
+    }
+
+    /// Returns when the group has applied nothing for a while, and is unlikely to soon.
+    pub(crate) async fn stuck(&self) {
+        let applied = || self.raft().data_metrics().borrow_watched().last_applied;
+        sleep(LOOK).await;
+        let (mut known, mut since) = (applied(), Instant::now());
+        loop {
+            sleep(LOOK).await;
+            if known != applied() {
+                (known, since) = (applied(), Instant::now());
+            }
+            let limit = match self.is_leader() && !self.has_lost_quorum() {
+                true => NO_PROGRESS,
+                false => self.patience(),
+            };
+            // A group without other members has no other place to send its callers.
+            if since.elapsed() >= limit && self.member_endpoints().len() > 1 {
+                return;
+            }
+        }
+    }
+
+    /// Ends a read barrier that waits for a stuck group.
+    pub(crate) async fn unless_stuck<T>(
+        &self,
+        barrier: impl Future<Output = Result<T, ReadError>>,
+    ) -> Result<T, ReadError> {
+        tokio::select! {
+            biased;
+            passed = barrier => passed,
+            () = self.stuck() => Err(ReadError::NoQuorum),
+        }
+    }
+}
