@@ -3,6 +3,7 @@ mod cluster;
 mod crashes;
 mod full_disk;
 mod guards;
+mod healing;
 mod leasing;
 mod load;
 mod probing;

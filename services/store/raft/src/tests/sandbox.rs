@@ -1,9 +1,9 @@
 //! Nodes in one process, over real gRPC on port 0.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use postino_client::Channels;
@@ -26,6 +26,8 @@ use crate::{
 pub(super) const SHARD: ShardId = ShardId::new(1);
 pub(super) const DEADLINE: Duration = Duration::from_secs(20);
 
+const ANY_PORT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
+
 /// Faster than in production, so that tests of failures take less time; but not so fast that a busy machine
 /// holds elections in tests that have no failure.
 pub(super) fn settings() -> RaftSettings {
@@ -42,6 +44,8 @@ pub(super) struct Volume {
     pub(super) identity: Identity,
     pub(super) settings: RaftSettings,
     directory: TempDir,
+    /// Where its last process listened.
+    address: Mutex<SocketAddr>,
 }
 
 impl Volume {
@@ -50,6 +54,7 @@ impl Volume {
             identity: Identity::new(cluster, NodeId::new(node), shards).unwrap(),
             settings: settings(),
             directory: tempfile::tempdir().unwrap(),
+            address: Mutex::new(ANY_PORT),
         }
     }
 
@@ -65,9 +70,22 @@ impl Volume {
 
     /// The same; the others are told to reach it at `proxy`.
     pub(super) async fn start_behind(&self, proxy: Option<SocketAddr>) -> Node {
+        // An address of its own, so that no other test takes its port before a restart.
+        let host = 0x7f40_0000 + (std::process::id() & 0x3f_ffff);
+        self.start_at((Ipv4Addr::from(host), 0).into(), proxy).await
+    }
+
+    /// Starts a process where the last one listened.
+    pub(super) async fn restart(&self) -> Node {
+        let address = *self.address.lock().unwrap();
+        self.start_at(address, None).await
+    }
+
+    async fn start_at(&self, address: SocketAddr, proxy: Option<SocketAddr>) -> Node {
         let db = Db::open(self.directory.path(), &DbSettings::default()).unwrap();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap();
+        *self.address.lock().unwrap() = address;
         let service = RaftService::new();
         let server = Server::builder().add_service(service.clone().into_server());
         let server =
