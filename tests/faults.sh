@@ -1,11 +1,22 @@
 #!/usr/bin/env bash
-# Does to a cluster under load whatever may happen to one, then proves that it kept every promise.
+# Injects faults into a cluster under load, with mutual TLS and encryption at rest. Checks that nothing
+# acknowledged is lost, that no account is without service for over 10 s while a quorum is healthy, and
+# that "cluster status" shows a store's fault within 20 s.
 # Needs root: each store gets a network namespace of its own, one of them a disk in memory.
-# usage: faults.sh [--seed N] [--seconds 60] [--kinds KIND,…] [--stores 4] [--senders 8]
-#                  [--rate LETTERS-A-SECOND] [--bucket] [--keep FOLDER]
+# usage: faults.sh [--seed N] [--seconds N] [--kinds KIND,…] [--fault-seconds N] [--pairs] [--no-limits]
+#                  [--stores 3] [--accounts 30] [--senders 8] [--rate MESSAGES-A-SECOND] [--bucket]
+#                  [--keep FOLDER]
 #        faults.sh --judge FOLDER/history.json
-# Kinds: kill terminate stop deaf mute slow stall cut reset clock full (faults.sh --help). An hour is
-# --seconds 3600; it needs 10 GiB of free memory and 22 GiB below $TMPDIR (/tmp), a minute 4 and 5 GiB.
+#   faults.sh                                  a short fault of each kind, in six minutes
+#   faults.sh --kinds hung --fault-seconds 25  one fault
+#   faults.sh --seconds 1800                   each kind for over 20 s, then up to a minute and in pairs
+#   faults.sh --no-limits --stores 4           heavy load and moving replicas; outages are only reported
+# Kinds (faults.sh --help):
+#   processes  kill terminate stop frozen clock
+#   network    deaf mute slow stall cut reset port clients client link
+#   disks      full slow-sync hung eio corrupt old-volume old-volume-cut
+# Half an hour needs 5 GiB of free memory and 6 GiB below $TMPDIR (/tmp). An hour with --no-limits needs
+# 12 and 19 GiB. The limits need an otherwise idle machine: each violation names the runner's own stalls.
 # With --bucket, bodies move to SeaweedFS, which has faults too. Mail is deleted and backups are taken
 # meanwhile. In the end one backup is restored, all accounts are removed, and the bucket must become empty.
 # A run that fails says its seed, and where it left history and logs.

@@ -17,9 +17,9 @@ use crate::program::{Output, run};
 use crate::wait::{seconds, until};
 
 /// The roles that `cluster.sh` starts.
-const ROLES: [&str; 5] = ["store", "routing", "queue", "ingress", "access"];
+pub(crate) const ROLES: [&str; 5] = ["store", "routing", "queue", "ingress", "access"];
 /// The highest number that a process of a role can have.
-const MAX_PER_ROLE: usize = 20;
+pub(crate) const MAX_PER_ROLE: usize = 20;
 
 /// A process as `cluster.json` describes it.
 #[derive(Debug, Clone, Deserialize)]
@@ -76,6 +76,12 @@ impl Builder {
     /// How many ingress processes.
     pub fn ingresses(self, n: usize) -> Self {
         self.count("ingresses", n)
+    }
+
+    /// How many processes of each role other than the store.
+    pub fn stateless(self, n: usize) -> Self {
+        let options = ["routings", "queues", "ingresses", "accesses"].into_iter();
+        options.fold(self, |builder, option| builder.count(option, n))
     }
 
     /// Adds `--set KEY=VALUE` to every process.

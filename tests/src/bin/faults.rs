@@ -1,4 +1,4 @@
-//! `faults`: a cluster of four stores under load and faults, and the proof that it kept every
+//! `faults`: a cluster under load and faults, and the proof that it kept every
 //! promise. Needs root: each store gets a network namespace, one of them a disk.
 
 use std::path::PathBuf;
@@ -9,10 +9,13 @@ use anyhow::{Context, Result, ensure};
 use clap::{Parser, ValueEnum};
 use postino_tests::faults::history::{History, Proof};
 use postino_tests::faults::network::Network;
-use postino_tests::faults::schedule::Kind;
+use postino_tests::faults::schedule::{Kind, Pace, needed};
 use postino_tests::faults::{Plan, room, run};
 use postino_tests::process::{signal, stopped, unless_stopped};
 use rustix::process::Signal;
+
+/// Messages a second of a run with limits. Two cores must have time for the probes too.
+const GENTLE_RATE: u32 = 10;
 
 /// Faults on a cluster under load, and the proof of what it kept.
 #[derive(Parser)]
@@ -21,19 +24,34 @@ struct Cli {
     /// The same seed makes the same faults; left out, one is drawn and printed.
     #[arg(long)]
     seed: Option<u64>,
-    /// How long faults go on.
-    #[arg(long, default_value_t = 60)]
-    seconds: u64,
+    /// How long faults go on; left out, long enough for one of each kind. The longer the run, the
+    /// longer its faults: up to a minute from 1800.
+    #[arg(long)]
+    seconds: Option<u64>,
+    /// The duration of every fault.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=60))]
+    fault_seconds: Option<u64>,
+    /// Overlap every fault with a second one, where the kinds allow it.
+    #[arg(long)]
+    pairs: bool,
+    /// Accounts whose service is probed during the faults.
+    #[arg(long, default_value_t = 30)]
+    accounts: usize,
+    /// Report outages and a late status, but do not fail for them. The load is heavier then, and
+    /// replicas also move during the faults of stores.
+    #[arg(long)]
+    no_limits: bool,
     /// What may happen, separated by commas; left out, everything.
     #[arg(long, value_delimiter = ',')]
     kinds: Vec<Kind>,
     /// Store nodes. Shards have three replicas, which move if there are more.
-    #[arg(long, default_value_t = 4)]
+    #[arg(long, default_value_t = 3)]
     stores: usize,
     /// Connections that send letters.
     #[arg(long, default_value_t = 8)]
     senders: usize,
-    /// Letters a second; left out, 250, or as many as make 200,000 in all if that is less.
+    /// Letters a second; left out, 10. With --no-limits 250, or as many as make 200,000 in all if
+    /// that is less.
     #[arg(long)]
     rate: Option<u32>,
     /// Move bodies to a bucket that has faults too, and take backups. Needs SeaweedFS.
@@ -57,20 +75,33 @@ impl Cli {
         kinds.dedup();
         if kinds.is_empty() {
             kinds = Kind::value_variants().to_vec();
+            kinds.retain(|kind| kind.stores() <= self.stores);
         }
         let folder = format!("postino-faults-{seed}");
         let keep = || std::env::temp_dir().join(folder);
-        let length = Duration::from_secs(self.seconds);
+        let pace = Pace {
+            fixed: self.fault_seconds.map(Duration::from_secs),
+            pairs: self.pairs,
+        };
+        let length = self.seconds.map(Duration::from_secs);
+        let length = length.unwrap_or_else(|| needed(&kinds, pace));
+        let rate = match self.no_limits {
+            true => room::rate(length),
+            false => room::rate(length).min(GENTLE_RATE),
+        };
         Plan {
             seed,
             length,
             kinds,
             stores: self.stores,
             senders: self.senders,
-            rate: self.rate.unwrap_or_else(|| room::rate(length)).max(1),
+            rate: self.rate.unwrap_or(rate).max(1),
             keep: self.keep.clone().unwrap_or_else(keep),
             always: self.keep.is_some(),
             bucket: self.bucket,
+            accounts: self.accounts,
+            has_limits: !self.no_limits,
+            pace,
         }
     }
 }
@@ -94,7 +125,10 @@ fn main() -> ExitCode {
 }
 
 fn judge(path: &std::path::Path) -> Result<ExitCode> {
-    print(&History::read(path)?.check()?);
+    let history = History::read(path)?;
+    print!("{}", history.timeline);
+    print(&history.check()?);
+    history.timeline.check()?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -102,6 +136,10 @@ fn judge(path: &std::path::Path) -> Result<ExitCode> {
 #[tokio::main(flavor = "current_thread")]
 async fn outside(cli: &Cli, seed: u64) -> Result<ExitCode> {
     println!("seed {seed}");
+    for kind in &cli.kinds {
+        let least = kind.stores();
+        ensure!(least <= cli.stores, "{kind} needs at least {least} stores");
+    }
     room::check(&cli.plan(seed))?;
     let stopped = stopped()?;
     let network = Network::make(cli.stores)?;
@@ -142,10 +180,11 @@ async fn inside(cli: &Cli, seed: u64, name: &str) -> Result<ExitCode> {
     let plan = cli.plan(seed);
     let network = Network::named(name, cli.stores);
     let running = unless_stopped(run(&plan, network));
-    let report = running.await.with_context(|| {
+    let kept = || {
         let keep = plan.keep.display();
         format!("seed {seed}: logs and history, as far as there are any, are in {keep}")
-    })?;
+    };
+    let report = running.await.with_context(kept)?;
     let letters = &report.letters;
     println!(
         "{} faults ({} times a store ended for lack of room), {} moves of accounts, {} moves and \
@@ -178,6 +217,11 @@ async fn inside(cli: &Cli, seed: u64, name: &str) -> Result<ExitCode> {
             bucket.restored
         );
     }
+    let missing = report.faults.iter().filter(|(_, count)| **count == 0);
+    for (kind, _) in missing {
+        println!("the run was too short for a fault of the kind {kind}");
+    }
+    report.timeline.check().with_context(kept)?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -199,6 +243,9 @@ fn print(proof: &Proof) {
         "flags: {} calls in order, {} of unknown outcome",
         proof.flags.0, proof.flags.1
     );
+    for (protocol, count) in &proof.changes {
+        println!("{protocol}: {count} acknowledged changes, all kept");
+    }
     println!(
         "replicas: {} comparisons of {} shards while faults happened, all equal",
         proof.compared.0, proof.compared.1

@@ -3,17 +3,25 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicUsize};
 
 use anyhow::{Context, Result, ensure};
+use base64::prelude::*;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
 use super::bucket::Storage;
 use super::clock::Clocks;
 use super::disk::Disk;
+use super::drive::Drives;
+use super::firewall::Firewall;
+use super::kubelet::Kubelet;
 use super::network::Network;
 use super::proxy::Proxy;
+use super::roam::REPLICAS;
+use super::schedule::{Kind, STATELESS, store_name};
+use super::timeline::{Recorder, Timeline};
 use super::{Plan, RECOVERY, room};
 use crate::process::Ports;
 use crate::status::list;
@@ -30,9 +38,6 @@ const WRITES: u64 = RESERVE / 2;
 /// Entries that a shard's log keeps, or four times as many while somebody is behind.
 const LOG: u32 = 200;
 
-/// The processes that are no stores.
-const OTHERS: [&str; 4] = ["queue-1", "ingress-1", "access-1", "routing-1"];
-
 /// The cluster, and what faults are made with. Fields are dropped in this order.
 pub struct Arena {
     pub(super) cluster: Cluster,
@@ -40,7 +45,13 @@ pub struct Arena {
     pub(super) disk: Disk,
     pub(super) proxy: Proxy,
     pub(super) clocks: Clocks,
+    pub(super) drives: Drives,
+    pub(super) firewall: Firewall,
     pub(super) network: Network,
+    pub(super) kubelet: Kubelet,
+    pub(super) recorder: Arc<Recorder>,
+    /// Held during a fault that needs all other replicas: none is moved or rebuilt meanwhile.
+    pub(super) replicas_stay: tokio::sync::Mutex<()>,
     pub(super) stores: usize,
     /// The mail shards that are known to be in use.
     pub(super) shards: AtomicU32,
@@ -57,6 +68,12 @@ impl Arena {
         let small = path.join(format!("store-{}", plan.stores));
         let disk = Disk::mount(&small, room::disk(plan))?;
         let clocks = Clocks::new()?;
+        let drives = Drives::new()?;
+        let namespaces = (1..=plan.stores).map(|store| (store_name(store), network.host(store)));
+        let firewall = Firewall::new(namespaces.collect())?;
+        let key = path.join("master.key");
+        let secret: Vec<u8> = (0..32).map(|_| crate::seed::fork().u8(..)).collect();
+        fs::write(&key, BASE64_STANDARD.encode(secret))?;
         let find = move |store: usize| admin(&path.join(format!("store-{store}")));
         let proxy = Proxy::start(plan.seed, plan.stores, network.hub_address(), find).await?;
         network.divert()?;
@@ -64,13 +81,21 @@ impl Arena {
             true => Some(Storage::start(network.hub_address()).await?),
             false => None,
         };
+        let builder = match plan.kinds.iter().copied().any(Kind::needs_tables) {
+            // So that old messages are read from the disk.
+            true => Cluster::builder().set("store.database.block_cache", "4MiB"),
+            false => Cluster::builder(),
+        };
         let cluster = storage
             .iter()
-            .fold(Cluster::builder(), |builder, it| it.configure(builder))
+            .fold(builder, |builder, it| it.configure(builder))
             .stores(plan.stores)
+            .stateless(2)
             .directory(directory)
-            .hosts(&hosts(plan.stores, &network, &clocks)?)
-            .set("grpc.insecure", "true")
+            .hosts(&hosts(plan.stores, &network, &clocks, &drives)?)
+            .tls()
+            .set("encryption.key_file", key.display())
+            .set("listen.web", "127.0.0.1:0")
             // So that who is away for long, or comes new, needs a snapshot.
             .set("store.raft.log_entries", LOG)
             // So that shards have their replicas soon, before the first fault and after the last one.
@@ -94,7 +119,16 @@ impl Arena {
             disk,
             proxy,
             clocks,
+            drives,
+            firewall,
             network,
+            kubelet: Kubelet::default(),
+            recorder: Arc::new(Recorder::new(Timeline {
+                has_limits: plan.has_limits,
+                spare: usize::from(plan.stores >= REPLICAS),
+                ..Timeline::default()
+            })),
+            replicas_stay: tokio::sync::Mutex::default(),
             stores: plan.stores,
             shards: AtomicU32::new(super::grow::FIRST_SHARDS),
             without_room: AtomicUsize::new(0),
@@ -109,8 +143,24 @@ impl Arena {
         format!("store-{}", self.stores)
     }
 
+    /// Restarts the stores, which moves their mail from memory into table files.
+    pub(super) async fn write_tables(&self) -> Result<()> {
+        let stores: Vec<String> = (1..=self.stores).map(store_name).collect();
+        for store in &stores {
+            self.cluster.kill(store).await?;
+        }
+        for store in &stores {
+            self.launch(store).await?;
+        }
+        for node in self.cluster.nodes()? {
+            self.until_ready(&node.name).await?;
+        }
+        self.come_to_rest().await
+    }
+
     /// Waits until everything is as it was before the first fault.
     pub async fn recover(&self) -> Result<()> {
+        self.kubelet.check()?;
         self.all_run()?;
         self.finish_growing().await?;
         let empty = async || {
@@ -136,7 +186,7 @@ impl Arena {
     }
 
     /// Waits until every replica is where the furthest one is now, and none is halted.
-    async fn catch_up(&self) -> Result<()> {
+    pub(super) async fn catch_up(&self) -> Result<()> {
         let mut wanted = None;
         let mut last = String::new();
         let caught_up = async || {
@@ -222,14 +272,16 @@ fn admin(directory: &Path) -> Option<SocketAddr> {
 
 /// A line for each process, as `cluster.sh up --hosts` reads it: its name, its address, and the
 /// command that runs it there.
-fn hosts(stores: usize, network: &Network, clocks: &Clocks) -> Result<String> {
+fn hosts(stores: usize, network: &Network, clocks: &Clocks, drives: &Drives) -> Result<String> {
     let mut lines = String::new();
     for store in 1..=stores {
         let (name, (at, there)) = (format!("store-{store}"), network.place_of(store));
-        lines += &format!("{name} {at} {there} {}\n", clocks.command(&name)?);
+        let faulty = drives.command(&name, &clocks.command(&name)?)?;
+        lines += &format!("{name} {at} {there} {faulty}\n");
     }
-    for name in OTHERS {
-        lines += &format!("{name} 127.0.0.1 {}\n", clocks.command(name)?);
+    for name in STATELESS.as_flattened() {
+        let (group, clock) = (Firewall::command(name)?, clocks.command(name)?);
+        lines += &format!("{name} 127.0.0.1 {group} {clock}\n");
     }
     Ok(lines)
 }

@@ -19,7 +19,11 @@ impl Clocks {
     /// All are right until one is set.
     pub fn new() -> Result<Self> {
         let directory = TempDir::with_prefix("postino-clocks-")?;
-        early(directory.path())?;
+        compile(
+            directory.path(),
+            "early_clock",
+            include_str!("early_clock.c"),
+        )?;
         Ok(Self {
             directory,
             library: library(Path::new("/usr/lib"))?,
@@ -54,16 +58,16 @@ impl Clocks {
 /// The library that lets a process with jemalloc start; `early_clock.c` says why.
 const EARLY: &str = "early_clock.so";
 
-/// Compiles [`EARLY`] into a directory.
-fn early(directory: &Path) -> Result<()> {
-    let source = directory.join("early_clock.c");
-    fs::write(&source, include_str!("early_clock.c"))?;
+/// Compiles a library for `LD_PRELOAD` into a directory, as NAME.so.
+pub(super) fn compile(directory: &Path, name: &str, text: &str) -> Result<PathBuf> {
+    let [source, library] = ["c", "so"].map(|end| directory.join(format!("{name}.{end}")));
+    fs::write(&source, text)?;
     let mut compile = Command::new("cc");
     compile.args(["-O1", "-shared", "-fPIC", "-o"]);
-    let compiled = compile.arg(directory.join(EARLY)).arg(&source).output()?;
+    let compiled = compile.arg(&library).arg(&source).output()?;
     let said = String::from_utf8_lossy(&compiled.stderr);
     ensure!(compiled.status.success(), "cc: {said}");
-    Ok(())
+    Ok(library)
 }
 
 /// Where Debian's package has it: in a folder of the machine's architecture.

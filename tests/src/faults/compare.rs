@@ -7,20 +7,19 @@ use tokio::time::{sleep, timeout_at};
 use super::arena::Arena;
 use crate::replicas::{Replica, Rounds};
 
-/// Quiet time between two comparisons, at least.
-const PAUSE: Duration = Duration::from_millis(200);
 /// Comparisons of a run, at most: a history holds them all.
 const MOST: u32 = 2_000;
 
 impl Arena {
-    /// Has one shard after the other compared all the while. Returns what each comparison showed.
-    pub(super) async fn compare(&self, stop: Instant) -> Vec<Vec<Replica>> {
+    /// Has one shard after the other compared all the while, with at least the pause `least` between two.
+    /// Returns what each comparison showed.
+    pub(super) async fn compare(&self, least: Duration, stop: Instant) -> Vec<Vec<Replica>> {
         let pause = stop.saturating_duration_since(Instant::now()) / MOST;
         let mut rounds = Rounds::new(&self.cluster, self.stores, self.shards());
         let mut seen = Vec::new();
         let comparing = async {
             loop {
-                sleep(pause.max(PAUSE)).await;
+                sleep(pause.max(least)).await;
                 rounds.grow(self.shards());
                 let (_, comparison) = rounds.compare().await;
                 seen.push(comparison.replicas);

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use fastrand::Rng;
+use postino_config::GrpcConfig;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -32,8 +33,6 @@ const READERS: usize = 2;
 const READS: usize = 50;
 /// How long a store may take to answer them; nothing is lost by going to another one.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Between two calls of a session, and between two tries to log in.
-const PAUSE: Duration = Duration::from_millis(15);
 
 /// The history of each message's flag, by UID.
 pub type Registers = BTreeMap<u32, Vec<Event>>;
@@ -49,12 +48,20 @@ struct History {
 pub struct Sessions {
     server: SocketAddr,
     stores: Vec<SocketAddr>,
+    grpc: GrpcConfig,
+    /// Between two calls of a session, and between two tries to log in.
+    pause: Duration,
     history: Arc<Mutex<History>>,
 }
 
 impl Sessions {
     /// Appends the messages, all unflagged. `server` speaks IMAP, `stores` speak gRPC.
-    pub async fn fill(server: SocketAddr, stores: Vec<SocketAddr>) -> Result<Self> {
+    pub async fn fill(
+        server: SocketAddr,
+        stores: Vec<SocketAddr>,
+        grpc: GrpcConfig,
+        pause: Duration,
+    ) -> Result<Self> {
         let mut imap = Imap::login(server, ALICE, PASSWORD).await?;
         for _ in 0..MESSAGES {
             let message = format!("Message-ID: <{}>\r\n\r\n.\r\n", fresh_id());
@@ -64,6 +71,8 @@ impl Sessions {
         Ok(Self {
             server,
             stores,
+            grpc,
+            pause,
             history: Arc::default(),
         })
     }
@@ -114,14 +123,14 @@ impl Sessions {
 
     /// Reads flags at one store, one after the other.
     async fn read_at(&self, store: SocketAddr, uids: Vec<u32>) -> Result<()> {
-        let found = Mailbox::find(store, &self.stores, ALICE, MAILBOX);
+        let found = Mailbox::find(&self.grpc, store, &self.stores, ALICE, MAILBOX);
         let mut mailbox = timeout(PATIENCE, found).await??;
         let who = self.newcomer();
         for uid in uids {
             self.note(uid, who, Moment::Call(Op::Read));
             let is_flagged = timeout(PATIENCE, mailbox.is_flagged(uid)).await??;
             self.note(uid, who, Moment::Seen(is_flagged));
-            sleep(PAUSE).await;
+            sleep(self.pause).await;
         }
         Ok(())
     }
@@ -150,7 +159,7 @@ impl Sessions {
 
 async fn session(sessions: Sessions, mut random: Rng, stop: Instant) {
     while Instant::now() < stop {
-        let Some(mut imap) = open(sessions.server, stop).await else {
+        let Some(mut imap) = open(&sessions, stop).await else {
             return;
         };
         let who = sessions.newcomer();
@@ -167,7 +176,7 @@ async fn session(sessions: Sessions, mut random: Rng, stop: Instant) {
                 // It may have been done, or may yet be.
                 Ok(Err(_)) | Err(_) => break,
             }
-            sleep(PAUSE).await;
+            sleep(sessions.pause).await;
         }
     }
 }
@@ -179,17 +188,17 @@ async fn reader(sessions: Sessions, mut random: Rng, stop: Instant) {
         let uids = (0..READS).map(|_| random.u32(1..=MESSAGES));
         // A store that fails, or has no replica, is left for another one.
         let _ = sessions.read_at(store, uids.collect()).await;
-        sleep(PAUSE).await;
+        sleep(sessions.pause).await;
     }
 }
 
 /// A session, tried for again and again until then.
-async fn open(server: SocketAddr, stop: Instant) -> Option<Imap> {
+async fn open(sessions: &Sessions, stop: Instant) -> Option<Imap> {
     while Instant::now() < stop {
-        if let Ok(Ok(imap)) = timeout(seconds(20), select(server)).await {
+        if let Ok(Ok(imap)) = timeout(seconds(20), select(sessions.server)).await {
             return Some(imap);
         }
-        sleep(PAUSE).await;
+        sleep(sessions.pause).await;
     }
     None
 }

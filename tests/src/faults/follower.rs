@@ -4,26 +4,41 @@
 use std::net::SocketAddr;
 
 use anyhow::{Context, Result, bail};
+use postino_client::{Channel, Channels};
+use postino_config::GrpcConfig;
 use postino_proto::store::v1::directory_client::DirectoryClient;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::mail_store_client::MailStoreClient;
 use postino_proto::store::v1::{
     Account, ListMailboxesRequest, ListMessagesRequest, LookupRequest, UidRange,
 };
-use tonic::transport::{Channel, Endpoint};
+use postino_telemetry::Role;
+use postino_tls::MutualTls;
+
+use crate::Cluster;
 
 /// The bit of `\Flagged` in a message's row.
 const FLAGGED: u32 = 4;
 
-async fn connect(store: SocketAddr) -> Result<Channel> {
-    let endpoint = Endpoint::from_shared(format!("http://{store}"))?;
-    Ok(endpoint.connect().await?)
+/// The settings of a gRPC client with the certificate of an access process.
+pub fn as_access(cluster: &Cluster) -> GrpcConfig {
+    let mut config = GrpcConfig::default();
+    let file = |name: &str| Some(cluster.certificates().join(name));
+    config.tls.certificate = file("access.pem");
+    config.tls.key = file("access.key");
+    config.tls.authorities = file("authority.pem");
+    config
+}
+
+fn connect(config: &GrpcConfig, store: SocketAddr) -> Result<Channel> {
+    let channels = Channels::with_tls(config.clone(), MutualTls::load(&config.tls)?);
+    Ok(channels.get(&format!("http://{store}"), Role::Store)?)
 }
 
 /// A user's account, as one store knows it.
-async fn account(store: SocketAddr, user: &str) -> Result<Account> {
+async fn account(config: &GrpcConfig, store: SocketAddr, user: &str) -> Result<Account> {
     let address = user.to_owned();
-    let mut directory = DirectoryClient::new(connect(store).await?);
+    let mut directory = DirectoryClient::new(connect(config, store)?);
     let found = directory.lookup(LookupRequest { address }).await?;
     let Some(Entry::Account(entry)) = found.into_inner().entry else {
         bail!("{user} has no account");
@@ -46,19 +61,20 @@ impl Mailbox {
     /// Finds it, by what this store knows, or one of the `others` if it has no replica of the directory.
     /// It is lost when its account moves to another shard.
     pub async fn find(
+        config: &GrpcConfig,
         store: SocketAddr,
         others: &[SocketAddr],
         user: &str,
         name: &str,
     ) -> Result<Self> {
-        let mut account = account(store, user).await;
+        let mut account = account(config, store, user).await;
         for other in others {
             if account.is_err() {
-                account = self::account(*other, user).await;
+                account = self::account(config, *other, user).await;
             }
         }
         let account = account?;
-        let mut store = MailStoreClient::new(connect(store).await?);
+        let mut store = MailStoreClient::new(connect(config, store)?);
         let request = ListMailboxesRequest {
             account: Some(account),
             ..ListMailboxesRequest::default()

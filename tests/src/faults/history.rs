@@ -9,10 +9,12 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::flags::Registers;
-use super::register;
+use super::protocols::Ledgers;
 use super::scripts::Filtered;
 use super::texts::Texts;
+use super::timeline::Timeline;
 use super::uids::{Look, Mailbox};
+use super::{ledger, register};
 use crate::load::mailboxes::{Contents, Fates, Verdict, judge};
 use crate::replicas::{self, Replica};
 
@@ -35,6 +37,12 @@ pub struct History {
     /// What a Sieve script did with its messages.
     #[serde(default)]
     pub filtered: Filtered,
+    /// The requests of the JMAP, DAV and POP3 clients.
+    #[serde(default)]
+    pub ledgers: Ledgers,
+    /// The faults, and the service meanwhile. It has a check of its own.
+    #[serde(default)]
+    pub timeline: Timeline,
     /// What the replicas hold at the end; absent where the build cannot tell.
     pub replicas: Option<Vec<Replica>>,
 }
@@ -54,6 +62,8 @@ pub struct Proof {
     pub flags: (usize, usize),
     /// Comparisons of replicas while faults happened, and of how many shards.
     pub compared: (usize, usize),
+    /// Acknowledged changes, by protocol.
+    pub changes: BTreeMap<String, usize>,
     /// Replicas that were compared at the end.
     pub replicas: Option<usize>,
 }
@@ -96,6 +106,11 @@ impl History {
             flags = (flags.0 + known, flags.1 + calls - known);
         }
         ensure!(flags.0 > 0, "no flag was seen");
+        let mut changes = BTreeMap::new();
+        for (protocol, entries) in &self.ledgers {
+            let count = ledger::check(entries).with_context(|| protocol.clone())?;
+            changes.insert(protocol.clone(), count);
+        }
         let compared = self.compared()?;
         if let Some(replicas) = &self.replicas {
             replicas::check(replicas)?;
@@ -107,6 +122,7 @@ impl History {
             removed,
             flags,
             compared,
+            changes,
             replicas: self.replicas.as_ref().map(Vec::len),
         })
     }

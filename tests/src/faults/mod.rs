@@ -16,34 +16,52 @@
 //!   ([`register`]);
 //! - the replicas of a shard hold the same at the same place of its log, at any time
 //!   ([`crate::replicas`]);
-//! - with a [`bucket`], no object that a replica or a backup needs is deleted, and all others are.
+//! - with a [`bucket`], no object that a replica or a backup needs is deleted, and all others are;
+//! - JMAP, DAV and POP3 clients find their acknowledged changes ([`protocols`], [`ledger`]);
+//! - while a quorum is healthy, no probed account is without service for over 10 s, and
+//!   `cluster status` shows a store's fault within 20 s ([`timeline`], [`outage`]).
+//!
+//! Disks fail by [`drive`] and [`volume`], and links by the [`firewall`]. [`rig`] offers these to short tests.
 
 pub mod arena;
 pub mod bucket;
 mod churn;
 pub mod clock;
 mod compare;
+mod damage;
 pub mod disk;
+pub mod drive;
+pub mod firewall;
 pub mod flags;
 pub mod follower;
 mod grow;
+pub mod health;
 pub mod history;
 pub mod inject;
+mod kubelet;
+pub mod ledger;
 #[cfg(test)]
 mod model;
 #[cfg(test)]
 mod mutants;
 pub mod network;
 pub mod observe;
+pub mod outage;
 mod people;
+mod probe;
+pub mod protocols;
 pub mod proxy;
 pub mod register;
+pub mod rig;
 mod roam;
 pub mod room;
 pub mod schedule;
 pub mod scripts;
+mod summary;
 pub mod texts;
+pub mod timeline;
 pub mod uids;
+pub mod volume;
 pub mod wander;
 
 use std::collections::BTreeMap;
@@ -65,7 +83,9 @@ use history::{History, Proof};
 use network::Network;
 use observe::Observer;
 use people::People;
-use schedule::Kind;
+use probe::Probes;
+use protocols::Clients;
+use schedule::{Kind, Pace};
 
 /// How long a cluster may take to serve again once all faults are over.
 const RECOVERY: Duration = Duration::from_secs(120);
@@ -91,6 +111,20 @@ pub struct Plan {
     pub always: bool,
     /// Whether bodies move to a bucket, which has faults too.
     pub bucket: bool,
+    /// Accounts whose service is probed.
+    pub accounts: usize,
+    /// Whether a long outage or a late status fails the run.
+    pub has_limits: bool,
+    /// The duration of faults, and whether they overlap.
+    pub pace: Pace,
+}
+
+impl Plan {
+    /// The pause of the clients that work as fast as they can. With limits they leave CPU time to
+    /// the probes.
+    fn pause(&self, milliseconds: u64) -> Duration {
+        Duration::from_millis(milliseconds) * if self.has_limits { 15 } else { 1 }
+    }
 }
 
 /// What came of it.
@@ -116,14 +150,17 @@ pub struct Report {
     pub proof: Proof,
     /// What happened to the bucket, if there was one.
     pub bucket: Option<bucket::Outcome>,
+    /// The service during the faults. Its check is still to be made.
+    pub timeline: timeline::Timeline,
 }
 
 impl Report {
     /// An error unless things happened that a run is for. A short one may have no quiet moment for them.
-    fn check(&self, length: Duration) -> Result<()> {
+    /// Every kind of fault comes in a run of the `needed` length.
+    fn check(&self, length: Duration, needed: Duration) -> Result<()> {
         let (is_short, minute) = (length < Duration::from_secs(30), Duration::from_secs(60));
         let mut faults = self.faults.iter();
-        let missing = faults.find(|(_, count)| **count == 0 && length >= minute);
+        let missing = faults.find(|(_, count)| **count == 0 && length >= needed);
         ensure!(missing.is_none(), "a kind of fault never came: {missing:?}");
         ensure!(self.moves > 0 || is_short, "no account was moved");
         ensure!(self.replicas > 0 || is_short, "no replica was moved");
@@ -149,7 +186,8 @@ pub async fn run(plan: &Plan, network: Network) -> Result<Report> {
     if done.is_err() {
         eprintln!("{}", arena.cluster.logs());
     }
-    if done.is_err() || plan.always {
+    print!("{}", history.timeline);
+    if done.is_err() || history.timeline.check().is_err() || plan.always {
         arena.keep_logs(&plan.keep)?;
         history.write(&plan.keep.join("history.json"))?;
     }
@@ -166,9 +204,15 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     if plan.bucket {
         churn::Churn::prepare(cluster).await?;
     }
+    let probes = Probes::prepare(cluster, plan.accounts, &arena.recorder).await?;
+    let mut clients = Clients::prepare(cluster).await?;
+    if plan.kinds.iter().copied().any(Kind::needs_tables) {
+        arena.write_tables().await?;
+    }
     let imap = cluster.imap()?;
     let stores = (1..=plan.stores).map(|n| cluster.address(&format!("store-{n}"), "admin"));
-    let sessions = Sessions::fill(imap, stores.collect::<Result<_>>()?).await?;
+    let (stores, grpc) = (stores.collect::<Result<_>>()?, follower::as_access(cluster));
+    let sessions = Sessions::fill(imap, stores, grpc, plan.pause(15)).await?;
     let path = cluster.path().join("journal");
     let sending = smtp::send(letters(plan, arena, &people)?, Some(Journal::open(&path)?));
     let sending = tokio::spawn(sending);
@@ -180,17 +224,29 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
         .map(|(user, mailbox)| tokio::spawn(Observer::new(imap, user, mailbox).look(stop)));
     let removing = tokio::spawn(Observer::new(imap, ALICE, "Trash").remove(stop));
 
-    let steps = schedule::plan(plan.seed, plan.length, plan.stores, &plan.kinds);
-    let suffering = arena.suffer(plan.seed, &steps, stop);
+    let steps = schedule::plan(plan.seed, plan.length, plan.stores, &plan.kinds, plan.pace);
+    let suffering = async {
+        let suffered = suffer(plan, arena, &steps, &probes, stop).await;
+        history.timeline = arena.recorder.so_far();
+        // A long run ends early if it cannot go on with its faults.
+        match suffered {
+            Err(error) if Instant::now() + RECOVERY < stop => Err(error),
+            suffered => Ok(suffered),
+        }
+    };
     let storing = async { Some(arena.storage.as_ref()?.work(plan, cluster, stop).await) };
-    let (suffered, stored, moves, replicas, comparisons, ()) = tokio::join!(
-        suffering,
-        storing,
-        arena.wander(plan.seed, &people, stop),
-        arena.roam(plan.seed, stop),
-        arena.compare(stop),
-        arena.grow(plan.seed, stop)
-    );
+    let beside = async {
+        Ok(tokio::join!(
+            storing,
+            arena.wander(plan.seed, &people, stop),
+            arena.roam(plan.seed, stop),
+            arena.compare(plan.pause(200), stop),
+            arena.grow(plan.seed, stop),
+            clients.work(stop)
+        ))
+    };
+    let (suffered, (stored, moves, replicas, comparisons, (), ())) =
+        tokio::try_join!(suffering, beside)?;
     let over = Instant::now();
     // Whatever went wrong, what was seen up to then is kept.
     history.comparisons = comparisons;
@@ -203,17 +259,20 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     }
     let checked = async {
         history.letters = people.owed(&Journal::read(&path)?)?;
+        history.letters.extend(probes.owed()?);
         let faults = suffered?;
         filtered?;
         arena.recover().await?;
         let recovery = over.elapsed();
         look_around(cluster, &sessions, &mut observers, history).await?;
+        clients.list().await?;
         anyhow::Ok((faults, recovery))
     };
     let checked = checked.await;
     let looks = observers.into_iter();
     history.looks = looks.map(|o| (o.name(), o.into_looks())).collect();
     history.flags = sessions.registers();
+    history.ledgers = clients.into_ledgers();
     let (faults, recovery) = checked?;
     let proof = history.check()?;
     let bucket = match arena.storage.as_ref().zip(stored) {
@@ -234,9 +293,40 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
         recovery,
         proof,
         bucket,
+        timeline: history.timeline.clone(),
     };
-    report.check(plan.length)?;
+    // A few faults of a given length may leave no time for anything else.
+    if plan.pace.fixed.is_none() {
+        report.check(plan.length, schedule::needed(&plan.kinds, plan.pace))?;
+    }
     Ok(report)
+}
+
+/// Carries out the faults while the service is probed. Returns how many steps were taken.
+async fn suffer(
+    plan: &Plan,
+    arena: &Arena,
+    steps: &[schedule::Step],
+    probes: &Probes,
+    stop: Instant,
+) -> Result<usize> {
+    arena.recorder.begin();
+    let mut probing = probes.start();
+    let recorder = std::sync::Arc::clone(&arena.recorder);
+    probing.spawn(async move { recorder.watch_machine().await });
+    let suffering = async {
+        let suffered = arena.suffer(plan, steps, stop).await;
+        if plan.has_limits {
+            probes.wait_for_service(&arena.recorder).await;
+        }
+        suffered
+    };
+    let suffered = tokio::select! {
+        suffered = suffering => suffered,
+        never = arena.supervise() => match never {},
+    };
+    probing.shutdown().await;
+    suffered
 }
 
 /// Looks at everything once more, now that all is well again.
@@ -303,9 +393,11 @@ mod tests {
                 removed: 1,
                 flags: (1, 0),
                 compared: (1, 1),
+                changes: BTreeMap::new(),
                 replicas: None,
             },
             bucket: None,
+            timeline: timeline::Timeline::default(),
         }
     }
 
@@ -323,11 +415,11 @@ mod tests {
             (|run| run.proof.removed = 0, "no message"),
             (|run| run.proof.compared = (0, 0), "compared"),
         ];
-        report().check(MINUTE).unwrap();
+        report().check(MINUTE, MINUTE).unwrap();
         for (leave_out, says) in without {
             let mut report = report();
             leave_out(&mut report);
-            let said = report.check(MINUTE).expect_err(says).to_string();
+            let said = report.check(MINUTE, MINUTE).expect_err(says).to_string();
             assert!(said.contains(says), "{said}");
         }
     }

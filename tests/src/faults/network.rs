@@ -22,7 +22,7 @@ pub struct Network {
     is_mine: bool,
 }
 
-fn ip(arguments: &[&str]) -> Result<()> {
+pub(super) fn ip(arguments: &[&str]) -> Result<()> {
     let output = Command::new("ip").args(arguments).output().context("ip")?;
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(
@@ -95,7 +95,7 @@ impl Network {
         format!("{}-hub", self.name)
     }
 
-    fn host(&self, number: usize) -> String {
+    pub(super) fn host(&self, number: usize) -> String {
         format!("{}-{number}", self.name)
     }
 

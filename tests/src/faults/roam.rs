@@ -25,6 +25,7 @@ impl Arena {
         let roaming = async {
             loop {
                 sleep(Duration::from_millis(random.u64(PAUSE))).await;
+                let _allowed = self.replicas_stay.lock().await;
                 taken += usize::from(self.rearrange(&mut random).await.unwrap_or(false));
             }
         };
@@ -54,11 +55,39 @@ impl Arena {
         rested.await.map(drop)
     }
 
+    /// Waits until every store is up, and every shard has all its replicas, caught up.
+    pub(super) async fn until_whole(&self) -> Result<()> {
+        let is_whole = |status: &serde_json::Value| is_whole(status, self.stores);
+        let what = "every store is up, and every shard has its replicas";
+        let whole = until_status(&self.cluster, "store-1", what, is_whole);
+        whole.await.map(drop)
+    }
+
     /// How many snapshots the stores have taken in.
     pub(super) fn snapshots(&self) -> usize {
         let logs = (1..=self.stores).map(|n| self.cluster.log(&format!("store-{n}")));
         logs.map(|log| log.matches(INSTALLED).count()).sum()
     }
+}
+
+fn is_whole(status: &serde_json::Value, stores: usize) -> bool {
+    let (nodes, replicas) = (
+        list(status, "nodes"),
+        if stores < REPLICAS { 1 } else { REPLICAS },
+    );
+    let is_up = |node: &serde_json::Value| node["state"] == "active" && node["health"] == "up";
+    let votes = |replica: &serde_json::Value| {
+        let lag = replica["lag"].as_u64();
+        replica["voter"] == true && replica["halted"] == "" && lag.is_some_and(|lag| lag < 100)
+    };
+    let is_replicated = |shard: &serde_json::Value| {
+        let members = list(shard, "replicas");
+        shard["leader"] != 0 && members.len() >= replicas && members.iter().all(votes)
+    };
+    nodes.len() == stores
+        && nodes.iter().all(is_up)
+        && list(status, "shards").iter().all(is_replicated)
+        && list(status, "moves").is_empty()
 }
 
 /// What is to be done next, by what a store says of the cluster; `None` if it does not know enough.

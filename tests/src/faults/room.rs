@@ -31,7 +31,9 @@ pub fn rate(length: Duration) -> u32 {
 
 /// Octets that a store's disk must have.
 pub(super) fn disk(plan: &Plan) -> u64 {
-    let letters = plan.length.as_secs().saturating_mul(plan.rate.into());
+    // Each probed account gets a message every other second.
+    let rate = u64::from(plan.rate) + plan.accounts as u64 / 2;
+    let letters = plan.length.as_secs().saturating_mul(rate);
     letters.saturating_mul(LETTER).saturating_add(BESIDES)
 }
 
@@ -85,6 +87,9 @@ mod tests {
             keep: "/".into(),
             always: false,
             bucket: false,
+            accounts: 0,
+            has_limits: false,
+            pace: Default::default(),
         }
     }
 

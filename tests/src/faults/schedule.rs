@@ -7,6 +7,24 @@ use std::time::Duration;
 use clap::ValueEnum;
 use fastrand::Rng;
 
+mod rules;
+mod timing;
+
+pub use timing::{Pace, needed, plan};
+
+/// The two processes of each role other than the store.
+pub const STATELESS: [[&str; 2]; 4] = [
+    ["queue-1", "queue-2"],
+    ["ingress-1", "ingress-2"],
+    ["access-1", "access-2"],
+    ["routing-1", "routing-2"],
+];
+
+/// The name of a store's process.
+pub fn store_name(number: usize) -> String {
+    format!("store-{number}")
+}
+
 /// What may happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Kind {
@@ -32,6 +50,28 @@ pub enum Kind {
     Clock,
     /// A store's disk has too little room.
     Full,
+    /// Each sync of a store takes 1.5 to 4 s.
+    SlowSync,
+    /// A store's syncs do not return.
+    Hung,
+    /// Reads of a store's files fail with EIO.
+    Eio,
+    /// Bits flip in a store's table files.
+    Corrupt,
+    /// A store restarts on an earlier snapshot of its volume.
+    OldVolume,
+    /// The same, and another store is cut off from the snapshot until the restart.
+    OldVolumeCut,
+    /// Packets to a store's port are dropped, while its own connections work.
+    Port,
+    /// No routing, queue, ingress or access process reaches one store.
+    Clients,
+    /// One such process does not reach one store.
+    Client,
+    /// The link between the leader of shard 0 and one other store is cut.
+    Link,
+    /// SIGSTOP of a routing, a queue, an ingress and an access process, one after the other.
+    Frozen,
 }
 
 /// Who it happens to.
@@ -106,6 +146,26 @@ pub enum Fault {
     Clock(Victim, i64),
     /// The disk of the store that has one of its own.
     Full(Left),
+    /// The store, and the delay of each sync.
+    SlowSync(usize, Duration),
+    /// See [`Kind::Hung`].
+    Hung(usize),
+    /// See [`Kind::Eio`].
+    Eio(usize),
+    /// See [`Kind::Corrupt`].
+    Corrupt(usize),
+    /// The store, and the one that is cut off meanwhile.
+    OldVolume(usize, Option<usize>),
+    /// See [`Kind::Port`].
+    Port(usize),
+    /// See [`Kind::Clients`].
+    Clients(usize),
+    /// The process, and the store.
+    Client(&'static str, usize),
+    /// The two stores. When it begins, both are shifted so that the first leads shard 0.
+    Link(usize, usize),
+    /// See [`Kind::Frozen`].
+    Frozen(&'static str),
 }
 
 impl Fault {
@@ -123,6 +183,17 @@ impl Fault {
             Self::Reset(_) => Kind::Reset,
             Self::Clock(..) => Kind::Clock,
             Self::Full(_) => Kind::Full,
+            Self::SlowSync(..) => Kind::SlowSync,
+            Self::Hung(_) => Kind::Hung,
+            Self::Eio(_) => Kind::Eio,
+            Self::Corrupt(_) => Kind::Corrupt,
+            Self::OldVolume(_, None) => Kind::OldVolume,
+            Self::OldVolume(_, Some(_)) => Kind::OldVolumeCut,
+            Self::Port(_) => Kind::Port,
+            Self::Clients(_) => Kind::Clients,
+            Self::Client(..) => Kind::Client,
+            Self::Link(..) => Kind::Link,
+            Self::Frozen(_) => Kind::Frozen,
         }
     }
 }
@@ -136,6 +207,26 @@ pub struct Step {
     pub fault: Fault,
     /// How long until it is undone.
     pub lasting: Duration,
+    /// A second fault, which begins while this one lasts.
+    pub second: Option<Second>,
+}
+
+/// A fault that overlaps another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Second {
+    /// The time from the start of the first fault.
+    pub after: Duration,
+    /// The fault.
+    pub fault: Fault,
+    /// Its duration.
+    pub lasting: Duration,
+}
+
+impl Step {
+    /// Its one or two faults.
+    pub fn faults(&self) -> impl Iterator<Item = Fault> {
+        std::iter::once(self.fault).chain(self.second.map(|second| second.fault))
+    }
 }
 
 /// The furthest that a clock jumps, seconds: every other one by an hour, as daylight saving has it, the
@@ -145,79 +236,46 @@ const FURTHEST: [i64; 2] = [3600, 60 * 86_400];
 /// Quiet time before a fault, milliseconds.
 const QUIET: Range<u64> = 300..2500;
 
-/// How long a fault lasts, milliseconds.
+/// How long a brief fault lasts, milliseconds.
 fn lasting(kind: Kind) -> Range<u64> {
     match kind {
         // A store looks at its disk once a second.
         Kind::Full => 2500..6000,
         // A process reads its clock's file once a second.
         Kind::Clock => 1500..6000,
+        // Mail must flow after the snapshot.
+        Kind::OldVolume | Kind::OldVolumeCut => 3000..6000,
         _ => 200..5500,
     }
-}
-
-/// The faults of a run of this length. One at a time, so that a majority of the stores lives,
-/// except where all fall at once. Kinds come in turn, shuffled each time; the first turn takes half of
-/// the run at most, so that a minute has all of them, although to undo them takes time, too.
-pub fn plan(seed: u64, length: Duration, stores: usize, kinds: &[Kind]) -> Vec<Step> {
-    let mut random = Rng::with_seed(seed);
-    let mut steps = Vec::new();
-    let mut elapsed = Duration::ZERO;
-    while !kinds.is_empty() {
-        let mut turn = turn(&mut random, stores, kinds);
-        if steps.is_empty() {
-            shorten(&mut turn, length / 2);
-        }
-        for step in turn {
-            elapsed += step.after + step.lasting;
-            if elapsed > length {
-                return steps;
-            }
-            steps.push(step);
-        }
-    }
-    steps
 }
 
 /// How often each of these kinds came.
 pub fn count(kinds: &[Kind], steps: &[Step]) -> BTreeMap<Kind, usize> {
     let of = |kind: &Kind| {
-        let steps = steps.iter().filter(|step| step.fault.kind() == *kind);
-        steps.count()
+        let faults = steps.iter().flat_map(Step::faults);
+        faults.filter(|fault| fault.kind() == *kind).count()
     };
     kinds.iter().map(|kind| (*kind, of(kind))).collect()
 }
 
-/// One fault of each kind.
+/// One fault of each kind, and one frozen process of each role.
 fn turn(random: &mut Rng, stores: usize, kinds: &[Kind]) -> Vec<Step> {
     let mut kinds = kinds.to_vec();
     random.shuffle(&mut kinds);
     let mut steps = Vec::new();
     while let Some(kind) = kinds.pop() {
-        steps.push(step(random, kind, stores));
+        if kind != Kind::Frozen {
+            steps.push(step(random, kind, stores));
+            continue;
+        }
+        for role in STATELESS {
+            steps.push(Step {
+                fault: Fault::Frozen(role[random.usize(..role.len())]),
+                ..step(random, kind, stores)
+            });
+        }
     }
     steps
-}
-
-/// Has steps take no more than this time, as far as each fault can still be noticed.
-fn shorten(steps: &mut [Step], within: Duration) {
-    let needed: Duration = steps.iter().flat_map(|step| least(step.fault)).sum();
-    let drawn: Duration = steps.iter().map(|step| step.after + step.lasting).sum();
-    let (spare, wanted) = (within.saturating_sub(needed), drawn.saturating_sub(needed));
-    if wanted <= spare {
-        return;
-    }
-    let share = spare.div_duration_f64(wanted);
-    for step in steps {
-        let [quiet, lasting] = least(step.fault);
-        step.after = quiet + (step.after - quiet).mul_f64(share);
-        step.lasting = lasting + (step.lasting - lasting).mul_f64(share);
-    }
-}
-
-/// The shortest quiet time before a fault, and the shortest time that it lasts.
-fn least(fault: Fault) -> [Duration; 2] {
-    [QUIET, lasting(fault.kind())].map(|range| Duration::from_millis(range.start))
 }
 
 fn step(random: &mut Rng, kind: Kind, stores: usize) -> Step {
@@ -247,12 +305,41 @@ fn step(random: &mut Rng, kind: Kind, stores: usize) -> Step {
             1 => Left::Eighth,
             _ => Left::Nothing,
         }),
+        Kind::SlowSync => Fault::SlowSync(random.usize(1..=stores), millis(random, 1500..4000)),
+        Kind::Hung => Fault::Hung(random.usize(1..=stores)),
+        Kind::Eio => Fault::Eio(random.usize(1..=stores)),
+        Kind::Corrupt => Fault::Corrupt(random.usize(1..=stores)),
+        Kind::OldVolume => Fault::OldVolume(random.usize(1..=stores), None),
+        Kind::OldVolumeCut => {
+            let (old, cut) = two(random, stores);
+            Fault::OldVolume(old, Some(cut))
+        }
+        Kind::Port => Fault::Port(random.usize(1..=stores)),
+        Kind::Clients => Fault::Clients(random.usize(1..=stores)),
+        Kind::Client => Fault::Client(stateless(random), random.usize(1..=stores)),
+        Kind::Link => {
+            let (one, other) = two(random, stores);
+            Fault::Link(one, other)
+        }
+        Kind::Frozen => Fault::Frozen(stateless(random)),
     };
     Step {
         after: millis(random, QUIET),
         fault,
         lasting: millis(random, lasting(kind)),
+        second: None,
     }
+}
+
+/// Two different stores.
+fn two(random: &mut Rng, stores: usize) -> (usize, usize) {
+    let one = random.usize(..stores);
+    (one + 1, (one + random.usize(1..stores)) % stores + 1)
+}
+
+fn stateless(random: &mut Rng) -> &'static str {
+    let names = STATELESS.as_flattened();
+    names[random.usize(..names.len())]
 }
 
 fn millis(random: &mut Rng, range: Range<u64>) -> Duration {
@@ -260,7 +347,8 @@ fn millis(random: &mut Rng, range: Range<u64>) -> Duration {
 }
 
 fn victim(random: &mut Rng, stores: usize) -> Victim {
-    let others = ["queue-1", "ingress-1", "access-1", "routing-1"];
+    // The load is on the first of each role.
+    let others = STATELESS.map(|[first, _]| first);
     match random.u32(..3) {
         0 => Victim::Process(others[random.usize(..others.len())]),
         _ => Victim::Store(random.usize(1..=stores)),
@@ -281,88 +369,4 @@ fn ways(random: &mut Rng, stores: usize) -> Ways {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const STORES: usize = 3;
-
-    fn long(seed: u64, kinds: &[Kind]) -> Vec<Step> {
-        plan(seed, Duration::from_secs(3600), STORES, kinds)
-    }
-
-    #[test]
-    fn a_seed_makes_the_same_faults_again_and_another_others() {
-        let kinds = Kind::value_variants();
-        let steps = long(7, kinds);
-        assert_eq!(steps, long(7, kinds));
-        assert_ne!(steps, long(8, kinds));
-        let total: Duration = steps.iter().map(|step| step.after + step.lasting).sum();
-        let length = Duration::from_secs(3600);
-        assert!(total <= length && total > length - Duration::from_secs(9));
-        assert_eq!(long(7, &[]), []);
-    }
-
-    #[test]
-    fn each_kind_comes_as_often_as_another_and_no_other_comes() {
-        let some = [Kind::Cut, Kind::Clock, Kind::Kill];
-        for kinds in [Kind::value_variants(), &some] {
-            let steps = long(7, kinds);
-            for (wanted, count) in count(Kind::value_variants(), &steps) {
-                let turns = steps.len() / kinds.len();
-                let expected = match kinds.contains(&wanted) {
-                    true => turns..=turns + 1,
-                    false => 0..=0,
-                };
-                assert!(expected.contains(&count), "{wanted:?}: {count}");
-            }
-        }
-    }
-
-    #[test]
-    fn the_first_half_of_a_minute_has_each_kind_whatever_the_seed() {
-        let (kinds, half) = (Kind::value_variants(), Duration::from_secs(30));
-        for seed in 0..1000 {
-            let mut elapsed = Duration::ZERO;
-            let mut early = Vec::new();
-            for step in plan(seed, 2 * half, STORES, kinds) {
-                let [quiet, lasting] = least(step.fault);
-                assert!(step.after >= quiet && step.lasting >= lasting, "{step:?}");
-                if elapsed + step.after < half {
-                    early.push(step);
-                }
-                elapsed += step.after + step.lasting;
-            }
-            let counts = count(kinds, &early);
-            let rarest = counts.values().min();
-            assert!(rarest > Some(&0), "{seed}: {counts:?}");
-        }
-    }
-
-    #[test]
-    fn victims_are_there_and_every_way_between_stores_is_hit() {
-        let steps = long(7, Kind::value_variants());
-        let is_there = |number| (1..=STORES).contains(&number);
-        let mut hit = std::collections::BTreeSet::new();
-        for step in &steps {
-            match step.fault {
-                Fault::Kill(Victim::Store(store))
-                | Fault::Terminate(Victim::Store(store))
-                | Fault::Stop(Victim::Store(store))
-                | Fault::Clock(Victim::Store(store), _)
-                | Fault::Deaf(store)
-                | Fault::Mute(store) => assert!(is_there(store), "{step:?}"),
-                Fault::Cut(ways) => {
-                    for (from, to) in (1..=STORES).flat_map(|a| (1..=STORES).map(move |b| (a, b))) {
-                        if from != to && ways.has(from, to) {
-                            hit.insert((from, to));
-                        }
-                    }
-                }
-                _ => {}
-            }
-        }
-        assert_eq!(hit.len(), STORES * (STORES - 1));
-        let cuts = steps.iter().any(|s| s.fault == Fault::Kill(Victim::Stores));
-        assert!(cuts, "no power cut");
-    }
-}
+mod tests;

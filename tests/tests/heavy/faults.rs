@@ -1,5 +1,5 @@
-//! A minute of faults of every kind with a fixed seed, as `tests/faults.sh` runs it for longer and
-//! with others.
+//! A minute of brief faults with a fixed seed, as `tests/faults.sh` runs it for longer and with others,
+//! and the injectors themselves.
 
 use std::fs;
 use std::path::Path;
@@ -7,8 +7,15 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::faults::disk::Disk;
+use postino_tests::faults::drive::Drive;
+use postino_tests::faults::health;
+use postino_tests::faults::rig::{Rig, isolated};
+use postino_tests::letter::{fresh_id, letter};
 use postino_tests::process::{Process, beside, is_alive};
 use postino_tests::wait::{seconds, until};
+use postino_tests::{ALICE, BOB, Cluster, smtp};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 #[tokio::test]
 async fn a_minute_of_faults_breaks_no_promise() -> Result<()> {
@@ -16,6 +23,11 @@ async fn a_minute_of_faults_breaks_no_promise() -> Result<()> {
     command.args(["--seed", "20261125", "--seconds", "60"]);
     // Fewer than a run of its own has: what came in is read whole in the end, also on a busy machine.
     command.args(["--rate", "100"]);
+    // Four stores, so that replicas move. The other kinds need longer faults.
+    let kinds = "kill,terminate,stop,deaf,mute,slow,stall,cut,reset,clock,full";
+    command.args(["--stores", "4", "--kinds", kinds]);
+    // No time is judged on a busy machine.
+    command.args(["--no-limits", "--accounts", "2"]);
     let directory = tempfile::tempdir()?;
     let log = directory.path().join("log");
     let mut process = Process::start(&mut command, &log)?;
@@ -45,6 +57,39 @@ async fn a_run_that_is_stopped_leaves_nothing() -> Result<()> {
     ensure!(!Path::new(&hub).exists(), "{hub} is still there");
     let ended = async || (!is_alive(store)).then_some(());
     until("the store ends", seconds(20), ended).await
+}
+
+#[tokio::test]
+async fn the_rigs_faults_reach_a_store_and_end() -> Result<()> {
+    isolated(async {
+        let rig = Rig::start(Cluster::builder().stores(1).set("store.shards", 1)).await?;
+        let (cluster, firewall) = (&rig.cluster, &rig.firewall);
+        let send = async || {
+            let message = letter(&fresh_id(), ALICE, BOB, 500);
+            smtp::send(cluster.smtp()?, ALICE, &[BOB], &message).await
+        };
+        let is_refused = async || !matches!(timeout(seconds(1), send()).await, Ok(Ok(_)));
+        let accepts = async || until("a 250", seconds(60), async || send().await.ok()).await;
+        accepts().await?;
+
+        rig.drives.set("store-1", Drive::Hung)?;
+        ensure!(is_refused().await, "accepted without a sync");
+        rig.drives.set("store-1", Drive::Healthy)?;
+        accepts().await?;
+
+        let port = cluster.address("store-1", "admin")?;
+        let cut = firewall.cut_clients(cluster, "store-1")?;
+        ensure!(is_refused().await, "accepted without a store");
+        // The test is none of the clients.
+        health::of(cluster, "store-1", "store-1").await?;
+        cut.heal()?;
+
+        let cut = firewall.block_port(cluster, "store-1")?;
+        ensure!(timeout(seconds(1), TcpStream::connect(port)).await.is_err());
+        cut.heal()?;
+        accepts().await.map(drop)
+    })
+    .await
 }
 
 #[test]
