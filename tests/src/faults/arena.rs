@@ -22,11 +22,12 @@ use super::proxy::Proxy;
 use super::roam::REPLICAS;
 use super::schedule::{Kind, STATELESS, store_name};
 use super::timeline::{Recorder, Timeline};
-use super::{Plan, RECOVERY, room};
-use crate::process::Ports;
+use super::{PASSWORD, Plan, RECOVERY, room};
+use crate::process::{Ports, binary};
+use crate::program::run_with;
 use crate::status::list;
 use crate::wait::{seconds, until};
-use crate::{BOB, Cluster, PASSWORD};
+use crate::{ALICE, BOB, Cluster};
 
 /// What each store keeps free on its disk.
 pub(super) const RESERVE: u64 = 64 << 20;
@@ -133,9 +134,25 @@ impl Arena {
             shards: AtomicU32::new(super::grow::FIRST_SHARDS),
             without_room: AtomicUsize::new(0),
         };
+        arena.change_passwords().await?;
         // One replica alone would bear no fault.
         arena.come_to_rest().await?;
         Ok(arena)
+    }
+
+    async fn change_passwords(&self) -> Result<()> {
+        let file = |name: &str| self.cluster.certificates().join(name).display().to_string();
+        let endpoint = format!("http://{}", self.cluster.address("store-1", "admin")?);
+        let (certificate, key, ca) = (file("admin.pem"), file("admin.key"), file("authority.pem"));
+        for account in [ALICE, BOB] {
+            let mut passwd = vec!["account", "passwd", account, "--password-stdin"];
+            passwd.extend(["--endpoint", &endpoint, "--authorities", &ca]);
+            passwd.extend(["--certificate", &certificate, "--key", &key]);
+            let binary = binary()?.display().to_string();
+            let changed = run_with(&binary, &passwd, PASSWORD.as_bytes()).await?;
+            changed.success()?;
+        }
+        Ok(())
     }
 
     /// The store whose disk is small.

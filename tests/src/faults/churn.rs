@@ -11,11 +11,12 @@ use anyhow::{Context, Result, ensure};
 use fastrand::Rng;
 use tokio::time::{sleep, timeout};
 
+use super::PASSWORD;
 use super::texts::{self, Texts};
 use crate::imap::Imap;
 use crate::letter::{named_letter, names};
 use crate::wait::seconds;
-use crate::{BOB, Cluster, PASSWORD};
+use crate::{BOB, Cluster};
 
 const ACCOUNT: &str = "churn@example.org";
 /// Beyond this many messages, each append is followed by an expunge.

@@ -12,14 +12,15 @@ use postino_config::GrpcConfig;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::PASSWORD;
 use super::follower::Mailbox;
 use super::register::{Event, Moment, Op};
 use super::roam::REPLICAS;
+use crate::ALICE;
 use crate::imap::Imap;
 use crate::letter::fresh_id;
 use crate::seed;
 use crate::wait::{seconds, until};
-use crate::{ALICE, PASSWORD};
 
 /// Where the messages are; no letter comes there.
 pub const MAILBOX: &str = "Drafts";

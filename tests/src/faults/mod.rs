@@ -75,7 +75,7 @@ use crate::load::journal::Journal;
 use crate::load::mailboxes::contents;
 use crate::load::smtp;
 use crate::replicas::decided;
-use crate::{ALICE, BOB, Cluster, PASSWORD};
+use crate::{ALICE, BOB, Cluster};
 
 use arena::Arena;
 use flags::Sessions;
@@ -86,6 +86,10 @@ use people::People;
 use probe::Probes;
 use protocols::Clients;
 use schedule::{Kind, Pace};
+
+/// The password of all accounts. While one has the demo password, a damaged store cannot rejoin from
+/// its own host.
+const PASSWORD: &str = "faults-and-outages";
 
 /// How long a cluster may take to serve again once all faults are over.
 const RECOVERY: Duration = Duration::from_secs(120);

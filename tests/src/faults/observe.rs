@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use tokio::time::{sleep, timeout};
 
+use super::PASSWORD;
 use super::uids::{Look, Mailbox, Message, Removal};
-use crate::PASSWORD;
 use crate::imap::{Imap, Line};
 use crate::letter::fresh_id;
 use crate::seed;

@@ -8,8 +8,9 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use fastrand::Rng;
 
+use super::PASSWORD;
 use crate::load::mailboxes::Fates;
-use crate::{ALICE, BOB, Cluster, PASSWORD};
+use crate::{ALICE, BOB, Cluster};
 
 /// One pair for each of these.
 const PAIR: Duration = Duration::from_secs(120);

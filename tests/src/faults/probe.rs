@@ -16,15 +16,16 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::PASSWORD;
 use super::outage::OUTAGE_LIMIT;
 use super::timeline::{Attempt, Recorder, Service};
+use crate::Cluster;
 use crate::imap::Imap;
 use crate::letter::{named_letter, names};
 use crate::load::journal::Fate;
 use crate::load::mailboxes::Fates;
 use crate::smtp::Smtp;
 use crate::wait::until;
-use crate::{Cluster, PASSWORD};
 
 const SENDER: &str = "probe@sender.test";
 /// The interval between attempts. It is halved while they fail.
@@ -134,7 +135,7 @@ impl Probes {
     }
 }
 
-/// Creates accounts with the demo password.
+/// Creates accounts.
 pub(super) async fn import(cluster: &Cluster, addresses: &[String]) -> Result<()> {
     if addresses.is_empty() {
         return Ok(());

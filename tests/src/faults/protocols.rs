@@ -11,6 +11,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout, timeout_at};
 
+use super::PASSWORD;
 use super::ledger::Entry;
 use super::probe::import;
 use crate::dav::{Dav, event};
@@ -20,7 +21,7 @@ use crate::letter::{fresh_id, named_letter, names};
 use crate::load::journal::Fate;
 use crate::status::list;
 use crate::wait::{seconds, until};
-use crate::{BOB, Cluster, PASSWORD};
+use crate::{BOB, Cluster};
 
 /// The process that they use. The main load is on the other one.
 const ACCESS: &str = "access-2";

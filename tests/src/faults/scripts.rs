@@ -7,12 +7,12 @@ use std::fs;
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::Plan;
+use super::{PASSWORD, Plan};
+use crate::Cluster;
 use crate::load::journal::{Fate, Journal};
 use crate::load::mailboxes::{Contents, ids_in};
 use crate::load::smtp;
 use crate::wait::{seconds, until};
-use crate::{Cluster, PASSWORD};
 
 /// The account with the script.
 pub(super) const FILTERED: &str = "filtered0@example.org";

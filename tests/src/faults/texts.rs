@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use anyhow::{Context, Result};
 
-use crate::PASSWORD;
+use super::PASSWORD;
 use crate::imap::Imap;
 use crate::letter::names;
 
