@@ -10,13 +10,12 @@ use postino_proto::cluster::v1::{
     ShardOverview,
 };
 use postino_proto::store::v1::{MoveCause, NodeState};
-use postino_store::cluster::status_of;
 use serde::Serialize;
 use serde_json::json;
 
 use super::queue::HELD;
 use super::target::{Target, patiently};
-use super::{AdminError, output};
+use super::{AdminError, cluster_reach, node_health, output};
 
 /// How long a command that needs the overview only once waits for it.
 pub(super) const OVERVIEW: Duration = Duration::from_secs(2);
@@ -25,11 +24,15 @@ pub(super) const OVERVIEW: Duration = Duration::from_secs(2);
 #[derive(Serialize)]
 struct NodeRow {
     node: u64,
+    name: String,
     endpoint: String,
     zone: String,
     state: &'static str,
-    /// "up", "down", "stopping", or "full": its disk has no room for anything new.
+    /// See [`node_health::label`].
     health: &'static str,
+    cause: String,
+    /// What the operator does; empty if the node is up.
+    next: String,
     leads: u32,
     replicas: u32,
     /// The feature levels that its build supports, "1-2".
@@ -59,6 +62,7 @@ struct ReplicaRow {
     applied_index: u64,
     lag: u64,
     halted: String,
+    stalled: bool,
     /// Of a snapshot that is on its way to it.
     snapshot_bytes: u64,
 }
@@ -95,17 +99,17 @@ struct GroupRow {
 }
 
 pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
-    let answer = status_of(&target.channels()?, &target.endpoint()?).await?;
-    let Some(identity) = answer.identity else {
+    let answer = cluster_reach::own_status(target).await?;
+    let Some(identity) = &answer.identity else {
         let sentence = "this node belongs to no cluster: postino cluster init, or cluster join";
         let nothing = json!({ "identity": null, "groups": [] });
         output::done(target.json, sentence, &nothing);
         return Ok(());
     };
     let id = data_encoding::HEXLOWER.encode(&identity.cluster_id);
-    let groups: Vec<GroupRow> = answer.groups.into_iter().map(group_row).collect();
     // Without a leader of the control group there is still what this node knows.
-    let overview = overview(&target.nodes()?, OVERVIEW).await;
+    let overview = cluster_reach::look(target, &answer).await;
+    let groups: Vec<GroupRow> = answer.groups.into_iter().map(group_row).collect();
     if target.json {
         let mut all = json!({
             "identity": {
@@ -115,10 +119,13 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
             },
             "groups": groups,
         });
-        if let Ok(overview) = overview {
-            all["nodes"] = json!(rows(overview.nodes, node_row));
-            all["shards"] = json!(rows(overview.shards, shard_row));
-            all["moves"] = json!(rows(overview.moves, move_row));
+        match overview {
+            Ok(overview) => {
+                all["nodes"] = json!(rows(overview.nodes, node_row));
+                all["shards"] = json!(rows(overview.shards, shard_row));
+                all["moves"] = json!(rows(overview.moves, move_row));
+            }
+            Err(outage) => all["unreachable"] = json!(outage.silent),
         }
         output::done(true, "", &all);
         return Ok(());
@@ -129,7 +136,8 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
     }
     match overview {
         Ok(overview) => tables(overview),
-        Err(error) => {
+        Err(outage) => {
+            let error = output::harmless(&outage.error.to_string());
             output::line(&format_args!(
                 "the leader of shard 0 is unreachable ({error}); showing this node's view:"
             ));
@@ -143,6 +151,7 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
                 "halted",
             ];
             output::rows(false, &columns, &groups);
+            output::line(&format_args!("\n{}", outage.problem()));
         }
     }
     Ok(())
@@ -161,8 +170,14 @@ pub(super) async fn overview(
 
 fn tables(overview: Overview) {
     let columns = [
-        "node", "endpoint", "zone", "state", "health", "leads", "replicas", "levels", "version",
+        "node", "name", "endpoint", "zone", "state", "health", "leads", "replicas", "levels",
+        "version",
     ];
+    let problems: Vec<_> = overview
+        .nodes
+        .iter()
+        .filter_map(node_health::problem)
+        .collect();
     output::rows(false, &columns, &rows(overview.nodes, node_row));
     output::line(&"");
     let halted = halted(&overview.shards);
@@ -188,6 +203,13 @@ fn tables(overview: Overview) {
         ];
         output::rows(false, &columns, &rows(overview.moves, move_row));
     }
+    // Last, since the shards fill more than a screen.
+    if !problems.is_empty() {
+        output::line(&"");
+    }
+    for problem in problems {
+        output::line(&problem);
+    }
 }
 
 /// Replicas that have stopped, each with the reason.
@@ -208,14 +230,14 @@ fn halted(shards: &[ShardOverview]) -> Vec<String> {
 fn shard_line(shard: ShardOverview) -> serde_json::Value {
     let replica = |replica: &ReplicaOverview| {
         let learns = if replica.voter { "" } else { " learns" };
-        let halted = if replica.halted.is_empty() {
-            ""
-        } else {
-            " halted"
+        let fault = match (replica.halted.is_empty(), replica.stalled) {
+            (false, _) => " halted",
+            (true, true) => " stalled",
+            (true, false) => "",
         };
         match replica.lag {
-            0 => format!("{}{learns}{halted}", replica.node),
-            lag => format!("{}{learns}{halted} (-{lag})", replica.node),
+            0 => format!("{}{learns}{fault}", replica.node),
+            lag => format!("{}{learns}{fault} (-{lag})", replica.node),
         }
     };
     let replicas: Vec<String> = shard.replicas.iter().map(replica).collect();
@@ -242,12 +264,10 @@ fn node_row(node: NodeOverview) -> NodeRow {
             NodeState::Draining => "draining",
             NodeState::Removed => "removed",
         },
-        health: match (node.alive, node.stopping, node.full) {
-            (false, ..) => "down",
-            (true, true, _) => "stopping",
-            (true, false, true) => "full",
-            (true, false, false) => "up",
-        },
+        name: node_health::name(&node).to_owned(),
+        health: node_health::label(&node),
+        next: node_health::problem(&node).map_or_else(String::new, |problem| problem.next),
+        cause: node.cause,
         levels: match node.highest_level {
             0 => String::new(),
             highest => format!("{}-{highest}", node.lowest_level),
@@ -268,6 +288,7 @@ fn shard_row(shard: ShardOverview) -> ShardRow {
         applied_index: replica.applied_index,
         lag: replica.lag,
         halted: replica.halted,
+        stalled: replica.stalled,
         snapshot_bytes: replica.snapshot_bytes,
     };
     ShardRow {

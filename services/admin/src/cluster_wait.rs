@@ -7,7 +7,7 @@ use indicatif::BinaryBytes;
 use postino_client::Channel;
 use postino_proto::admin::v1::nodes_client::NodesClient;
 use postino_proto::cluster::v1::{
-    MoveReplicaRequest, Overview, RebalanceRequest, RebalanceResponse, ReplicaOverview,
+    MoveReplicaRequest, NodeHealth, Overview, RebalanceRequest, RebalanceResponse, ReplicaOverview,
     ShardOverview,
 };
 use postino_proto::store::v1::NodeState;
@@ -15,6 +15,7 @@ use postino_proto::store::v1::NodeState;
 use super::AdminError;
 use super::cluster::{LOOK, STANDSTILL};
 use super::cluster_status::overview;
+use super::node_health;
 use super::progress::{Progress, Unit};
 use super::target::{ANSWER, patiently};
 use super::upgrade::BEHIND;
@@ -173,7 +174,7 @@ impl Watch {
                     "{said}; nothing has changed for {} minutes",
                     STANDSTILL.as_secs() / 60
                 ),
-                "postino cluster status shows which nodes are down, full or lagging; the work \
+                "postino cluster status shows which nodes are unhealthy or lagging; the work \
                  resumes when they recover",
             ),
             _ => return Ok(()),
@@ -240,9 +241,10 @@ fn of_copy(shard: u32, node: u64, overview: &Overview) -> Left {
     let told = led(overview, shard);
     let copy = told.and_then(|told| replica(told, node));
     let mut nodes = overview.nodes.iter();
-    let is_alive = nodes.any(|one| one.node == node && one.alive);
-    let is_whole = copy
-        .is_some_and(|copy| copy.halted.is_empty() && copy.applied_index > 0 && copy.lag <= BEHIND);
+    let is_alive = nodes.any(|one| one.node == node && holds_copies(node_health::verdict(one)));
+    let is_whole = copy.is_some_and(|copy| {
+        copy.halted.is_empty() && !copy.stalled && copy.applied_index > 0 && copy.lag <= BEHIND
+    });
     let sent = copy.map(|copy| (shard, (copy.applied_index, copy.snapshot_bytes)));
     let is_none = told.is_some() && copy.is_none();
     Left {
@@ -251,6 +253,15 @@ fn of_copy(shard: u32, node: u64, overview: &Overview) -> Left {
         sent: sent.into_iter().collect(),
         over: is_none.then(|| format!("node {node} holds no replica of shard {shard}")),
     }
+}
+
+/// Whether a replica that looks current on a node with this health is a usable copy.
+fn holds_copies(health: NodeHealth) -> bool {
+    use NodeHealth::{Down, HungDisk, OldVolume, ReadErrors, Unreachable};
+    !matches!(
+        health,
+        Down | HungDisk | ReadErrors | OldVolume | Unreachable
+    )
 }
 
 async fn of_balance(nodes: &NodesClient<Channel>) -> Result<Left, AdminError> {
@@ -389,8 +400,22 @@ mod tests {
         assert_eq!(after(&|copy| copy.applied_index = 0).steps, 1);
         assert_eq!(after(&|copy| copy.lag = BEHIND + 1).steps, 1);
         assert_eq!(after(&|copy| copy.halted = "why".into()).steps, 1);
+        assert_eq!(after(&|copy| copy.stalled = true).steps, 1);
         assert!(!is_over(&after(&|copy| copy.applied_index = 0)));
         assert!(is_over(&after(&|copy| copy.node = 3)));
+    }
+
+    #[test]
+    fn a_copy_follows_the_health_of_its_node() {
+        for (health, alive, steps) in [
+            (NodeHealth::HungDisk, true, 1),
+            (NodeHealth::Unspecified, false, 1),
+            (NodeHealth::LinkDown, false, 0),
+        ] {
+            let mut cluster = cluster(&[&[1, 2], &[1, 2]]);
+            (cluster.nodes[1].health, cluster.nodes[1].alive) = (health.into(), alive);
+            assert_eq!(of_copy(1, 2, &cluster).steps, steps, "{health:?}");
+        }
     }
 
     #[test]

@@ -6,15 +6,17 @@
 use std::collections::BTreeMap;
 
 use clap::Subcommand;
-use postino_proto::cluster::v1::{NodeOverview, Overview, ReplicaOverview, ShardOverview};
+use postino_proto::cluster::v1::{
+    NodeHealth, NodeOverview, Overview, ReplicaOverview, ShardOverview,
+};
 use postino_proto::store::v1::NodeState;
 use postino_store::Levels;
 use serde::Serialize;
 use serde_json::json;
 
-use super::cluster_status::{OVERVIEW, overview};
+use super::node_health::{self, Problem};
 use super::target::Target;
-use super::{AdminError, output};
+use super::{AdminError, cluster_reach, output};
 
 /// A replica that lacks more entries than this does not stand in for another one at once.
 pub(super) const BEHIND: u64 = 1_000;
@@ -31,17 +33,11 @@ pub enum UpgradeAction {
     Check,
 }
 
-/// Something that is in the way.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-struct Obstacle {
-    what: String,
-    next: String,
-}
-
 /// A store, in the order in which they get the build.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct Store {
     node: u64,
+    name: String,
     endpoint: String,
     zone: String,
     version: String,
@@ -52,7 +48,8 @@ struct Store {
 #[postino_boxed::boxed(local)]
 pub async fn run(action: UpgradeAction, target: Target) -> Result<(), AdminError> {
     let UpgradeAction::Check = action;
-    let overview = overview(&target.nodes()?, OVERVIEW).await?;
+    let own = cluster_reach::own_status(&target).await?;
+    let overview = cluster_reach::look(&target, &own).await?;
     let levels = Levels::of_this_process();
     let obstacles = obstacles(levels, &overview);
     let order = order(&overview);
@@ -85,9 +82,9 @@ pub async fn run(action: UpgradeAction, target: Target) -> Result<(), AdminError
     }
 }
 
-fn tell(obstacles: &[Obstacle], order: &[Store], is_missed: bool) {
-    for Obstacle { what, next } in obstacles {
-        output::line(&format_args!("not yet: {what}\n      -> {next}"));
+fn tell(obstacles: &[Problem], order: &[Store], is_missed: bool) {
+    for obstacle in obstacles {
+        output::line(&format_args!("not yet: {obstacle}"));
     }
     if !obstacles.is_empty() {
         return;
@@ -96,7 +93,7 @@ fn tell(obstacles: &[Obstacle], order: &[Store], is_missed: bool) {
         &"the cluster is ready for this build. Upgrade the stores first, one at a time, in this \
         order:\n",
     );
-    let columns = ["node", "endpoint", "zone", "version", "leads"];
+    let columns = ["node", "name", "endpoint", "zone", "version", "leads"];
     output::rows(false, &columns, order);
     output::line(&format_args!(
         "\nStop each (SIGTERM), start it with this build, and continue when postino cluster verify \
@@ -128,6 +125,7 @@ fn order(overview: &Overview) -> Vec<Store> {
     nodes.sort_by_key(|node| (node.node == control, node.leads, node.node));
     let store = |node: &NodeOverview| Store {
         node: node.node,
+        name: node_health::name(node).to_owned(),
         endpoint: node.endpoint.clone(),
         zone: node.zone.clone(),
         version: node.version.clone(),
@@ -137,50 +135,27 @@ fn order(overview: &Overview) -> Vec<Store> {
 }
 
 /// All that is in the way.
-fn obstacles(build: Levels, overview: &Overview) -> Vec<Obstacle> {
-    let mut found: Vec<Obstacle> = living(overview).filter_map(of_node).collect();
+fn obstacles(build: Levels, overview: &Overview) -> Vec<Problem> {
+    let mut found: Vec<Problem> = living(overview).filter_map(node_health::problem).collect();
     for shard in &overview.shards {
         found.extend(of_shard(build, shard));
     }
     if !overview.moves.is_empty() {
-        found.push(Obstacle {
+        found.push(Problem {
             what: format!("{} replicas move", overview.moves.len()),
             next: "wait for the moves to finish: postino cluster status --watch".to_owned(),
         });
     }
-    // A node that is down is the reason for much else, and told by itself.
-    if living(overview).count() >= ENOUGH && living(overview).all(|node| node.alive) {
+    // An unhealthy node is already listed, and explains the state of its replicas.
+    let is_up = |node| node_health::verdict(node) == NodeHealth::Up;
+    if living(overview).count() >= ENOUGH && living(overview).all(is_up) {
         found.extend(missed(overview));
     }
     found
 }
 
-fn of_node(node: &NodeOverview) -> Option<Obstacle> {
-    let NodeOverview {
-        node: id, endpoint, ..
-    } = node;
-    let (state, next) = match (node.alive, node.stopping, node.full) {
-        (false, ..) => (
-            "is down",
-            format!(
-                "start it; if it does not come back: postino cluster drain {id}, then remove {id}"
-            ),
-        ),
-        (true, true, _) => ("stops", "wait until it has started again".to_owned()),
-        (true, false, true) => (
-            "has no room on its disk",
-            "free some space, or enlarge the disk".into(),
-        ),
-        (true, false, false) => return None,
-    };
-    Some(Obstacle {
-        what: format!("node {id} ({endpoint}) {state}"),
-        next,
-    })
-}
-
 /// The chart's guard.sh knows by the words "this build" what forbids to go back to one.
-fn of_shard(build: Levels, shard: &ShardOverview) -> Option<Obstacle> {
+fn of_shard(build: Levels, shard: &ShardOverview) -> Option<Problem> {
     let (number, level) = (shard.shard, shard.level);
     let (what, next) = if shard.leader == 0 {
         (
@@ -214,17 +189,17 @@ fn of_shard(build: Levels, shard: &ShardOverview) -> Option<Obstacle> {
     } else {
         return None;
     };
-    Some(Obstacle {
+    Some(Problem {
         what: format!("shard {number} {what}"),
         next: next.to_owned(),
     })
 }
 
 /// Shards that would stand still while some node is away.
-fn missed(overview: &Overview) -> Vec<Obstacle> {
+fn missed(overview: &Overview) -> Vec<Problem> {
     let mut by_reason: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for shard in overview.shards.iter().filter(|shard| shard.leader != 0) {
-        if let Some(reason) = unfit(shard) {
+        if let Some(reason) = unfit(shard, &overview.nodes) {
             by_reason
                 .entry(reason)
                 .or_default()
@@ -233,7 +208,7 @@ fn missed(overview: &Overview) -> Vec<Obstacle> {
     }
     let next = "wait until the other replicas have caught up, or add replicas: postino cluster rebalance \
         --wait";
-    let obstacle = |(reason, shards): (String, Vec<String>)| Obstacle {
+    let obstacle = |(reason, shards): (String, Vec<String>)| Problem {
         what: format!("{reason}: shards {}", shards.join(", ")),
         next: next.to_owned(),
     };
@@ -241,13 +216,18 @@ fn missed(overview: &Overview) -> Vec<Obstacle> {
 }
 
 /// Why a shard cannot do without one of its nodes.
-fn unfit(shard: &ShardOverview) -> Option<String> {
+fn unfit(shard: &ShardOverview, nodes: &[NodeOverview]) -> Option<String> {
     let voters: Vec<&ReplicaOverview> = shard.replicas.iter().filter(|one| one.voter).collect();
     let majority = voters.len() / 2 + 1;
-    let fit = voters.iter().filter(|one| one.lag <= BEHIND).count();
+    let is_fit = |one: &ReplicaOverview| one.lag <= BEHIND && !one.stalled;
+    let fit = voters.iter().filter(|one| is_fit(one)).count();
+    let stalls = |node: &&NodeOverview| voters.iter().any(|it| it.stalled && it.node == node.node);
     match (voters.len() > majority, fit > majority) {
         (false, _) => Some(format!("too few replicas ({}) to miss one", voters.len())),
-        (true, false) => Some("replicas are behind".to_owned()),
+        (true, false) => Some(match nodes.iter().find(stalls) {
+            Some(node) => format!("replicas on {} are stalled", node_health::title(node)),
+            None => "replicas are behind".to_owned(),
+        }),
         (true, true) => None,
     }
 }
@@ -326,6 +306,36 @@ mod tests {
             after(|cluster| cluster.moves.push(Default::default())),
             "1 replicas move"
         );
+    }
+
+    #[test]
+    fn an_unhealthy_node_is_named_with_the_cause_although_it_does_not_lag() {
+        for (health, alive, state) in [
+            (NodeHealth::HungDisk, true, "has a hung disk"),
+            (
+                NodeHealth::ClientsCutOff,
+                true,
+                "is cut off from some clients",
+            ),
+            (NodeHealth::LinkDown, false, "has a broken link"),
+        ] {
+            let found = after(|cluster| {
+                let node = &mut cluster.nodes[2];
+                (node.name, node.cause) = ("store-2".to_owned(), "why".to_owned());
+                (node.health, node.alive) = (health.into(), alive);
+                cluster.shards[1].replicas[2].stalled = true;
+            });
+            assert_eq!(found, format!("node 3 (store-2) {state} (why)"));
+        }
+    }
+
+    #[test]
+    fn a_stalled_replica_does_not_count_towards_the_quorum() {
+        let found = after(|cluster| {
+            cluster.nodes[2].name = "store-2".to_owned();
+            cluster.shards[1].replicas[2].stalled = true;
+        });
+        assert_eq!(found, "replicas on node 3 (store-2) are stalled: shards 1");
     }
 
     #[test]

@@ -18,4 +18,5 @@ mod sendmail;
 mod servers;
 mod shards;
 mod spread;
+mod status;
 mod upgrade;
