@@ -16,6 +16,8 @@ use super::tiers::Place;
 pub(super) const DIRECTORY: &str = "store";
 /// How long leads that came back meanwhile may take to move when the groups end.
 const LAST_CHANCE: Duration = Duration::from_secs(1);
+/// How long closing the database may take, after the calls have drained.
+const CLOSE: Duration = Duration::from_secs(20);
 /// How often readiness is checked while the store is not ready.
 const LOOK: Duration = Duration::from_millis(100);
 /// The same while it is ready. Each check visits all shards.
@@ -73,6 +75,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
         leads.drain(leading.hand_over(hand_over)).await;
         anyhow::Ok(())
     });
+    let stop_limit = process.config.net.drain.get().saturating_add(CLOSE);
     process.tiers.spawn(Place::Base, "store", async move {
         // Never ends by itself.
         let watch = async {
@@ -95,10 +98,29 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
             }
         };
         shutdown.until_begun(watch).await;
+        abort_after(stop_limit);
         store.shutdown(LAST_CHANCE).await;
         anyhow::Ok(())
     });
     Ok(())
+}
+
+/// Ends the process if it still runs after `limit`. Closing the database waits for a hung disk forever,
+/// and Kubernetes kills a store pod only after its long grace period. No acknowledged write is lost.
+fn abort_after(limit: Duration) {
+    let watchdog = std::thread::Builder::new().name("stop-watchdog".to_owned());
+    let started = watchdog.spawn(move || {
+        std::thread::sleep(limit);
+        tracing::error!(
+            ?limit,
+            "the store has not stopped in time; ending the process"
+        );
+        // Exit handlers would wait for the database's threads.
+        std::process::abort();
+    });
+    if let Err(error) = started {
+        tracing::warn!(%error, "cannot limit the time to stop");
+    }
 }
 
 /// Scheduling messages pass no ingress, so the store applies the limits of submission.
