@@ -1,6 +1,8 @@
 //! Nodes and the health of shards.
 
-use postino_proto::cluster::v1::{MoveOverview, NodeOverview, Overview, ShardOverview};
+use postino_proto::cluster::v1::{
+    self as cluster, MoveOverview, NodeOverview, Overview, ShardOverview,
+};
 use postino_proto::console::v1::Empty;
 use postino_proto::store::v1 as store;
 use postino_web_login::Json;
@@ -12,14 +14,14 @@ use crate::page::{Reply, converted, number};
 
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Cluster {
-    /// That of the worst shard; degraded if a node is down or full.
+    /// That of the worst shard; degraded if a node is unhealthy or full.
     health: Health,
     nodes: Vec<Node>,
     shards: Vec<Shard>,
     moves: Vec<Move>,
 }
 
-/// A shard is degraded if a voter is down or halted, and unavailable without a leader or a quorum.
+/// A shard is degraded if a voter is unhealthy, stalled or halted, and unavailable without a leader or a quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 enum Health {
@@ -32,9 +34,14 @@ enum Health {
 #[serde(rename_all = "camelCase")]
 struct Node {
     id: u64,
+    /// Its pod or host name; its endpoint if an older store answers.
+    name: String,
     endpoint: String,
     zone: String,
     state: NodeState,
+    health: NodeHealth,
+    /// Why the health is not `up`, in English; may be empty.
+    cause: String,
     alive: bool,
     stopping: bool,
     disk_full: bool,
@@ -42,6 +49,50 @@ struct Node {
     leads: u32,
     replicas: u32,
     version: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+enum NodeHealth {
+    Up,
+    Down,
+    HungDisk,
+    ReadErrors,
+    OldVolume,
+    Unreachable,
+    SlowDisk,
+    Stalled,
+    ClientsCutOff,
+    LinkDown,
+    Unknown,
+}
+
+impl NodeHealth {
+    fn of(node: &NodeOverview) -> Self {
+        match node.health() {
+            // A newer store's verdict. An older store gives none.
+            cluster::NodeHealth::Unspecified if node.health != 0 => Self::Unknown,
+            cluster::NodeHealth::Unspecified if node.alive => Self::Up,
+            cluster::NodeHealth::Unspecified | cluster::NodeHealth::Down => Self::Down,
+            cluster::NodeHealth::Up => Self::Up,
+            cluster::NodeHealth::HungDisk => Self::HungDisk,
+            cluster::NodeHealth::ReadErrors => Self::ReadErrors,
+            cluster::NodeHealth::OldVolume => Self::OldVolume,
+            cluster::NodeHealth::Unreachable => Self::Unreachable,
+            cluster::NodeHealth::SlowDisk => Self::SlowDisk,
+            cluster::NodeHealth::Stalled => Self::Stalled,
+            cluster::NodeHealth::ClientsCutOff => Self::ClientsCutOff,
+            cluster::NodeHealth::LinkDown => Self::LinkDown,
+        }
+    }
+
+    /// Whether the node's replicas can still acknowledge writes.
+    fn replicates(self) -> bool {
+        !matches!(
+            self,
+            Self::Down | Self::HungDisk | Self::OldVolume | Self::Unreachable
+        )
+    }
 }
 
 #[derive(PartialEq, Serialize, ToSchema)]
@@ -59,6 +110,8 @@ struct Shard {
     /// Shard 0 holds the directory.
     id: u32,
     health: Health,
+    /// Healthy voters beyond the quorum.
+    spare: usize,
     leader: Option<u64>,
     term: u64,
     last_index: u64,
@@ -77,6 +130,8 @@ struct Replica {
     lag: u64,
     /// Why it has stopped; empty if it runs.
     halted: String,
+    /// It has work and makes no progress.
+    stalled: bool,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -90,6 +145,7 @@ struct Move {
 
 impl From<NodeOverview> for Node {
     fn from(node: NodeOverview) -> Self {
+        let health = NodeHealth::of(&node);
         Self {
             id: node.node,
             state: match node.state() {
@@ -98,9 +154,15 @@ impl From<NodeOverview> for Node {
                 store::NodeState::Draining => NodeState::Draining,
                 store::NodeState::Removed => NodeState::Removed,
             },
+            name: match node.name.is_empty() {
+                true => node.endpoint.clone(),
+                false => node.name,
+            },
             endpoint: node.endpoint,
             zone: node.zone,
-            alive: node.alive,
+            health,
+            cause: node.cause,
+            alive: health != NodeHealth::Down,
             stopping: node.stopping,
             disk_full: node.full,
             leads: node.leads,
@@ -122,7 +184,11 @@ impl From<MoveOverview> for Move {
 }
 
 fn shard(overview: ShardOverview, nodes: &[Node]) -> Shard {
-    let is_alive = |id| nodes.iter().any(|node| node.id == id && node.alive);
+    let health_of = |id| {
+        let node = nodes.iter().find(|node| node.id == id);
+        node.map_or(NodeHealth::Down, |node| node.health)
+    };
+    let is_alive = |id| health_of(id) != NodeHealth::Down;
     let replicas = overview.replicas.into_iter().map(|replica| Replica {
         node: replica.node,
         voter: replica.voter,
@@ -130,18 +196,26 @@ fn shard(overview: ShardOverview, nodes: &[Node]) -> Shard {
         applied_index: replica.applied_index,
         lag: replica.lag,
         halted: replica.halted,
+        stalled: replica.stalled,
     });
     let replicas: Vec<Replica> = replicas.collect();
     let voters = || replicas.iter().filter(|replica| replica.voter);
-    let up = voters().filter(|it| it.alive && it.halted.is_empty());
-    let health = match (up.count(), voters().count()) {
-        (up, all) if up * 2 <= all || !is_alive(overview.leader) => Health::Unavailable,
-        (up, all) if up < all => Health::Degraded,
-        _ => Health::Healthy,
+    let running = || voters().filter(|it| it.halted.is_empty() && !it.stalled);
+    let working = running().filter(|it| health_of(it.node).replicates());
+    let up = running().filter(|it| health_of(it.node) == NodeHealth::Up);
+    let (up, all) = (up.count(), voters().count());
+    let quorum = all / 2 + 1;
+    let health = if working.count() < quorum || !is_alive(overview.leader) {
+        Health::Unavailable
+    } else if up < all {
+        Health::Degraded
+    } else {
+        Health::Healthy
     };
     Shard {
         id: overview.shard,
         health,
+        spare: up.saturating_sub(quorum),
         leader: number(overview.leader),
         term: overview.term,
         last_index: overview.last_index,
@@ -165,7 +239,7 @@ impl From<Overview> for Cluster {
         let shards = overview.shards.into_iter().map(|it| shard(it, &nodes));
         let shards: Vec<Shard> = shards.collect();
         let mut members = nodes.iter().filter(|it| it.state != NodeState::Removed);
-        let of_nodes = match members.any(|node| !node.alive || node.disk_full) {
+        let of_nodes = match members.any(|node| node.health != NodeHealth::Up || node.disk_full) {
             true => Health::Degraded,
             false => Health::Healthy,
         };
@@ -224,5 +298,72 @@ mod tests {
             });
             assert_eq!(cluster.health, expected, "{up} {leader} {shard_count}");
         }
+    }
+
+    /// One shard on three nodes with these verdicts. Node 1 leads it.
+    fn overview(verdicts: [cluster::NodeHealth; 3]) -> Overview {
+        let node = |(node, health): (u64, cluster::NodeHealth)| NodeOverview {
+            node,
+            endpoint: format!("http://{node}"),
+            alive: true,
+            health: health.into(),
+            ..NodeOverview::default()
+        };
+        let replica = |node| ReplicaOverview {
+            node,
+            voter: true,
+            ..ReplicaOverview::default()
+        };
+        Overview {
+            nodes: (1..).zip(verdicts).map(node).collect(),
+            shards: vec![ShardOverview {
+                leader: 1,
+                replicas: (1..=3).map(replica).collect(),
+                ..ShardOverview::default()
+            }],
+            ..Overview::default()
+        }
+    }
+
+    #[test]
+    fn only_healthy_voters_are_spare() {
+        use cluster::NodeHealth::{Down, HungDisk, LinkDown, SlowDisk, Up};
+        for (verdicts, health, spare) in [
+            ([Up, Up, Up], Health::Healthy, 1),
+            ([Up, Up, Down], Health::Degraded, 0),
+            ([Up, Up, HungDisk], Health::Degraded, 0),
+            ([Up, LinkDown, LinkDown], Health::Degraded, 0),
+            ([SlowDisk, SlowDisk, SlowDisk], Health::Degraded, 0),
+            ([Up, HungDisk, Down], Health::Unavailable, 0),
+        ] {
+            let cluster = Cluster::from(overview(verdicts));
+            let found = (cluster.health, cluster.shards[0].spare);
+            assert_eq!(found, (health, spare), "{verdicts:?}");
+        }
+        let mut stalled = overview([Up; 3]);
+        stalled.shards[0].replicas[2].stalled = true;
+        let cluster = Cluster::from(stalled);
+        assert_eq!(
+            (cluster.health, cluster.shards[0].spare),
+            (Health::Degraded, 0)
+        );
+    }
+
+    #[test]
+    fn the_verdict_wins_over_missing_reports() {
+        let mut overview = overview([cluster::NodeHealth::LinkDown; 3]);
+        overview.nodes[0].alive = false;
+        overview.nodes[0].name = "store-0".to_owned();
+        overview.nodes[1].health = 99;
+        let nodes = Cluster::from(overview).nodes;
+        let found = |node: &Node| (node.name.clone(), node.health, node.alive);
+        assert_eq!(
+            found(&nodes[0]),
+            ("store-0".into(), NodeHealth::LinkDown, true)
+        );
+        assert_eq!(
+            found(&nodes[1]),
+            ("http://2".into(), NodeHealth::Unknown, true)
+        );
     }
 }

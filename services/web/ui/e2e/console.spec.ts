@@ -135,6 +135,7 @@ test("reports, the cluster, backups and tokens are shown", async ({ page, server
   await inspect(page, "reports");
   await go(page, "Cluster");
   await expect(row(page, "0 (directory)")).toContainText("Healthy");
+  await expect(page.getByText(/^all \d+ serving, no spare$/)).toBeVisible();
   await inspect(page, "cluster");
   await go(page, "Backups");
   await expect(page.getByText("No backup has been recorded.")).toBeVisible();

@@ -1,4 +1,5 @@
 import { start } from "../shared/start";
 import { Console } from "./Console";
+import { explainOutage } from "./outage";
 
-start(Console);
+start(Console, explainOutage);

@@ -162,7 +162,7 @@ export interface components {
             at: number;
         };
         Cluster: {
-            /** @description That of the worst shard; degraded if a node is down or full. */
+            /** @description That of the worst shard; degraded if a node is unhealthy or full. */
             health: components["schemas"]["Health"];
             moves: components["schemas"]["Move"][];
             nodes: components["schemas"]["Node"][];
@@ -485,7 +485,7 @@ export interface components {
             senders?: string[] | null;
         };
         /**
-         * @description A shard is degraded if a voter is down or halted, and unavailable without a leader or a quorum.
+         * @description A shard is degraded if a voter is unhealthy, stalled or halted, and unavailable without a leader or a quorum.
          * @enum {string}
          */
         Health: "healthy" | "degraded" | "unavailable";
@@ -676,8 +676,11 @@ export interface components {
         };
         Node: {
             alive: boolean;
+            /** @description Why the health is not `up`, in English; may be empty. */
+            cause: string;
             diskFull: boolean;
             endpoint: string;
+            health: components["schemas"]["NodeHealth"];
             /** Format: int64 */
             id: number;
             /**
@@ -685,6 +688,8 @@ export interface components {
              * @description Shards that it leads.
              */
             leads: number;
+            /** @description Its pod or host name; its endpoint if an older store answers. */
+            name: string;
             /** Format: int32 */
             replicas: number;
             state: components["schemas"]["NodeState"];
@@ -692,6 +697,8 @@ export interface components {
             version: string;
             zone: string;
         };
+        /** @enum {string} */
+        NodeHealth: "up" | "down" | "hungDisk" | "readErrors" | "oldVolume" | "unreachable" | "slowDisk" | "stalled" | "clientsCutOff" | "linkDown" | "unknown";
         /** @enum {string} */
         NodeState: "joining" | "active" | "draining" | "removed";
         /** @description The settings of the ingress process that started last. */
@@ -1151,6 +1158,8 @@ export interface components {
             lag: number;
             /** Format: int64 */
             node: number;
+            /** @description It has work and makes no progress. */
+            stalled: boolean;
             voter: boolean;
         };
         Reporter: {
@@ -1228,6 +1237,8 @@ export interface components {
             /** Format: int64 */
             leader?: number | null;
             replicas: components["schemas"]["Replica"][];
+            /** @description Healthy voters beyond the quorum. */
+            spare: number;
             /** Format: int64 */
             term: number;
         };

@@ -11,8 +11,11 @@ import { Overlays, toastError } from "./overlays";
 import { Await, Notice } from "./Status";
 import { logOut, me, refreshMe } from "./session";
 
-function Gate({ application: Application }: { application: ComponentType }): JSX.Element {
-  const checked = useLoad(refreshMe);
+/** Throws a better error than the one with which the session check failed. */
+type Explain = (error: unknown) => never;
+
+function Gate({ application: Application, explain }: { application: ComponentType; explain?: Explain }): JSX.Element {
+  const checked = useLoad(() => refreshMe().catch(explain));
   if (me.value === undefined) return <Await value={checked}>{() => null}</Await>;
   if (me.value === null) {
     return (
@@ -47,6 +50,6 @@ function Gate({ application: Application }: { application: ComponentType }): JSX
 }
 
 /** Shows the application once a user is logged in. */
-export function start(application: ComponentType): void {
-  render(<Gate application={application} />, document.getElementById("app") ?? document.body);
+export function start(application: ComponentType, explain?: Explain): void {
+  render(<Gate application={application} explain={explain} />, document.getElementById("app") ?? document.body);
 }

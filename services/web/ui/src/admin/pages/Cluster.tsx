@@ -1,10 +1,13 @@
 import type { JSX } from "preact";
 import { count } from "../../shared/format";
+import { useLoad } from "../../shared/hooks";
+import { request } from "../../shared/http";
 import { messages } from "../../shared/i18n";
 import { Await, Badge, Notice } from "../../shared/Status";
-import { useGet, useRefresh } from "../api";
+import { url, useRefresh } from "../api";
 import { Figures } from "../Figures";
 import { text } from "../messages";
+import { explainOutage } from "../outage";
 import { Page } from "../Page";
 import { State } from "../State";
 import { Table } from "../Table";
@@ -13,6 +16,8 @@ import type { Cluster as Status } from "../types";
 const own = messages(
   {
     nodes: "Nodes",
+    nodesUp: "Nodes up",
+    id: "Id",
     node: "Node",
     zone: "Zone",
     version: "Version",
@@ -24,11 +29,22 @@ const own = messages(
     level: "Feature level",
     learner: "learner",
     down: "down",
+    stalled: "stalled",
+    joining: "joining",
+    draining: "draining",
+    removed: "removed",
+    allServing: (all: number) => `all ${all} serving`,
+    someServing: (some: number, all: number) => `${some} of ${all} serving`,
+    noSpare: "no spare",
+    someNoSpare: (some: number) => `${some} with no spare`,
+    next: "“postino cluster status” gives the next step for each node.",
     lag: (entries: string) => `lag ${entries}`,
     moving: (shard: number) => `A replica of shard ${shard} is moving.`,
   },
   {
     nodes: "Nodi",
+    nodesUp: "Nodi attivi",
+    id: "Id",
     node: "Nodo",
     zone: "Zona",
     version: "Versione",
@@ -40,25 +56,53 @@ const own = messages(
     level: "Livello di funzionalità",
     learner: "learner",
     down: "non risponde",
+    stalled: "in stallo",
+    joining: "in ingresso",
+    draining: "in svuotamento",
+    removed: "rimosso",
+    allServing: (all) => `tutti i ${all} in servizio`,
+    someServing: (some, all) => `${some} su ${all} in servizio`,
+    noSpare: "nessuna riserva",
+    someNoSpare: (some) => `${some} senza riserva`,
+    next: "“postino cluster status” indica il prossimo passo per ogni nodo.",
     lag: (entries) => `ritardo ${entries}`,
     moving: (shard) => `Una replica dello shard ${shard} è in spostamento.`,
   },
 );
 
-function NodeState({ node }: { node: Status["nodes"][number] }): JSX.Element {
-  if (!node.alive) return <State name="down" />;
-  if (node.diskFull) return <State name="diskFull" />;
-  return <State name={node.stopping ? "stopping" : "up"} />;
+type Node = Status["nodes"][number];
+
+/** In the same order of precedence as `postino cluster status`. */
+function health(node: Node): Node["health"] | "stopping" | "diskFull" {
+  if (!node.alive) return "down";
+  if (node.stopping) return "stopping";
+  // An older process sends no health.
+  const verdict = node.health ?? "up";
+  return verdict === "up" && node.diskFull ? "diskFull" : verdict;
 }
 
-function Replicas({ shard }: { shard: Status["shards"][number] }): JSX.Element {
+function nameOf(nodes: Node[], id: number): string {
+  return nodes.find((node) => node.id === id)?.name ?? `${own.node} ${id}`;
+}
+
+function serving(shards: Status["shards"]): string {
+  const served = shards.filter((shard) => shard.health !== "unavailable");
+  if (served.length < shards.length) return own.someServing(served.length, shards.length);
+  const tight = shards.filter((shard) => shard.spare === 0).length;
+  const spare = tight === shards.length ? own.noSpare : own.someNoSpare(tight);
+  return own.allServing(shards.length) + (tight ? `, ${spare}` : "");
+}
+
+function Replicas({ shard, nodes }: { shard: Status["shards"][number]; nodes: Node[] }): JSX.Element {
   return (
     <span class="badges">
-      {shard.replicas.map(({ node, voter, alive, lag, halted }) => {
-        const notes = [!voter && own.learner, !alive && own.down, lag > 0 && own.lag(count(lag)), halted];
+      {shard.replicas.map(({ node, voter, alive, lag, halted, stalled }) => {
+        const fault = alive ? halted || (stalled && own.stalled) : own.down;
+        const notes = [!voter && own.learner, fault, lag > 0 && own.lag(count(lag))];
+        const isUp = nodes.some((it) => it.id === node && health(it) === "up");
         return (
-          <Badge key={node} tone={alive && !halted ? "info" : "danger"}>
-            {[`${own.node} ${node}`, ...notes].filter(Boolean).join(", ")}
+          <Badge key={node} tone={fault ? "danger" : isUp ? "info" : "warning"}>
+            {[nameOf(nodes, node), ...notes].filter(Boolean).join(", ")}
           </Badge>
         );
       })}
@@ -67,19 +111,30 @@ function Replicas({ shard }: { shard: Status["shards"][number] }): JSX.Element {
 }
 
 export function Cluster(): JSX.Element {
-  const cluster = useRefresh(useGet<Status>(["cluster"]), 5);
+  const cluster = useRefresh(
+    useLoad(() => request<Status>("GET", url(["cluster"])).catch(explainOutage)),
+    5,
+  );
+  // The last answer would call a failed cluster healthy.
+  const current = cluster.error ? { ...cluster, data: undefined } : cluster;
   return (
-    <Page title={text.cluster} source={cluster}>
-      <Await value={cluster}>
-        {({ health, nodes, shards, moves }) => (
+    <Page title={text.cluster}>
+      <Await value={current}>
+        {({ health: overall, nodes, shards, moves }) => (
           <>
             <Figures
               figures={[
-                [text.state, <State key="health" name={health} />],
-                [own.nodes, `${nodes.filter((node) => node.alive).length}/${nodes.length}`],
-                [own.shards, `${shards.filter((shard) => shard.health === "healthy").length}/${shards.length}`],
+                [text.state, <State key="health" name={overall} />],
+                [own.nodesUp, `${nodes.filter((node) => health(node) === "up").length}/${nodes.length}`],
+                [
+                  own.shards,
+                  <span key="shards" class="phrase">
+                    {serving(shards)}
+                  </span>,
+                ],
               ]}
             />
+            {nodes.some((node) => health(node) !== "up") && <Notice tone="warning">{own.next}</Notice>}
             {moves.map(({ shard }) => (
               <Notice key={shard}>{own.moving(shard)}</Notice>
             ))}
@@ -88,7 +143,8 @@ export function Cluster(): JSX.Element {
               label={own.nodes}
               rows={nodes}
               columns={[
-                { title: own.node, cell: (node) => node.id },
+                { title: own.node, cell: (node) => nameOf(nodes, node.id) },
+                { title: own.id, kind: "number", cell: (node) => node.id },
                 { title: text.address, cell: (node) => node.endpoint },
                 { title: own.zone, cell: (node) => node.zone || "–" },
                 { title: own.version, cell: (node) => node.version },
@@ -96,10 +152,11 @@ export function Cluster(): JSX.Element {
                 { title: own.replicas, kind: "number", cell: (node) => node.replicas },
                 {
                   title: text.state,
-                  kind: "short",
                   cell: (node) => (
                     <>
-                      <NodeState node={node} /> <span class="muted">{node.state}</span>
+                      <State name={health(node)} />
+                      {node.state !== "active" && <span class="muted"> {own[node.state]}</span>}
+                      {node.cause && <div class="muted cause">{node.cause}</div>}
                     </>
                   ),
                 },
@@ -111,8 +168,8 @@ export function Cluster(): JSX.Element {
               rows={shards}
               columns={[
                 { title: "Shard", cell: (shard) => shard.id || own.directory },
-                { title: own.leader, cell: ({ leader }) => (leader == null ? "–" : `${own.node} ${leader}`) },
-                { title: own.replicas, cell: (shard) => <Replicas shard={shard} /> },
+                { title: own.leader, cell: ({ leader }) => (leader == null ? "–" : nameOf(nodes, leader)) },
+                { title: own.replicas, cell: (shard) => <Replicas shard={shard} nodes={nodes} /> },
                 { title: own.level, kind: "number", cell: (shard) => shard.featureLevel },
                 { title: text.state, kind: "short", cell: (shard) => <State name={shard.health} /> },
               ]}

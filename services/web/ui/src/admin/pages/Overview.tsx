@@ -50,8 +50,9 @@ export function flowTime(at: number): string {
 }
 
 function ClusterHealth(): JSX.Element {
-  const { data } = useRefresh(useGet<Cluster>(["cluster"]), 10);
-  return <a href={href(["cluster"])}>{data ? <State name={data.health} /> : "–"}</a>;
+  const { data, error } = useRefresh(useGet<Cluster>(["cluster"]), 10);
+  const health = error ? "unknown" : data?.health;
+  return <a href={href(["cluster"])}>{health ? <State name={health} /> : "–"}</a>;
 }
 
 export function Overview(): JSX.Element {
