@@ -212,6 +212,69 @@ tests:
         alertname: PostinoStoreLeadersChange
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail, shard: "7"}}]
 
+  - name: nodes half fail, and the leader of shard 0 changes
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_node_health{namespace="post",pod="mail-postino-store-0",name="mail-postino-store-0",health="up"}', values: "1x12"}
+      - {series: 'postino_store_node_health{namespace="post",pod="mail-postino-store-0",name="mail-postino-store-1",health="hung_disk"}', values: "_ _ 1 1 stale"}
+      - {series: 'postino_store_node_health{namespace="post",pod="mail-postino-store-4",name="mail-postino-store-1",health="hung_disk"}', values: "_ _ _ _ 1x8"}
+      - {series: 'postino_store_node_health{namespace="post",pod="mail-postino-store-0",name="mail-postino-store-2",health="down"}', values: "_ _ 1x10"}
+      - {series: 'postino_store_node_health{namespace="post",pod="mail-postino-store-0",name="mail-postino-store-3",health="old_volume"}', values: "_ _ 1x10"}
+      # A restart.
+      - {series: 'postino_store_node_health{namespace="post",pod="mail-postino-store-0",name="mail-postino-store-4",health="down"}', values: "_ _ 1 1 1 stale"}
+      - {series: 'postino_store_pending_sync_seconds{namespace="post",pod="mail-postino-store-0"}', values: "5x12"}
+      - {series: 'postino_store_pending_sync_seconds{namespace="post",pod="mail-postino-store-1"}', values: "0 0 6+60x10"}
+      - {series: 'postino_store_read_errors_total{namespace="post",pod="mail-postino-store-0"}', values: "7x12"}
+      - {series: 'postino_store_read_errors_total{namespace="post",pod="mail-postino-store-1"}', values: "0 0 1x10"}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: PostinoStoreNodeUnhealthy}
+      - eval_time: 3m
+        alertname: PostinoStoreNodeUnhealthy
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, name: mail-postino-store-1, health: hung_disk}}
+      - eval_time: 4m
+        alertname: PostinoStoreNodeUnhealthy
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, name: mail-postino-store-1, health: hung_disk}}
+      - eval_time: 6m
+        alertname: PostinoStoreNodeUnhealthy
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, name: mail-postino-store-1, health: hung_disk}}
+      - eval_time: 7m
+        alertname: PostinoStoreNodeUnhealthy
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, name: mail-postino-store-1, health: hung_disk}}
+          - {exp_labels: {severity: warning, namespace: post, release: mail, name: mail-postino-store-2, health: down}}
+      - {eval_time: 2m, alertname: PostinoStoreOldVolume}
+      - eval_time: 3m
+        alertname: PostinoStoreOldVolume
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, name: mail-postino-store-3}}
+      - {eval_time: 1m, alertname: PostinoStoreSyncHangs}
+      - eval_time: 2m
+        alertname: PostinoStoreSyncHangs
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, pod: mail-postino-store-1}}
+      - {eval_time: 1m, alertname: PostinoStoreReadErrors}
+      - eval_time: 2m
+        alertname: PostinoStoreReadErrors
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, pod: mail-postino-store-1}}
+
+  - name: clients skip endpoints, scraped with and without a PodMonitor
+    interval: 1m
+    input_series:
+      - {series: 'postino_client_endpoint_down{namespace="post",pod="mail-postino-ingress-a",role="routing",endpoint="http",exported_endpoint="http://10.0.0.7:2090"}', values: "0 1x9"}
+      - {series: 'postino_client_endpoint_down{namespace="post",pod="mail-postino-ingress-a",role="routing",endpoint="http",exported_endpoint="http://10.0.0.8:2090"}', values: "0x10"}
+      - {series: 'postino_client_endpoint_down{namespace="post",pod="mail-postino-queue-a",role="store",endpoint="http://10.0.0.2:2090"}', values: "0 1x9"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: PostinoEndpointDown}
+      - eval_time: 6m
+        alertname: PostinoEndpointDown
+        exp_alerts:
+          - {exp_labels: {severity: warning, namespace: post, release: mail, role: routing, endpoint: "http://10.0.0.7:2090"}}
+          - {exp_labels: {severity: warning, namespace: post, release: mail, role: store, endpoint: "http://10.0.0.2:2090"}}
+
   - name: a disk becomes slow
     interval: 1m
     input_series:

@@ -31,7 +31,7 @@ CHECKS = ("ingress.authentication.exempt=[]", "ingress.spam.allow_networks=[]", 
           'outbound.tls_policy={"secure.example" = "encrypt"}',
           "hostname=mail.example.org", "acme.enabled=true", f"acme.directory=https://{DEAD}/directory")
 # What happens to be so, or not: labels whose values tell how something ended, or which certificates there are.
-FATES = "outcome|reason|code|result|site|certificate"
+FATES = "outcome|reason|code|result|site|certificate|health"
 
 
 def letter(to):

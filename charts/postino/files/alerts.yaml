@@ -33,6 +33,40 @@ groups:
           summary: 'fewer than {{ int .Values.store.replicas }} store nodes serve shards'
           description: 'Another failure may lose quorum.'
           runbook_url: '{{ $runbooks }}/PostinoStoreNodesMissing.md'
+      - alert: PostinoStoreNodeUnhealthy
+        # A node that restarts is down for a while, so that takes five minutes.
+        expr: |
+          max by (namespace, name, health) (postino_store_node_health{health!~"up|down|old_volume", {{ $pods }}}) == 1
+            or max by (namespace, name, health) (postino_store_node_health{health="down", {{ $pods }}}) == 1
+              and max by (namespace, name, health) (postino_store_node_health{health="down", {{ $pods }}} offset 4m) == 1
+        for: 1m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'store {{ "{{ $labels.name }}" }} is not healthy: {{ "{{ $labels.health }}" }}'
+          description: 'postino cluster status gives the cause and the next step. Do not restart another store.'
+          runbook_url: '{{ $runbooks }}/PostinoStoreNodeUnhealthy.md'
+      - alert: PostinoStoreOldVolume
+        expr: max by (namespace, name) (postino_store_node_health{health="old_volume", {{ $pods }}}) == 1
+        for: 1m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'store {{ "{{ $labels.name }}" }} has started on an old volume'
+          description: 'It catches up once all of its peers have answered. postino cluster status names those that it waits for.'
+          runbook_url: '{{ $runbooks }}/PostinoStoreOldVolume.md'
+      - alert: PostinoStoreSyncHangs
+        expr: max by (namespace, pod) (postino_store_pending_sync_seconds{ {{- $pods -}} }) > 5
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'a disk sync on {{ "{{ $labels.pod }}" }} has taken over 5 s'
+          description: 'The node acknowledges no writes. Check its volume, and do not restart another store.'
+          runbook_url: '{{ $runbooks }}/PostinoStoreSyncHangs.md'
+      - alert: PostinoStoreReadErrors
+        expr: sum by (namespace, pod) (increase(postino_store_read_errors_total{ {{- $pods -}} }[10m])) > 0
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'disk reads on {{ "{{ $labels.pod }}" }} fail'
+          description: 'Other replicas answer in its place. Repair or replace its volume.'
+          runbook_url: '{{ $runbooks }}/PostinoStoreReadErrors.md'
       - alert: PostinoStoreUnderReplicated
         expr: max by (namespace) (postino_store_shards_under_replicated{ {{- $pods -}} }) > 0
         for: 10m
@@ -427,6 +461,18 @@ groups:
           summary: '{{ "{{ $labels.pod }}" }} is running but not ready'
           description: '/readyz on its port 2080 gives the reason.'
           runbook_url: '{{ $runbooks }}/PostinoNotReady.md'
+      - alert: PostinoEndpointDown
+        # A PodMonitor sets "endpoint" itself, so Prometheus renames the metric's label.
+        expr: |
+          max by (namespace, role, endpoint) (
+            label_replace(postino_client_endpoint_down{ {{- $pods -}} }, "endpoint", "$1", "exported_endpoint", "(.+)")
+          ) == 1
+        for: 5m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'clients skip the {{ "{{ $labels.role }}" }} endpoint {{ "{{ $labels.endpoint }}" }}'
+          description: 'It does not answer their probes. Check that its process runs, and that its gRPC port is open to them.'
+          runbook_url: '{{ $runbooks }}/PostinoEndpointDown.md'
       - alert: PostinoCallsFail
         expr: |
           sum by (namespace, service) (rate(postino_grpc_requests_total{code=~"INTERNAL|UNKNOWN|DATA_LOSS|DEADLINE_EXCEEDED|UNAVAILABLE", {{ $pods }}}[10m]))
