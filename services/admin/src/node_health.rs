@@ -74,7 +74,8 @@ pub(super) fn problem(node: &NodeOverview) -> Option<Problem> {
         NodeHealth::Down => (
             "is down",
             format!(
-                "start it; if it does not come back: postino cluster drain {id}, then remove {id}"
+                "start it, or check its network; if it does not come back: postino cluster drain \
+                 {id}, then remove {id}"
             ),
         ),
         _ if node.stopping => ("stops", "wait until it has started again".to_owned()),
