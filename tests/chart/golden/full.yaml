@@ -2164,96 +2164,105 @@ data:
           "targets": [
             {"refId": "A", "expr": "(time() - (max(postino_store_backup_timestamp_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}) > 0))"}]},
         {"id": 7, "type": "row", "title": "Replicas", "gridPos": {"x": 0, "y": 4, "w": 24, "h": 1}},
-        {"id": 8, "type": "timeseries", "title": "Shards led", "gridPos": {"x": 0, "y": 5, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "Includes the control group, shard 0", "fieldConfig": {"defaults": {"unit": "short", "min": 0, "custom": {"stacking": {"mode": "normal"}, "fillOpacity": 30}}, "overrides": []},
+        {"id": 39, "type": "timeseries", "title": "Node health", "gridPos": {"x": 0, "y": 5, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "As seen by the leader of shard 0. postino cluster status gives the cause", "fieldConfig": {"defaults": {"unit": "short", "min": 0, "custom": {"stacking": {"mode": "normal"}, "fillOpacity": 30}}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{name}}: {{health}}", "expr": "max by (name, health) (postino_store_node_health{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
+        {"id": 40, "type": "timeseries", "title": "Pending sync", "gridPos": {"x": 8, "y": 5, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "How long the current sync has taken. Over 5 s is a hung disk", "fieldConfig": {"defaults": {"unit": "s", "min": 0}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_pending_sync_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
+        {"id": 41, "type": "timeseries", "title": "Read errors", "gridPos": {"x": 16, "y": 5, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "Disk reads that failed with an I/O error", "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "rate(postino_store_read_errors_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])"}]},
+        {"id": 8, "type": "timeseries", "title": "Shards led", "gridPos": {"x": 0, "y": 13, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "Includes the control group, shard 0", "fieldConfig": {"defaults": {"unit": "short", "min": 0, "custom": {"stacking": {"mode": "normal"}, "fillOpacity": 30}}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_groups_leading{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
-        {"id": 9, "type": "timeseries", "title": "Leader changes per hour", "gridPos": {"x": 8, "y": 5, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
+        {"id": 9, "type": "timeseries", "title": "Leader changes per hour", "gridPos": {"x": 8, "y": 13, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "all shards", "expr": "sum(max by (namespace, shard) (increase(postino_store_leader_changes_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[1h])))"}]},
-        {"id": 10, "type": "timeseries", "title": "Replica lag", "gridPos": {"x": 16, "y": 5, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "Committed entries that the slowest replica of the node has not applied", "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
+        {"id": 10, "type": "timeseries", "title": "Replica lag", "gridPos": {"x": 16, "y": 13, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "Committed entries that the slowest replica of the node has not applied", "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "max by (instance) (postino_store_replica_lag_entries{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
-        {"id": 11, "type": "timeseries", "title": "Apply queue", "gridPos": {"x": 0, "y": 13, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
+        {"id": 11, "type": "timeseries", "title": "Apply queue", "gridPos": {"x": 0, "y": 21, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "sum by (instance) (postino_store_apply_queue_entries{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
-        {"id": 12, "type": "timeseries", "title": "Replica moves", "gridPos": {"x": 8, "y": 13, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
+        {"id": 12, "type": "timeseries", "title": "Replica moves", "gridPos": {"x": 8, "y": 21, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "moves", "expr": "max(postino_store_replica_moves{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
-        {"id": 13, "type": "timeseries", "title": "Calls to the store, 95 %", "gridPos": {"x": 16, "y": 13, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "The eight slowest methods", "fieldConfig": {"defaults": {"unit": "s", "min": 0}, "overrides": []},
+        {"id": 13, "type": "timeseries", "title": "Calls to the store, 95 %", "gridPos": {"x": 16, "y": 21, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "description": "The eight slowest methods", "fieldConfig": {"defaults": {"unit": "s", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{method}}", "expr": "histogram_quantile(0.95, sum by (method, le) (rate(postino_grpc_request_duration_seconds_bucket{service=~\"postino.store.*\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))) and on (method) topk(8, histogram_quantile(0.95, sum by (method, le) (rate(postino_grpc_request_duration_seconds_bucket{service=~\"postino.store.*\", namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__range] @ end()))))", "exemplar": true}]},
-        {"id": 14, "type": "row", "title": "Commits: use, saturation, errors", "gridPos": {"x": 0, "y": 21, "w": 24, "h": 1}},
-        {"id": 15, "type": "timeseries", "title": "Commit latency", "gridPos": {"x": 0, "y": 22, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0}, "overrides": []},
+        {"id": 14, "type": "row", "title": "Commits: use, saturation, errors", "gridPos": {"x": 0, "y": 29, "w": 24, "h": 1}},
+        {"id": 15, "type": "timeseries", "title": "Commit latency", "gridPos": {"x": 0, "y": 30, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "median", "expr": "histogram_quantile(0.5, sum by (le) (rate(postino_store_commit_duration_seconds_bucket{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])))", "exemplar": true},
             {"refId": "B", "legendFormat": "95 %", "expr": "histogram_quantile(0.95, sum by (le) (rate(postino_store_commit_duration_seconds_bucket{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])))", "exemplar": true},
             {"refId": "C", "legendFormat": "99 %", "expr": "histogram_quantile(0.99, sum by (le) (rate(postino_store_commit_duration_seconds_bucket{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])))", "exemplar": true}]},
-        {"id": 16, "type": "timeseries", "title": "Sync duration, 95 %", "gridPos": {"x": 8, "y": 22, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0}, "overrides": []},
+        {"id": 16, "type": "timeseries", "title": "Sync duration, 95 %", "gridPos": {"x": 8, "y": 30, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "histogram_quantile(0.95, sum by (instance, le) (rate(postino_store_sync_duration_seconds_bucket{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])))"}]},
-        {"id": 17, "type": "timeseries", "title": "Sync thread utilisation", "gridPos": {"x": 16, "y": 22, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "max": 1}, "overrides": []},
+        {"id": 17, "type": "timeseries", "title": "Sync thread utilisation", "gridPos": {"x": 16, "y": 30, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "max": 1}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "rate(postino_store_sync_duration_seconds_sum{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])"}]},
-        {"id": 18, "type": "timeseries", "title": "Writes per sync", "gridPos": {"x": 0, "y": 30, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
+        {"id": 18, "type": "timeseries", "title": "Writes per sync", "gridPos": {"x": 0, "y": 38, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "rate(postino_store_synced_writes_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]) / rate(postino_store_sync_duration_seconds_count{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])"}]},
-        {"id": 19, "type": "timeseries", "title": "Pending proposals", "gridPos": {"x": 8, "y": 30, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
+        {"id": 19, "type": "timeseries", "title": "Pending proposals", "gridPos": {"x": 8, "y": 38, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_proposals_waiting_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
-        {"id": 20, "type": "timeseries", "title": "Failed proposals", "gridPos": {"x": 16, "y": 30, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0}, "overrides": []},
+        {"id": 20, "type": "timeseries", "title": "Failed proposals", "gridPos": {"x": 16, "y": 38, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{reason}}", "expr": "sum by (reason) (rate(postino_store_proposals_failed_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]},
-        {"id": 21, "type": "timeseries", "title": "Raft log writes", "gridPos": {"x": 0, "y": 38, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}, "overrides": []},
+        {"id": 21, "type": "timeseries", "title": "Raft log writes", "gridPos": {"x": 0, "y": 46, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "rate(postino_store_log_bytes_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])"}]},
-        {"id": 22, "type": "timeseries", "title": "Log entries", "gridPos": {"x": 8, "y": 38, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0}, "overrides": []},
+        {"id": 22, "type": "timeseries", "title": "Log entries", "gridPos": {"x": 8, "y": 46, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "count:/s", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "rate(postino_store_log_entries_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])"}]},
-        {"id": 23, "type": "timeseries", "title": "Upload memory in use", "gridPos": {"x": 16, "y": 38, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "max": 1}, "overrides": []},
+        {"id": 23, "type": "timeseries", "title": "Upload memory in use", "gridPos": {"x": 16, "y": 46, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "max": 1}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_upload_memory_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} / postino_store_upload_memory_limit_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
-        {"id": 24, "type": "row", "title": "Disk", "gridPos": {"x": 0, "y": 46, "w": 24, "h": 1}},
-        {"id": 25, "type": "timeseries", "title": "Free", "gridPos": {"x": 0, "y": 47, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
+        {"id": 24, "type": "row", "title": "Disk", "gridPos": {"x": 0, "y": 54, "w": 24, "h": 1}},
+        {"id": 25, "type": "timeseries", "title": "Free", "gridPos": {"x": 0, "y": 55, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_disk_free_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"},
             {"refId": "B", "legendFormat": "reserve", "expr": "max(postino_store_disk_reserve_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
-        {"id": 26, "type": "timeseries", "title": "Database size", "gridPos": {"x": 8, "y": 47, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
+        {"id": 26, "type": "timeseries", "title": "Database size", "gridPos": {"x": 8, "y": 55, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_database_files_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
-        {"id": 27, "type": "timeseries", "title": "Pending compaction", "gridPos": {"x": 16, "y": 47, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
+        {"id": 27, "type": "timeseries", "title": "Pending compaction", "gridPos": {"x": 16, "y": 55, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_database_compaction_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
-        {"id": 28, "type": "timeseries", "title": "Database memory", "gridPos": {"x": 0, "y": 55, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
+        {"id": 28, "type": "timeseries", "title": "Database memory", "gridPos": {"x": 0, "y": 63, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}: writes", "expr": "postino_store_database_tables_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"},
             {"refId": "B", "legendFormat": "{{instance}}: cache", "expr": "postino_store_database_cache_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
-        {"id": 29, "type": "timeseries", "title": "Write throttle", "gridPos": {"x": 8, "y": 55, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0, "noValue": "None: merging keeps up"}, "overrides": []},
+        {"id": 29, "type": "timeseries", "title": "Write throttle", "gridPos": {"x": 8, "y": 63, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0, "noValue": "None: merging keeps up"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_database_write_limit_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0"}]},
-        {"id": 30, "type": "row", "title": "Object storage and encryption", "gridPos": {"x": 0, "y": 63, "w": 24, "h": 1}},
-        {"id": 31, "type": "timeseries", "title": "Bucket reachable", "gridPos": {"x": 0, "y": 64, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0, "noValue": "No bucket"}, "overrides": []},
+        {"id": 30, "type": "row", "title": "Object storage and encryption", "gridPos": {"x": 0, "y": 71, "w": 24, "h": 1}},
+        {"id": 31, "type": "timeseries", "title": "Bucket reachable", "gridPos": {"x": 0, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0, "noValue": "No bucket"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_bucket_up{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
-        {"id": 32, "type": "timeseries", "title": "Bucket requests", "gridPos": {"x": 8, "y": 64, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "reqps", "min": 0, "noValue": "No bucket"}, "overrides": []},
+        {"id": 32, "type": "timeseries", "title": "Bucket requests", "gridPos": {"x": 8, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "reqps", "min": 0, "noValue": "No bucket"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{operation}}: {{outcome}}", "expr": "sum by (operation, outcome) (rate(postino_store_bucket_requests_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval]))"}]},
-        {"id": 33, "type": "timeseries", "title": "Bucket problems", "gridPos": {"x": 16, "y": 64, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0, "noValue": "No bucket"}, "overrides": []},
+        {"id": 33, "type": "timeseries", "title": "Bucket problems", "gridPos": {"x": 16, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0, "noValue": "No bucket"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}: bad objects", "expr": "postino_store_bucket_bad_objects{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"},
             {"refId": "B", "legendFormat": "failing shards", "expr": "sum(postino_store_bucket_failing_shards{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
-        {"id": 34, "type": "timeseries", "title": "Bucket size", "gridPos": {"x": 0, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0, "noValue": "No bucket"}, "overrides": []},
+        {"id": 34, "type": "timeseries", "title": "Bucket size", "gridPos": {"x": 0, "y": 80, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0, "noValue": "No bucket"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{state}}", "expr": "sum by (state) (postino_store_bucket_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
-        {"id": 35, "type": "timeseries", "title": "Moved to the bucket", "gridPos": {"x": 8, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0, "noValue": "No bucket"}, "overrides": []},
+        {"id": 35, "type": "timeseries", "title": "Moved to the bucket", "gridPos": {"x": 8, "y": 80, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0, "noValue": "No bucket"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "rate(postino_store_bucket_moved_bytes_total{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}[$__rate_interval])"}]},
-        {"id": 36, "type": "timeseries", "title": "Oldest backup pin", "gridPos": {"x": 16, "y": 72, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0, "noValue": "No bucket"}, "overrides": []},
+        {"id": 36, "type": "timeseries", "title": "Oldest backup pin", "gridPos": {"x": 16, "y": 80, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0, "noValue": "No bucket"}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "age", "expr": "max(postino_store_bucket_oldest_pin_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
-        {"id": 37, "type": "timeseries", "title": "Fully encrypted", "gridPos": {"x": 0, "y": 80, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0}, "overrides": []},
+        {"id": 37, "type": "timeseries", "title": "Fully encrypted", "gridPos": {"x": 0, "y": 88, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_encrypted{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
-        {"id": 38, "type": "timeseries", "title": "Encryption pending", "gridPos": {"x": 8, "y": 80, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0}, "overrides": []},
+        {"id": 38, "type": "timeseries", "title": "Encryption pending", "gridPos": {"x": 8, "y": 88, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0}, "overrides": []},
           "targets": [
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_encryption_pending{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]}
       ]
@@ -3899,43 +3908,78 @@ spec:
 
                 say() { echo "preStop: $*" >>"$log"; }
 
-                # Reads `cluster status --json`. Prints the number of shards that need this node, or nothing without an overview.
+                # Reads `cluster status --json`. Prints the number of shards that need this node, and then what is wrong with their
+                # other voters. Prints nothing without an overview.
                 needed() {
                     awk '
+                        function is_well(id) { return health[id] == "up" || health[id] == "full" }
+                        # The replica acknowledges writes now, however badly.
+                        function works(shard, n) {
+                            return !fault[shard, n] && health[node[shard, n]] !~ /^(down|stopping|hung_disk|old_volume|unreachable)?$/
+                        }
+                        function blame(id, what) {
+                            if (!(id in blamed)) blamed[id] = "; node " id (name[id] == "" ? "" : " (" name[id] ")") ": " what
+                        }
                         /^  "/ { section = $1 }
-                        { key = $1; value = $2; gsub(/[":,]/, "", key); gsub(/[",]/, "", value); field[key] = value }
+                        # Strings keep their JSON escapes, so they contain no line break.
+                        {
+                            key = $1; gsub(/[":,]/, "", key)
+                            value = $0; sub(/^[^:]*: "?/, "", value); sub(/"?,?$/, "", value)
+                            field[key] = value
+                        }
                         section ~ /identity/ && key == "node" { self = value }
-                        section ~ /nodes/ && /^    [}]/ { up[field["node"]] = (field["health"] == "up" || field["health"] == "full") }
+                        section ~ /nodes/ && /^    [}]/ {
+                            id = ids[++nodes] = field["node"]
+                            health[id] = field["health"]; name[id] = field["name"]; cause[id] = field["cause"]
+                        }
                         section ~ /shards/ && /^    [{]/ { shards++ }
                         section ~ /shards/ && /^        [}]/ && field["voter"] == "true" {
                             n = ++voters[shards]
                             node[shards, n] = field["node"]
-                            runs[shards, n] = (field["halted"] == "")
+                            fault[shards, n] = field["halted"] != "" ? "halted" : field["stalled"] == "true" ? "stalled" : ""
                             # The same limit as in `postino upgrade check`.
                             current[shards, n] = (field["lag"] + 0 <= 1000)
                         }
                         END {
                             if (!shards) exit
                             for (shard = 1; shard <= shards; shard++) {
-                                own = alive = others = 0
+                                own = alive = others = cut = 0
                                 for (n = 1; n <= voters[shard]; n++) {
-                                    if (!runs[shard, n] || !up[node[shard, n]]) continue
-                                    alive++
-                                    if (node[shard, n] == self) own = 1
-                                    else others += current[shard, n]
+                                    id = node[shard, n]
+                                    alive += works(shard, n)
+                                    fit = works(shard, n) && current[shard, n]
+                                    if (id == self) own = works(shard, n)
+                                    else if (is_well(self) || is_well(id)) others += (fit && is_well(id))
+                                    # A restart is the cure for an unhealthy node, so two of them must not wait for each other.
+                                    # The other end of a broken link catches up once this node has given up its leadership.
+                                    else if (health[self] == "link_down" && health[id] == "link_down") cut += (fault[shard, n] != "halted")
+                                    else if (health[id] ~ /^(link_down|clients_cut_off)$/) cut += fit
+                                    else others += fit
                                 }
+                                # Two nodes that are cut off may not reach each other, or leave no leader that clients reach.
+                                others += (cut > 0)
                                 quorum = int(voters[shard] / 2) + 1
                                 # Waiting helps neither a shard without a quorum, nor one that needs all of its voters.
-                                if (own && voters[shard] > quorum && alive >= quorum && others < quorum) count++
+                                if (!own || voters[shard] <= quorum || alive < quorum || others >= quorum) continue
+                                count++
+                                for (n = 1; n <= voters[shard]; n++) {
+                                    id = node[shard, n]
+                                    if (id == self) continue
+                                    if (!is_well(id)) blame(id, health[id] (cause[id] == "" ? "" : ", " cause[id]))
+                                    else if (fault[shard, n]) blame(id, "a replica is " fault[shard, n])
+                                    else if (!current[shard, n]) blame(id, "a replica lags")
+                                }
                             }
-                            print count + 0
+                            for (n = 1; n <= nodes; n++) why = why blamed[ids[n]]
+                            print count + 0, why
                         }'
                 }
 
                 # The last times at which stopping was unsafe, the cluster answered, and another store pod was staying.
                 unsafe=0 answered=0 staying=0 reported=
                 while :; do
-                    shards=$(postino cluster status --json | needed)
+                    answer=$(postino cluster status --json | needed)
+                    shards=${answer%% *} why=${answer#* }
                     case $shards in
                         "")
                             unsafe=$SECONDS
@@ -3947,7 +3991,7 @@ spec:
                             answered=$SECONDS staying=$SECONDS
                             [ $((SECONDS - unsafe)) -lt "$settle" ] || exit 0 ;;
                         *)
-                            [ -n "$reported" ] || say "waiting up to $limit s: $shards shards would lose quorum without this node"
+                            [ -n "$reported" ] || say "waiting up to $limit s: $shards shards would lose quorum without this node$why"
                             answered=$SECONDS unsafe=$SECONDS reported=yes
                             # As after `helm uninstall`, or scaling to zero. A DNS outage gives no NXDOMAIN.
                             if [[ $(nslookup "$ready" 2>&1) != *NXDOMAIN* ]]; then
@@ -4754,6 +4798,40 @@ spec:
             summary: 'fewer than 5 store nodes serve shards'
             description: 'Another failure may lose quorum.'
             runbook_url: 'deploy/runbooks/PostinoStoreNodesMissing.md'
+        - alert: PostinoStoreNodeUnhealthy
+          # A node that restarts is down for a while, so that takes five minutes.
+          expr: |
+            max by (namespace, name, health) (postino_store_node_health{health!~"up|down|old_volume", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 1
+              or max by (namespace, name, health) (postino_store_node_health{health="down", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 1
+                and max by (namespace, name, health) (postino_store_node_health{health="down", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"} offset 4m) == 1
+          for: 1m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'store {{ $labels.name }} is not healthy: {{ $labels.health }}'
+            description: 'postino cluster status gives the cause and the next step. Do not restart another store.'
+            runbook_url: 'deploy/runbooks/PostinoStoreNodeUnhealthy.md'
+        - alert: PostinoStoreOldVolume
+          expr: max by (namespace, name) (postino_store_node_health{health="old_volume", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 1
+          for: 1m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'store {{ $labels.name }} has started on an old volume'
+            description: 'It catches up once all of its peers have answered. postino cluster status names those that it waits for.'
+            runbook_url: 'deploy/runbooks/PostinoStoreOldVolume.md'
+        - alert: PostinoStoreSyncHangs
+          expr: max by (namespace, pod) (postino_store_pending_sync_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 5
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'a disk sync on {{ $labels.pod }} has taken over 5 s'
+            description: 'The node acknowledges no writes. Check its volume, and do not restart another store.'
+            runbook_url: 'deploy/runbooks/PostinoStoreSyncHangs.md'
+        - alert: PostinoStoreReadErrors
+          expr: sum by (namespace, pod) (increase(postino_store_read_errors_total{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[10m])) > 0
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'disk reads on {{ $labels.pod }} fail'
+            description: 'Other replicas answer in its place. Repair or replace its volume.'
+            runbook_url: 'deploy/runbooks/PostinoStoreReadErrors.md'
         - alert: PostinoStoreUnderReplicated
           expr: max by (namespace) (postino_store_shards_under_replicated{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
           for: 10m
@@ -5144,6 +5222,18 @@ spec:
             summary: '{{ $labels.pod }} is running but not ready'
             description: '/readyz on its port 2080 gives the reason.'
             runbook_url: 'deploy/runbooks/PostinoNotReady.md'
+        - alert: PostinoEndpointDown
+          # A PodMonitor sets "endpoint" itself, so Prometheus renames the metric's label.
+          expr: |
+            max by (namespace, role, endpoint) (
+              label_replace(postino_client_endpoint_down{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}, "endpoint", "$1", "exported_endpoint", "(.+)")
+            ) == 1
+          for: 5m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'clients skip the {{ $labels.role }} endpoint {{ $labels.endpoint }}'
+            description: 'It does not answer their probes. Check that its process runs, and that its gRPC port is open to them.'
+            runbook_url: 'deploy/runbooks/PostinoEndpointDown.md'
         - alert: PostinoCallsFail
           expr: |
             sum by (namespace, service) (rate(postino_grpc_requests_total{code=~"INTERNAL|UNKNOWN|DATA_LOSS|DEADLINE_EXCEEDED|UNAVAILABLE", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[10m]))

@@ -2248,43 +2248,78 @@ spec:
                     
                     say() { echo "preStop: $*" >>"$log"; }
                     
-                    # Reads `cluster status --json`. Prints the number of shards that need this node, or nothing without an overview.
+                    # Reads `cluster status --json`. Prints the number of shards that need this node, and then what is wrong with their
+                    # other voters. Prints nothing without an overview.
                     needed() {
                         awk '
+                            function is_well(id) { return health[id] == "up" || health[id] == "full" }
+                            # The replica acknowledges writes now, however badly.
+                            function works(shard, n) {
+                                return !fault[shard, n] && health[node[shard, n]] !~ /^(down|stopping|hung_disk|old_volume|unreachable)?$/
+                            }
+                            function blame(id, what) {
+                                if (!(id in blamed)) blamed[id] = "; node " id (name[id] == "" ? "" : " (" name[id] ")") ": " what
+                            }
                             /^  "/ { section = $1 }
-                            { key = $1; value = $2; gsub(/[":,]/, "", key); gsub(/[",]/, "", value); field[key] = value }
+                            # Strings keep their JSON escapes, so they contain no line break.
+                            {
+                                key = $1; gsub(/[":,]/, "", key)
+                                value = $0; sub(/^[^:]*: "?/, "", value); sub(/"?,?$/, "", value)
+                                field[key] = value
+                            }
                             section ~ /identity/ && key == "node" { self = value }
-                            section ~ /nodes/ && /^    [}]/ { up[field["node"]] = (field["health"] == "up" || field["health"] == "full") }
+                            section ~ /nodes/ && /^    [}]/ {
+                                id = ids[++nodes] = field["node"]
+                                health[id] = field["health"]; name[id] = field["name"]; cause[id] = field["cause"]
+                            }
                             section ~ /shards/ && /^    [{]/ { shards++ }
                             section ~ /shards/ && /^        [}]/ && field["voter"] == "true" {
                                 n = ++voters[shards]
                                 node[shards, n] = field["node"]
-                                runs[shards, n] = (field["halted"] == "")
+                                fault[shards, n] = field["halted"] != "" ? "halted" : field["stalled"] == "true" ? "stalled" : ""
                                 # The same limit as in `postino upgrade check`.
                                 current[shards, n] = (field["lag"] + 0 <= 1000)
                             }
                             END {
                                 if (!shards) exit
                                 for (shard = 1; shard <= shards; shard++) {
-                                    own = alive = others = 0
+                                    own = alive = others = cut = 0
                                     for (n = 1; n <= voters[shard]; n++) {
-                                        if (!runs[shard, n] || !up[node[shard, n]]) continue
-                                        alive++
-                                        if (node[shard, n] == self) own = 1
-                                        else others += current[shard, n]
+                                        id = node[shard, n]
+                                        alive += works(shard, n)
+                                        fit = works(shard, n) && current[shard, n]
+                                        if (id == self) own = works(shard, n)
+                                        else if (is_well(self) || is_well(id)) others += (fit && is_well(id))
+                                        # A restart is the cure for an unhealthy node, so two of them must not wait for each other.
+                                        # The other end of a broken link catches up once this node has given up its leadership.
+                                        else if (health[self] == "link_down" && health[id] == "link_down") cut += (fault[shard, n] != "halted")
+                                        else if (health[id] ~ /^(link_down|clients_cut_off)$/) cut += fit
+                                        else others += fit
                                     }
+                                    # Two nodes that are cut off may not reach each other, or leave no leader that clients reach.
+                                    others += (cut > 0)
                                     quorum = int(voters[shard] / 2) + 1
                                     # Waiting helps neither a shard without a quorum, nor one that needs all of its voters.
-                                    if (own && voters[shard] > quorum && alive >= quorum && others < quorum) count++
+                                    if (!own || voters[shard] <= quorum || alive < quorum || others >= quorum) continue
+                                    count++
+                                    for (n = 1; n <= voters[shard]; n++) {
+                                        id = node[shard, n]
+                                        if (id == self) continue
+                                        if (!is_well(id)) blame(id, health[id] (cause[id] == "" ? "" : ", " cause[id]))
+                                        else if (fault[shard, n]) blame(id, "a replica is " fault[shard, n])
+                                        else if (!current[shard, n]) blame(id, "a replica lags")
+                                    }
                                 }
-                                print count + 0
+                                for (n = 1; n <= nodes; n++) why = why blamed[ids[n]]
+                                print count + 0, why
                             }'
                     }
                     
                     # The last times at which stopping was unsafe, the cluster answered, and another store pod was staying.
                     unsafe=0 answered=0 staying=0 reported=
                     while :; do
-                        shards=$(postino cluster status --json | needed)
+                        answer=$(postino cluster status --json | needed)
+                        shards=${answer%% *} why=${answer#* }
                         case $shards in
                             "")
                                 unsafe=$SECONDS
@@ -2296,7 +2331,7 @@ spec:
                                 answered=$SECONDS staying=$SECONDS
                                 [ $((SECONDS - unsafe)) -lt "$settle" ] || exit 0 ;;
                             *)
-                                [ -n "$reported" ] || say "waiting up to $limit s: $shards shards would lose quorum without this node"
+                                [ -n "$reported" ] || say "waiting up to $limit s: $shards shards would lose quorum without this node$why"
                                 answered=$SECONDS unsafe=$SECONDS reported=yes
                                 # As after `helm uninstall`, or scaling to zero. A DNS outage gives no NXDOMAIN.
                                 if [[ $(nslookup "$ready" 2>&1) != *NXDOMAIN* ]]; then
