@@ -73,7 +73,8 @@ class Hook(unittest.TestCase):
             ("one is stopping", status("up stopping up", three), 1, "node 2: stopping"),
             ("a full disk still votes", status("full full full", three), 0, ""),
             ("one lags", status("up up up", three, [1, 2, (3, {"lag": 1001})]), 1, "node 3: a replica lags"),
-            ("one has halted", status("up up up", [1, 2, (3, {"halted": 'no row: "x"'})]), 1, "node 3: a replica is halted"),
+            ("one has halted", status("up up up", [1, 2, (3, {"halted": 'no row: "x"'})]), 1,
+             "node 3: a replica is halted"),
             ("one is stalled", status("up up up", [1, 2, (3, {"stalled": True})]), 1, "node 3: a replica is stalled"),
             ("this one has halted", status("up up up", [(1, {"halted": "no row"}), 2, 3]), 0, ""),
             ("a learner is no voter", status("up up down up", [*three, (4, {"voter": False})]), 1, "node 3: down"),
@@ -90,7 +91,8 @@ class Hook(unittest.TestCase):
                        "clients_cut_off", "link_down", "unhealthy"):
             with self.subTest(health):
                 self.assertEqual(played(status(f"{health} up up", [1, 2, 3])), "")
-                self.assertEqual(played(status(f"up up {health}", [1, 2, 3])), WAITS.format(1, f"node 3: {health}") + LIMIT)
+                waits = WAITS.format(1, f"node 3: {health}")
+                self.assertEqual(played(status(f"up up {health}", [1, 2, 3])), waits + LIMIT)
 
     def test_two_unhealthy_nodes_do_not_wait_for_each_other_but_keep_the_quorum(self) -> None:
         three, cut = [1, 2, 3], [1, (2, {"lag": 5000, "stalled": True}), 3]
