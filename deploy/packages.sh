@@ -72,6 +72,8 @@ unpacked=(exim4-daemon-light opensmtpd prometheus)
 # Callers of sendmail. Installed, they would use the machine's own.
 unpacked+=(cron bsd-mailx liblockfile1 libbsd0)
 servers=${POSTINO_SERVERS:-${HOME:-/tmp}/.cache/postino-servers}
+# The SOCKS5 proxy of source pools.
+unpacked+=(microsocks)
 # A source for postino migrate.
 unpacked+=(cyrus-common cyrus-imapd)
 

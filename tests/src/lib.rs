@@ -34,6 +34,7 @@ pub mod seed;
 pub mod sharing_model;
 pub mod single;
 pub mod smtp;
+pub mod socks;
 pub mod status;
 pub mod totp;
 pub mod wait;

@@ -23,7 +23,7 @@ use postino_config::smart_host::OutboundSection;
 use postino_config::{AuthConfig, ConfigError, ENVIRONMENT_PREFIX, GrpcConfig, Layers, TlsConfig};
 use postino_ingress::{IngressConfig, RelayConfig};
 use postino_net::NetConfig;
-use postino_queue::QueueConfig;
+use postino_queue::QueueSection;
 use postino_routing::RoutingConfig;
 use postino_store::{
     BalancerConfig, EncryptionConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig,
@@ -65,7 +65,7 @@ pub(crate) struct Config {
     pub(crate) directory: DirectoryConfig,
     pub(crate) routing: RoutingConfig,
     pub(crate) routing_client: RoutingClientConfig,
-    pub(crate) queue: QueueConfig,
+    pub(crate) queue: QueueSection,
     pub(crate) outbound: OutboundSection,
     pub(crate) reports: ReportsConfig,
     pub(crate) ingress: IngressConfig,

@@ -1,5 +1,7 @@
 //! Section `[queue]`.
 
+mod proxies;
+
 use std::path::PathBuf;
 
 use std::collections::BTreeMap;
@@ -9,6 +11,8 @@ use postino_config::{ByteSize, Duration, SettingError};
 use postino_proto::store::v1::TrackingKind;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::proxies::ProxyConfig;
+pub use self::proxies::QueueSection;
 use crate::feedback::Limits;
 use crate::lease::Terms;
 use crate::schedule::Schedule;
@@ -109,8 +113,8 @@ pub struct RemoteConfig {
     /// Limits per destination, by name. Each is a table with the keys recipients, connections, messages
     /// and period; see queue.md.
     pub destinations: BTreeMap<String, DestinationConfig>,
-    /// Source address pools, by name. Each is a table with the keys sources, recipients and senders; see
-    /// queue.md.
+    /// Source address pools, by name. Each is a table with the keys sources, recipients and senders. A
+    /// source is a local address or a SOCKS5 proxy; see queue.md.
     pub source_pools: BTreeMap<String, SourcePoolConfig>,
     /// The number of sites whose results /metrics reports by name. All other sites are counted
     /// together.
@@ -185,7 +189,7 @@ pub struct SourcePoolConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SourceConfig {
-    /// The local IP address.
+    /// The IP address that messages leave from.
     pub address: IpAddr,
     /// The name in EHLO; unset: `hostname`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -326,7 +330,7 @@ impl QueueConfig {
         ];
         self.webhook.check()?;
         postino_config::check("queue", &rules)?;
-        crate::shaping::Shaping::new(&self.remote).map(drop)
+        crate::shaping::Shaping::new(&self.clone().into()).map(drop)
     }
 
     /// The schedule of retries.

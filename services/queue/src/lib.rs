@@ -33,6 +33,7 @@ pub mod outcome;
 mod overdue;
 pub mod peers;
 pub mod ports;
+mod proxy;
 mod record;
 mod remote;
 pub mod rendezvous;
@@ -55,7 +56,7 @@ mod untried;
 mod webhook;
 mod work;
 
-pub use config::{DestinationConfig, SourceConfig, SourcePoolConfig};
+pub use config::{DestinationConfig, QueueSection, SourceConfig, SourcePoolConfig};
 pub use config::{QueueConfig, RemoteConfig, Starttls, WebhookConfig};
 pub use dkim::rotate_dkim_keys;
 pub use reports::Reporter;

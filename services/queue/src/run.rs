@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::backlog::Backlog;
-use crate::config::QueueConfig;
+use crate::config::{QueueConfig, QueueSection};
 use crate::dkim::{Keyring, Signer};
 use crate::leases::{Leases, Work};
 use crate::local::Local;
@@ -131,7 +131,30 @@ impl DeliveryQueue {
         clients: Clients,
         registry: &Registry,
     ) -> Result<Self, QueueError> {
-        config.check()?;
+        Self::with_sections(
+            &config.into(),
+            outbound,
+            recipients_limit,
+            hostname,
+            endpoint,
+            clients,
+            registry,
+        )
+    }
+
+    /// Like [`with_outbound_section`](Self::with_outbound_section), with the proxies of source pools.
+    #[doc(hidden)]
+    pub fn with_sections(
+        section: &QueueSection,
+        outbound: &OutboundSection,
+        recipients_limit: usize,
+        hostname: Domain,
+        endpoint: String,
+        clients: Clients,
+        registry: &Registry,
+    ) -> Result<Self, QueueError> {
+        section.check()?;
+        let config = QueueConfig::clone(section);
         let tls =
             ClientTls::with_extra_ca(outbound.ca_file.as_deref(), config.remote.tls_timeout.get())?;
         let smart_hosts = Configured::all(outbound, &tls)?;
@@ -161,7 +184,7 @@ impl DeliveryQueue {
                 waiting: config.remote.site_waiting,
                 idle: config.remote.idle.get(),
             })),
-            shaping: Shaping::new(&config.remote)?,
+            shaping: Shaping::new(section)?,
             peers: view.subscribe(),
             queue: QueueClient::new(clients.channels.clone()),
             session: SessionSettings::new(&config.remote, &hostname, tls)?,
@@ -173,6 +196,7 @@ impl DeliveryQueue {
             tls_counts: OnceLock::new(),
         });
         Metrics::watch(registry, Arc::clone(&remote.sites), config.active_letters);
+        crate::proxy::export(registry, remote.shaping.proxies());
         let desk = Arc::new(Desk {
             local: Local::new(
                 Arc::clone(&store),

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use postino_config::SettingError;
@@ -9,7 +10,8 @@ use postino_config::outbound::DomainPattern;
 use postino_smtp::ClientName;
 use postino_types::Domain;
 
-use crate::config::{DestinationConfig, RemoteConfig, SourceConfig, SourcePoolConfig};
+use crate::config::{DestinationConfig, ProxyConfig, QueueSection, SourceConfig, SourcePoolConfig};
+use crate::proxy::Proxy;
 
 const DEFAULT_PERIOD: Duration = Duration::from_secs(60);
 const LONGEST_PERIOD: Duration = Duration::from_secs(86_400);
@@ -35,16 +37,19 @@ pub(crate) struct Pool {
     pub(crate) sources: Vec<Source>,
 }
 
-/// The local end of a connection.
+/// The origin of a connection, as the server sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Source {
     pub(crate) address: IpAddr,
     /// Unset: our host name.
     pub(crate) hello: Option<ClientName>,
+    /// The proxy that has the address; unset: this host has it.
+    pub(crate) proxy: Option<Arc<Proxy>>,
 }
 
 impl Shaping {
-    pub(crate) fn new(config: &RemoteConfig) -> Result<Self, SettingError> {
+    pub(crate) fn new(section: &QueueSection) -> Result<Self, SettingError> {
+        let config = &section.remote;
         let (mut destinations, mut domains) = (Vec::new(), HashSet::new());
         for (name, config) in &config.destinations {
             let destination = Destination::new(name, config)?;
@@ -56,7 +61,7 @@ impl Shaping {
         }
         let (mut pools, mut pairs) = (Vec::new(), HashSet::new());
         for (name, config) in &config.source_pools {
-            let pool = Pool::new(name, config)?;
+            let pool = Pool::new(name, config, section)?;
             for recipient in &pool.recipients {
                 for sender in &pool.senders {
                     let rule = "source_pools must not have the same recipients and senders";
@@ -69,6 +74,12 @@ impl Shaping {
             destinations,
             pools,
         })
+    }
+
+    /// The proxies of all pools.
+    pub(crate) fn proxies(&self) -> Vec<Arc<Proxy>> {
+        let sources = self.pools.iter().flat_map(|pool| &pool.sources);
+        sources.filter_map(|source| source.proxy.clone()).collect()
     }
 
     /// The limits with the most specific pattern.
@@ -121,13 +132,19 @@ impl Destination {
 }
 
 impl Pool {
-    fn new(name: &str, config: &SourcePoolConfig) -> Result<Self, SettingError> {
+    fn new(
+        name: &str,
+        config: &SourcePoolConfig,
+        section: &QueueSection,
+    ) -> Result<Self, SettingError> {
         require(
             !config.sources.is_empty(),
             "source_pools must each have sources",
         )?;
         let rule = "source_pools must have patterns of the form DOMAIN, .DOMAIN or *";
-        let sources = config.sources.iter().map(Source::new);
+        let sources = config.sources.iter().enumerate();
+        let sources =
+            sources.map(|(index, source)| Source::new(source, section.proxy(name, index)));
         Ok(Self {
             name: name.to_owned(),
             recipients: patterns(&config.recipients, rule)?,
@@ -138,14 +155,19 @@ impl Pool {
 }
 
 impl Source {
-    fn new(config: &SourceConfig) -> Result<Self, SettingError> {
+    fn new(config: &SourceConfig, proxy: Option<&ProxyConfig>) -> Result<Self, SettingError> {
         let name = config.helo.as_deref();
         let name = name.and_then(|name| name.parse::<Domain>().ok());
         let hello = name.and_then(|name| ClientName::new(name.as_str()).ok());
         let rule = "source_pools must have a host name as helo";
         require(hello.is_some() == config.helo.is_some(), rule)?;
         let address = config.address.to_canonical();
-        Ok(Self { address, hello })
+        let proxy = proxy.map(Proxy::new).transpose()?.map(Arc::new);
+        Ok(Self {
+            address,
+            hello,
+            proxy,
+        })
     }
 }
 
@@ -173,10 +195,15 @@ mod tests {
     use postino_config::Layers;
 
     use super::*;
+    use crate::config::QueueConfig;
 
     fn shaping(text: &str) -> Result<Shaping, SettingError> {
         let config = Layers::new().text("test", text).and_then(Layers::build);
-        Shaping::new(&config.expect("settings"))
+        let config = QueueConfig {
+            remote: config.expect("settings"),
+            ..QueueConfig::default()
+        };
+        Shaping::new(&config.into())
     }
 
     fn domain(name: &str) -> Domain {

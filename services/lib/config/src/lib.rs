@@ -22,6 +22,8 @@ pub use byte_size::{ByteSize, ByteSizeError};
 pub use duration::{Duration, DurationError};
 pub use grpc::{GrpcConfig, GrpcTlsConfig, GrpcTlsFiles, InsecureBind};
 pub use layers::{ConfigError, ENVIRONMENT_PREFIX, Layers};
+#[doc(hidden)]
+pub use reader::read as read_table;
 pub use rule::{SettingError, check};
 pub use secret::{SecretError, SecretRef};
 pub use shared::{Argon2Params, AuthConfig, PlaintextPolicy, TlsConfig};

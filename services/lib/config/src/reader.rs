@@ -8,7 +8,7 @@ use serde::de::{self, DeserializeOwned, Deserializer, IntoDeserializer, Visitor}
 use toml::{Table, Value};
 
 /// Reads `table` as a `T`.
-pub(crate) fn read<T: DeserializeOwned, E: de::Error>(table: Table) -> Result<T, E> {
+pub fn read<T: DeserializeOwned, E: de::Error>(table: Table) -> Result<T, E> {
     T::deserialize(Reader::new(Value::Table(table)))
 }
 

@@ -112,9 +112,10 @@ fn parse(source: &'static str) -> Vec<(&'static str, Section)> {
             }
             (_, Some((name, kind)), Some((_, section))) if within => {
                 let doc = std::mem::take(&mut doc);
-                // This type only adds keys to the tables of smart hosts.
+                // These types only add keys to the tables of smart hosts and of sources.
                 let kind = match kind {
                     "OutboundSection" => "OutboundConfig",
+                    "QueueSection" => "QueueConfig",
                     kind => kind,
                 };
                 section.fields.push(Field {

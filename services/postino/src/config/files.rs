@@ -12,13 +12,14 @@ use super::Config;
 
 /// Directories that appear only when the server starts: the systemd unit creates the first, Compose
 /// mounts the second, and the Helm chart the others. Settings are checked before that, or elsewhere.
-const PROVIDED_AT_START: [&str; 9] = [
+const PROVIDED_AT_START: [&str; 10] = [
     "/var/lib/postino/certificates",
     "/etc/postino/certificates",
     "/etc/postino/grpc",
     "/etc/postino/object-storage",
     "/etc/postino/tls",
     "/etc/postino/smart-host",
+    "/etc/postino/socks",
     "/etc/postino/outbound-ca",
     "/etc/postino/rspamd",
     "/etc/postino/encryption",
@@ -73,6 +74,10 @@ pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
         ] {
             report.file(&setting(key), file.as_deref(), text_or_utf16);
         }
+    }
+    for (pool, file) in config.queue.password_files() {
+        let setting = format!("queue.remote.source_pools.{pool}.sources.password_file");
+        report.file(&setting, Some(file), text);
     }
     let secret = config.queue.webhook.secret_file.as_path();
     let secret = Some(secret).filter(|path| !path.as_os_str().is_empty());
@@ -182,6 +187,10 @@ mod tests {
         (
             "outbound.smart_hosts.a.oauth.token_file",
             "outbound.smart_hosts.a.oauth.token_file=FILE",
+        ),
+        (
+            "queue.remote.source_pools.a.sources.password_file",
+            "queue.remote.source_pools.a.sources=[{address='::1',proxy='a:1',password_file='FILE'}]",
         ),
         (
             "queue.webhook.secret_file",

@@ -15,8 +15,8 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
         routing: Arc::new(process.routing.clone()),
         channels: process.channels.clone(),
     };
-    let queue = DeliveryQueue::with_outbound_section(
-        process.config.queue.clone(),
+    let queue = DeliveryQueue::with_sections(
+        &process.config.queue,
         &process.config.outbound,
         process.config.store.recipients_limit as usize,
         process.hostname.clone(),

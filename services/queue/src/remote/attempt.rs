@@ -5,26 +5,25 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 
 use postino_proto::routing::v1::{Hop, Route};
-use postino_smtp::client::{SessionFailure, Stage};
 use postino_telemetry::mark;
-use postino_types::EmailAddress;
+use postino_types::{EmailAddress, Reply};
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
 use super::course::{Course, Failure};
-use super::options::lacks_tls;
-use super::security::{Relay, Security, login_failed, relay_of};
-use super::session::{Session, SessionError, TlsUse};
+use super::opening::NotOpened;
+use super::security::{Relay, Security, relay_of};
+use super::session::{Session, SessionError};
+use super::source::Choices;
 use super::transaction::Transacted;
 use super::{Parcel, Remote, source};
 use crate::asked::Asked;
-use crate::config::Starttls;
 use crate::feedback::Signal;
 use crate::group::GroupEnd;
 use crate::lease::Tenure;
+use crate::proxy::{Fault, Proxy, ProxyError};
 use crate::shaping::Source;
 use crate::sites::Slot;
-use crate::tracking;
 
 /// So many addresses of a host are tried before the next host is: one with many must not hide the rest.
 const FIRST: usize = 2;
@@ -40,10 +39,36 @@ pub(super) struct Target {
     pub(super) lmtp: bool,
 }
 
+impl Target {
+    /// The proxy that the connection goes through.
+    pub(super) fn proxy(&self) -> Option<&Proxy> {
+        self.source.as_ref()?.proxy.as_deref()
+    }
+
+    /// Whether the two differ at most in their source.
+    pub(super) fn is_same_host(&self, other: &Self) -> bool {
+        self.address == other.address
+            && self.host == other.host
+            && self.security == other.security
+            && self.lmtp == other.lmtp
+    }
+}
+
 impl std::fmt::Display for Target {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}[{}]", self.host, self.address)
+        write!(f, "{}[{}]", self.host, self.address)?;
+        self.proxy()
+            .map_or(Ok(()), |proxy| write!(f, " via {proxy}"))
     }
+}
+
+/// Why a pass over the targets ended.
+enum Pass {
+    /// No recipient or no target is left.
+    Complete,
+    BrokenOff,
+    /// The proxy of this target failed.
+    ProxyFailed(Box<Target>, ProxyError),
 }
 
 impl Remote {
@@ -61,19 +86,20 @@ impl Remote {
             Err(reply) => return GroupEnd::results(parcel.all(&reply, "")),
         };
         let lane = self.lane(parcel, route);
-        let targets = targets(route, relay.as_ref(), usize::MAX, is_reachable);
-        let mut targets = match source::assign(targets, lane.pool, parcel.id) {
-            Ok(targets) => targets,
+        let has_route = |address| source::is_proxied(lane.pool, address) || is_reachable(address);
+        let targets = targets(route, relay.as_ref(), usize::MAX, has_route);
+        let mut choices = match Choices::new(targets, lane.pool, parcel.id) {
+            Ok(choices) => choices,
             Err(reply) => return GroupEnd::results(parcel.all(&reply, "")),
         };
-        targets.truncate(self.config.addresses);
+        choices.truncate(self.config.addresses);
         let mut end = GroupEnd::results(Vec::new());
         let most = relay.map_or(usize::MAX, |relay| relay.max_recipients);
         for recipients in parcel.recipients.chunks(most.min(self.config.recipients)) {
             match self.admit(parcel, &lane, asked).await {
                 Ok(slot) => {
                     let sent = self
-                        .send(parcel, recipients, route, &targets, &slot, tenure)
+                        .send(parcel, recipients, route, choices.clone(), &slot, tenure)
                         .await;
                     end.results.extend(sent.results);
                     end.postponed = sent.postponed;
@@ -96,11 +122,55 @@ impl Remote {
         parcel: &Parcel,
         recipients: &[(u32, EmailAddress)],
         route: &Route,
-        targets: &[Target],
+        mut choices: Choices,
         slot: &Slot<Session>,
         tenure: &Tenure,
     ) -> GroupEnd {
         let mut course = Course::new(recipients);
+        choices.prefer_working();
+        loop {
+            let targets = choices.targets();
+            match self
+                .pass(parcel, route, &targets, &mut course, slot, tenure)
+                .await
+            {
+                Pass::Complete => break,
+                Pass::BrokenOff => return self.broken_off(course, slot),
+                Pass::ProxyFailed(target, error) => {
+                    let reply = proxy_reply(&target, &error);
+                    for left in choices.discard(&target, error.fault) {
+                        match error.fault {
+                            _ if course.has_tried(&left) => {}
+                            Fault::Down | Fault::Refused => course.skipped(&left, reply.clone()),
+                            Fault::Silent | Fault::Unreachable => {
+                                course.failed(&left, &Failure::ours(reply.clone()))
+                            }
+                        }
+                    }
+                }
+            }
+        }
+        if course.has_filled() {
+            return self.broken_off(course, slot);
+        }
+        match course.site() {
+            Ok(()) => slot.learn(Signal::Answered),
+            Err(reply) if course.has_reached_all() => slot.failed(&reply),
+            Err(_) => {}
+        }
+        GroupEnd::results(course.end())
+    }
+
+    /// Tries the targets that `course` has not tried, until a proxy fails.
+    async fn pass(
+        &self,
+        parcel: &Parcel,
+        route: &Route,
+        targets: &[Target],
+        course: &mut Course,
+        slot: &Slot<Session>,
+        tenure: &Tenure,
+    ) -> Pass {
         while !course.is_over() && !course.has_taken() {
             let usable = |session: &Session| {
                 let target = session.target();
@@ -110,7 +180,7 @@ impl Remote {
                 break;
             };
             let target = session.target().clone();
-            let part = parcel.part(&course);
+            let part = parcel.part(course);
             let span = deliver_span(&part, &target);
             let transacted = self.transfer(session, &part, tenure).instrument(span);
             match transacted.await {
@@ -118,7 +188,7 @@ impl Remote {
                     course.answered(&target, verdicts);
                     put_back(slot, session);
                 }
-                Transacted::BrokenOff => return self.broken_off(course, slot),
+                Transacted::BrokenOff => return Pass::BrokenOff,
                 // The server closed it while nobody used it.
                 Transacted::NotBegun(_) => {}
             }
@@ -131,23 +201,37 @@ impl Remote {
                 continue;
             }
             if course.has_taken() || !tenure.holds(Instant::now()) {
-                return self.broken_off(course, slot);
+                return Pass::BrokenOff;
             }
-            let part = parcel.part(&course);
+            let part = parcel.part(course);
             let span = deliver_span(&part, target);
             let tried = async {
-                match self.open(parcel, route, target).await {
-                    Ok(session) => self.transfer(session, &part, tenure).await,
-                    Err(failure) => Transacted::NotBegun(failure),
+                let session = match self.open(parcel, route, target).await {
+                    Ok(session) => session,
+                    Err(NotOpened::Host(failure)) => return Ok(Transacted::NotBegun(failure)),
+                    Err(NotOpened::Proxy(error)) => return Err(error),
+                };
+                let transacted = self.transfer(session, &part, tenure).await;
+                if let Transacted::NotBegun(_) = &transacted {
+                    source::probe(target, self.config.connect_timeout.get()).await?;
                 }
+                Ok(transacted)
             };
             match tried.instrument(span.clone()).await {
-                Transacted::Done { verdicts, session } => {
+                Ok(Transacted::Done { verdicts, session }) => {
                     course.answered(target, verdicts);
                     put_back(slot, session);
                 }
-                Transacted::BrokenOff => return self.broken_off(course, slot),
-                Transacted::NotBegun(failure) => {
+                Ok(Transacted::BrokenOff) => return Pass::BrokenOff,
+                Err(error) => {
+                    let reply = proxy_reply(target, &error);
+                    mark::reply(&span, &reply);
+                    span.record("mail.outcome", "unavailable");
+                    mark::failed(&span, "the proxy gave no connection");
+                    tracing::info!(queue_id = %parcel.id, host = target.host, %reply, "cannot connect through a proxy");
+                    return Pass::ProxyFailed(Box::new(target.clone()), error);
+                }
+                Ok(Transacted::NotBegun(failure)) => {
                     mark::reply(&span, &failure.reply);
                     span.record("mail.outcome", "unavailable");
                     mark::failed(&span, "the host did not accept a session");
@@ -162,14 +246,7 @@ impl Remote {
                 }
             }
         }
-        if course.has_filled() {
-            return self.broken_off(course, slot);
-        }
-        match course.site() {
-            Ok(()) => slot.learn(Signal::Answered),
-            Err(reply) => slot.failed(&reply),
-        }
-        GroupEnd::results(course.end())
+        Pass::Complete
     }
 
     /// Who needs no other host has a result; for the others it was no attempt.
@@ -183,57 +260,13 @@ impl Remote {
             filtered: Vec::new(),
         }
     }
+}
 
-    /// A session that is ready for a letter; TLS that fails is done without where the plan allows
-    /// it, on a new connection (RFC 7435 section 3).
-    async fn open(
-        &self,
-        parcel: &Parcel,
-        route: &Route,
-        target: &Target,
-    ) -> Result<Session, Failure> {
-        let tls = match (&target.security, self.session.starttls) {
-            (Security::May, Starttls::Opportunistic) => TlsUse::IfOffered,
-            (Security::May, Starttls::Never) | (Security::None, _) => TlsUse::Never,
-            _ => TlsUse::Required,
-        };
-        let opened = Session::open(target, tls, &self.session).await;
-        self.metrics.connected(&opened);
-        if let Some(counts) = self.tls_counts.get().filter(|_| tls != TlsUse::Never) {
-            counts.count(parcel, route, target, &opened);
-        }
-        if let Some(policy) = target.security.label() {
-            let outcome = opened
-                .as_ref()
-                .map_or_else(SessionError::label, |_| "ready");
-            self.metrics.secured(policy, outcome);
-        }
-        if let Err(SessionError::Failed(SessionFailure::Refused { stage, .. })) = &opened
-            && let (Stage::Auth, Some(relay)) = (stage, target.security.relay())
-        {
-            login_failed(relay, &self.smart_hosts).await;
-        }
-        if let Err(SessionError::Tls(why, _)) = &opened {
-            let reason = match tls {
-                TlsUse::IfOffered => format!("{why}; plain text is used"),
-                _ => why.clone(),
-            };
-            tracking::tls_failed(&self.tracker, parcel, &target.host, reason);
-        }
-        match opened {
-            Ok(session) => Ok(session),
-            Err(SessionError::Tls(..)) if tls == TlsUse::IfOffered => {
-                let again = Session::open(target, TlsUse::Never, &self.session).await;
-                self.metrics.connected(&again);
-                again.map_err(|error| error.failure(target))
-            }
-            Err(SessionError::Failed(SessionFailure::TlsNotOffered))
-                if parcel.options.needs_tls() && target.security.relay().is_none() =>
-            {
-                Err(Failure::ours(lacks_tls(&target.host)))
-            }
-            Err(error) => Err(error.failure(target)),
-        }
+/// The deferral after a failed connection through a proxy. It names the host only if the proxy tried it.
+fn proxy_reply(target: &Target, error: &ProxyError) -> Reply {
+    match (error.fault, target.proxy()) {
+        (Fault::Down | Fault::Refused, Some(proxy)) => proxy.deferral(&error.why),
+        _ => SessionError::Proxy(error.clone()).failure(target).reply,
     }
 }
 

@@ -44,6 +44,8 @@ pub(super) struct Course {
     tried: Vec<Target>,
     took_part: bool,
     last_failure: Option<Reply>,
+    /// Whether a host was left out because its proxies failed.
+    has_skipped: bool,
 }
 
 /// A recipient that no host has taken or refused for good.
@@ -68,6 +70,7 @@ impl Course {
             tried: Vec::new(),
             took_part: false,
             last_failure: None,
+            has_skipped: false,
         }
     }
 
@@ -96,9 +99,9 @@ impl Course {
         self.has_taken() && open.any(|open| open.last.as_ref().is_some_and(is_too_many))
     }
 
-    /// Whether a host was asked.
+    /// Whether a host was asked, from any source.
     pub(super) fn has_tried(&self, target: &Target) -> bool {
-        self.tried.contains(target)
+        self.tried.iter().any(|tried| tried.is_same_host(target))
     }
 
     /// A host took part; a verdict for each of the [`recipients`](Self::recipients), in their order.
@@ -128,6 +131,17 @@ impl Course {
             recipient.note(attempted);
         }
         self.last_failure = Some(failure.reply.clone());
+    }
+
+    /// No proxy led to a host, so nothing is known about it.
+    pub(super) fn skipped(&mut self, target: &Target, reply: Reply) {
+        self.failed(target, &Failure::ours(reply));
+        self.has_skipped = true;
+    }
+
+    /// Whether [`site`](Self::site) may blame a failure on the site.
+    pub(super) fn has_reached_all(&self) -> bool {
+        !self.has_skipped
     }
 
     /// Whether a host took part, whatever it said of the letter; else why the last one did not.

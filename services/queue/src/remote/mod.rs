@@ -5,6 +5,7 @@ mod attempt;
 mod conversion;
 mod course;
 mod folding;
+mod opening;
 mod options;
 mod peer;
 mod prefetched;
@@ -30,7 +31,7 @@ use tracing::Span;
 
 pub(crate) use options::PASSED_ON;
 pub(crate) use prefetched::Prefetched;
-pub(crate) use security::check_passwords;
+pub(crate) use security::{check_passwords, read_password};
 pub(crate) use session::{Session, SessionSettings};
 pub(crate) use tls_counts::TlsCounts;
 

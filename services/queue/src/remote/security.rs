@@ -183,7 +183,7 @@ pub(crate) fn check_passwords(smart_hosts: &[Configured]) {
     }
 }
 
-fn read_password(file: &Path) -> Result<Secret, String> {
+pub(crate) fn read_password(file: &Path) -> Result<Secret, String> {
     let mut content = Vec::new();
     std::fs::File::open(file)
         .and_then(|file| file.take(MAX_PASSWORD + 1).read_to_end(&mut content))

@@ -14,12 +14,15 @@ use postino_smtp::client::{
 };
 use postino_types::{Domain, EnhancedStatus, Permanence, Reply};
 use rustls::CertificateError;
+use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::attempt::Target;
 use super::course::Failure;
 use super::security::Security;
+use super::source;
 use crate::config::{RemoteConfig, Starttls};
+use crate::proxy::ProxyError;
 use crate::run::QueueError;
 
 /// Settings of connections; clones share them.
@@ -108,6 +111,8 @@ pub(super) enum TlsUse {
 pub(super) enum SessionError {
     /// No TCP connection.
     Connect(String),
+    /// The source's proxy failed, and another one may work.
+    Proxy(ProxyError),
     /// TLS failed after the server had agreed to it, or did not last until a letter may be sent.
     Tls(String, Option<CertificateError>),
     /// Anything else.
@@ -125,7 +130,7 @@ impl SessionError {
                     stage: Stage::Auth, ..
                 },
             ) => "login_failed",
-            Self::Connect(_) | Self::Failed(_) => "failed",
+            Self::Connect(_) | Self::Proxy(_) | Self::Failed(_) => "failed",
         }
     }
 
@@ -137,7 +142,9 @@ impl SessionError {
             Failure::ours(Reply::new(451, status, text))
         };
         match self {
-            Self::Connect(why) => temporary(4, 1, format!("cannot connect: {why}")),
+            Self::Connect(why) | Self::Proxy(ProxyError { why, .. }) => {
+                temporary(4, 1, format!("cannot connect: {why}"))
+            }
             Self::Tls(why, _) => temporary(7, 5, why),
             Self::Failed(SessionFailure::Refused {
                 stage: Stage::Auth,
@@ -215,12 +222,25 @@ impl Session {
         tls: TlsUse,
         settings: &SessionSettings,
     ) -> Result<Self, SessionError> {
-        let connecting = super::source::connect(target);
-        let stream = match timeout(settings.config.connect_timeout.get(), connecting).await {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => return Err(SessionError::Connect(error.to_string())),
-            Err(_) => return Err(SessionError::Connect("no answer in time".to_owned())),
-        };
+        let limit = settings.config.connect_timeout.get();
+        let stream = source::connect(target, limit).await?;
+        let opened = Self::start(stream, target, tls, settings).await;
+        // A proxy that died meanwhile must not count as a failure of the host or of its TLS.
+        if let Err(SessionError::Tls(..) | SessionError::Failed(SessionFailure::Lost(_))) = &opened
+        {
+            source::probe(target, limit)
+                .await
+                .map_err(SessionError::Proxy)?;
+        }
+        opened
+    }
+
+    async fn start(
+        stream: TcpStream,
+        target: &Target,
+        tls: TlsUse,
+        settings: &SessionSettings,
+    ) -> Result<Self, SessionError> {
         // Commands are written whole; waiting for more to send only delays them.
         let _ = stream.set_nodelay(true);
         let connection = Connection::plain(stream);

@@ -1,45 +1,103 @@
-//! Connections from the addresses of a source pool.
+//! Connections from the sources of a pool: local addresses and proxies.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
+use std::time::Duration;
 
 use postino_types::{EnhancedStatus, QueueId, Reply};
 use tokio::net::{TcpSocket, TcpStream};
+use tokio::time::timeout;
 
 use super::attempt::Target;
+use super::session::SessionError;
+use crate::proxy::{Fault, Proxy, ProxyError};
 use crate::shaping::{Pool, Source};
 
-/// Gives each target a source of its address family, and drops the targets without one: a message with a
-/// pool never leaves from another address. Retries use the same source, which greylisting needs.
-pub(super) fn assign(
-    targets: Vec<Target>,
-    pool: Option<&Pool>,
-    id: QueueId,
-) -> Result<Vec<Target>, Reply> {
-    let Some(pool) = pool.filter(|_| !targets.is_empty()) else {
-        return Ok(targets);
-    };
-    let mut hasher = DefaultHasher::new();
-    id.hash(&mut hasher);
-    let first = usize::try_from(hasher.finish() % pool.sources.len() as u64).unwrap_or(0);
-    let (before, from) = pool.sources.split_at(first);
-    let with_source = |target: Target| {
-        let fits = |source: &&Source| {
-            source.address.is_ipv4() == target.address.is_ipv4() && is_local(source)
+/// For each address of a site, the target with each source that may be used, in order. No list is empty.
+#[derive(Debug, Clone)]
+pub(super) struct Choices(Vec<Vec<Target>>);
+
+impl Choices {
+    /// Gives each target the sources of its address family, and drops the targets without one: a message
+    /// with a pool never leaves from another address. Retries start with the same source, which
+    /// greylisting needs. Only a proxy has substitutes, and they are proxies.
+    pub(super) fn new(
+        targets: Vec<Target>,
+        pool: Option<&Pool>,
+        id: QueueId,
+    ) -> Result<Self, Reply> {
+        let Some(pool) = pool.filter(|_| !targets.is_empty()) else {
+            return Ok(Self(targets.into_iter().map(|it| vec![it]).collect()));
         };
-        let source = Some(from.iter().chain(before).find(fits)?.clone());
-        Some(Target { source, ..target })
-    };
-    let targets: Vec<Target> = targets.into_iter().filter_map(with_source).collect();
-    if targets.is_empty() {
-        let name = &pool.name;
-        let why = format!(
-            "this host has no address of source pool {name} in the next hop's address family"
-        );
-        return Err(Reply::new(451, EnhancedStatus::temporary(4, 4), why));
+        let mut hasher = DefaultHasher::new();
+        id.hash(&mut hasher);
+        let first = usize::try_from(hasher.finish() % pool.sources.len() as u64).unwrap_or(0);
+        let (before, from) = pool.sources.split_at(first);
+        let with_sources = |target: Target| {
+            let sources = from.iter().chain(before);
+            let mut sources = sources.filter(|source| fits(source, target.address));
+            let chosen = sources.find(|source| source.proxy.is_some() || is_local(source))?;
+            let substitutes = sources.filter(|it| chosen.proxy.is_some() && it.proxy.is_some());
+            let with = |source: &Source| Target {
+                source: Some(source.clone()),
+                ..target.clone()
+            };
+            Some([chosen].into_iter().chain(substitutes).map(with).collect())
+        };
+        let choices: Vec<Vec<Target>> = targets.into_iter().filter_map(with_sources).collect();
+        if choices.is_empty() {
+            let name = &pool.name;
+            let why = format!(
+                "this host has no address of source pool {name} in the next hop's address family"
+            );
+            return Err(Reply::new(451, EnhancedStatus::temporary(4, 4), why));
+        }
+        Ok(Self(choices))
     }
-    Ok(targets)
+
+    /// Keeps the first `addresses` of the site.
+    pub(super) fn truncate(&mut self, addresses: usize) {
+        self.0.truncate(addresses);
+    }
+
+    /// Moves proxies that were recently down to the end.
+    pub(super) fn prefer_working(&mut self) {
+        for targets in &mut self.0 {
+            targets.sort_by_cached_key(|target| target.proxy().is_some_and(Proxy::is_avoided));
+        }
+    }
+
+    /// Each address with its current source.
+    pub(super) fn targets(&self) -> Vec<Target> {
+        self.0.iter().filter_map(|it| it.first().cloned()).collect()
+    }
+
+    /// Gives up the proxy of `failed`: for all addresses if it is down, else for that one. Returns the
+    /// targets that have no source left.
+    pub(super) fn discard(&mut self, failed: &Target, fault: Fault) -> Vec<Target> {
+        let is_lost = |target: &mut Target| match fault {
+            Fault::Down => target.proxy() == failed.proxy(),
+            _ => target == failed,
+        };
+        let mut exhausted = Vec::new();
+        self.0.retain_mut(|targets| {
+            let lost = targets.extract_if(.., is_lost).last();
+            exhausted.extend(lost.filter(|_| targets.is_empty()));
+            !targets.is_empty()
+        });
+        exhausted
+    }
+}
+
+/// Whether the pool has a proxy for this address, so that this host needs no route to it.
+pub(super) fn is_proxied(pool: Option<&Pool>, address: SocketAddr) -> bool {
+    let mut sources = pool.into_iter().flat_map(|pool| &pool.sources);
+    sources.any(|source| source.proxy.is_some() && fits(source, address))
+}
+
+fn fits(source: &Source, address: SocketAddr) -> bool {
+    source.address.is_ipv4() == address.is_ipv4()
 }
 
 /// Whether this host has the address now. Nothing is sent.
@@ -47,7 +105,29 @@ fn is_local(source: &Source) -> bool {
     UdpSocket::bind((source.address, 0)).is_ok()
 }
 
-pub(super) async fn connect(target: &Target) -> io::Result<TcpStream> {
+pub(super) async fn connect(target: &Target, limit: Duration) -> Result<TcpStream, SessionError> {
+    if let Some(proxy) = target.proxy() {
+        let connected = proxy.connect(target.address, limit).await;
+        return connected.map_err(|error| match error.fault {
+            Fault::Unreachable => SessionError::Connect(error.why),
+            Fault::Down | Fault::Refused | Fault::Silent => SessionError::Proxy(error),
+        });
+    }
+    match timeout(limit, connect_directly(target)).await {
+        Ok(connected) => connected.map_err(|error| SessionError::Connect(error.to_string())),
+        Err(_) => Err(SessionError::Connect("no answer in time".to_owned())),
+    }
+}
+
+/// Fails if the target has a proxy and that is down.
+pub(super) async fn probe(target: &Target, limit: Duration) -> Result<(), ProxyError> {
+    match target.proxy() {
+        Some(proxy) => proxy.probe(limit).await,
+        None => Ok(()),
+    }
+}
+
+async fn connect_directly(target: &Target) -> io::Result<TcpStream> {
     let Some(source) = &target.source else {
         return TcpStream::connect(target.address).await;
     };
@@ -57,4 +137,69 @@ pub(super) async fn connect(target: &Target) -> io::Result<TcpStream> {
     };
     socket.bind(SocketAddr::new(source.address, 0))?;
     socket.connect(target.address).await
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use postino_types::ShardId;
+
+    use super::*;
+    use crate::config::QueueSection;
+    use crate::remote::security::Security;
+    use crate::shaping::Shaping;
+
+    fn choices(sources: &str, addresses: &[&str], id: u64) -> Choices {
+        let text = format!("remote.source_pools.a.sources = [{sources}]");
+        let section: QueueSection = toml::from_str(&text).expect("settings");
+        let shaping = Shaping::new(&section).expect("valid");
+        let pool = shaping.pool(&"a.test".parse().expect("a domain"), None);
+        let target = |address: &&str| Target {
+            host: "mx".to_owned(),
+            address: address.parse().expect("an address"),
+            security: Security::May,
+            source: None,
+            lmtp: false,
+        };
+        let targets = addresses.iter().map(target).collect();
+        let id = QueueId::mint(ShardId::new(1), 0, id).expect("an id");
+        Choices::new(targets, pool, id).expect("a source")
+    }
+
+    fn shown(targets: &[Target]) -> String {
+        let shown: Vec<String> = targets.iter().map(Target::to_string).collect();
+        shown.join(", ").replace("SOCKS proxy ", "")
+    }
+
+    #[test]
+    fn only_proxies_of_the_same_family_replace_a_proxy() {
+        let sources = "{ address = '192.0.2.1', proxy = 'a:1' }, { address = '127.0.0.1' }, \
+                       { address = '2001:db8::1', proxy = 'six:1' }, { address = '192.0.2.2', proxy = 'b:1' }";
+        let of = |address, id| shown(&choices(sources, &[address], id).0[0]);
+        let all = |address| (0..50).map(|id| of(address, id)).collect::<BTreeSet<_>>();
+        let expected = [
+            "mx[192.0.2.9:25]",
+            "mx[192.0.2.9:25] via a:1, mx[192.0.2.9:25] via b:1",
+            "mx[192.0.2.9:25] via b:1, mx[192.0.2.9:25] via a:1",
+        ];
+        assert_eq!(Vec::from_iter(all("192.0.2.9:25")), expected);
+        let expected = ["mx[[2001:db8::9]:25] via six:1"];
+        assert_eq!(Vec::from_iter(all("[2001:db8::9]:25")), expected);
+    }
+
+    #[test]
+    fn a_refusal_concerns_one_address_and_a_proxy_that_is_down_all() {
+        let sources =
+            "{ address = '192.0.2.1', proxy = 'a:1' }, { address = '192.0.2.2', proxy = 'b:1' }";
+        let mut choices = choices(sources, &["192.0.2.8:25", "192.0.2.9:25"], 0);
+        let first = choices.targets();
+        assert_eq!(choices.discard(&first[0], Fault::Refused), []);
+        let second = choices.targets();
+        assert_ne!(second[0].proxy(), first[0].proxy());
+        assert_eq!(second[1], first[1]);
+        assert_eq!(choices.discard(&second[0], Fault::Down), second[..1]);
+        assert_eq!(choices.discard(&first[1], Fault::Down), first[1..]);
+        assert_eq!(choices.targets(), []);
+    }
 }

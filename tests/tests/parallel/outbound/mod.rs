@@ -9,6 +9,7 @@ mod providers;
 mod scripted;
 mod search_list;
 mod smart_hosts;
+mod socks;
 mod tls_policy;
 
 use anyhow::{Context, Result, ensure};

@@ -1,0 +1,174 @@
+//! The keys of a pool's source that name a SOCKS5 proxy.
+//!
+//! They are written beside those of [`SourceConfig`](super::SourceConfig). [`QueueSection`] separates
+//! the two.
+
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+
+use postino_config::{SettingError, read_table};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
+use toml::{Table, Value};
+
+use super::QueueConfig;
+use crate::shaping::Shaping;
+
+/// The keys of [`ProxyConfig`].
+const KEYS: [&str; 3] = ["proxy", "username", "password_file"];
+
+/// Section `[queue]` with all keys of its sources.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct QueueSection {
+    config: QueueConfig,
+    /// By pool name and the index of the source.
+    proxies: BTreeMap<(String, usize), ProxyConfig>,
+}
+
+/// The proxy that has a source's address.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ProxyConfig {
+    /// `HOST:PORT`.
+    pub(crate) proxy: String,
+    pub(crate) username: Option<String>,
+    pub(crate) password_file: Option<PathBuf>,
+}
+
+impl QueueSection {
+    /// Checks every setting. Reads no file.
+    pub fn check(&self) -> Result<(), SettingError> {
+        self.config.check()?;
+        Shaping::new(self).map(drop)
+    }
+
+    /// The password files of the proxies, each with the name of its pool.
+    pub fn password_files(&self) -> impl Iterator<Item = (&str, &Path)> {
+        let proxies = self.proxies.iter();
+        proxies.filter_map(|((pool, _), it)| Some((pool.as_str(), it.password_file.as_deref()?)))
+    }
+
+    pub(crate) fn proxy(&self, pool: &str, source: usize) -> Option<&ProxyConfig> {
+        self.proxies.get(&(pool.to_owned(), source))
+    }
+}
+
+impl From<QueueConfig> for QueueSection {
+    fn from(config: QueueConfig) -> Self {
+        let proxies = BTreeMap::new();
+        Self { config, proxies }
+    }
+}
+
+impl Deref for QueueSection {
+    type Target = QueueConfig;
+
+    fn deref(&self) -> &QueueConfig {
+        &self.config
+    }
+}
+
+/// The table of each source, with its pool's name and its index.
+fn sources(section: &mut Table) -> impl Iterator<Item = ((String, usize), &mut Table)> {
+    let remote = section.get_mut("remote");
+    let pools = remote.and_then(|remote| remote.get_mut("source_pools")?.as_table_mut());
+    let pools = pools.into_iter().flat_map(Table::iter_mut);
+    pools.flat_map(|(name, pool)| {
+        let sources = pool.get_mut("sources").and_then(Value::as_array_mut);
+        let sources = sources.into_iter().flatten().enumerate();
+        sources.filter_map(|(index, source)| Some(((name.clone(), index), source.as_table_mut()?)))
+    })
+}
+
+impl<'de> Deserialize<'de> for QueueSection {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut section = Table::deserialize(deserializer)?;
+        let mut proxies = BTreeMap::new();
+        for (place, source) in sources(&mut section) {
+            let keys = KEYS.into_iter();
+            let own = keys.filter_map(|key| Some((key.to_owned(), source.remove(key)?)));
+            let own: Table = own.collect();
+            if !own.is_empty() {
+                proxies.insert(place, read_table::<_, D::Error>(own)?);
+            }
+        }
+        let config = read_table::<_, D::Error>(section)?;
+        Ok(Self { config, proxies })
+    }
+}
+
+impl Serialize for QueueSection {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // A table would sort the keys.
+        if self.proxies.is_empty() {
+            return self.config.serialize(serializer);
+        }
+        let mut section = Table::try_from(&self.config).map_err(ser::Error::custom)?;
+        for (place, source) in sources(&mut section) {
+            if let Some(proxy) = self.proxies.get(&place) {
+                source.extend(Table::try_from(proxy).map_err(ser::Error::custom)?);
+            }
+        }
+        section.serialize(serializer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_config::{ConfigError, Layers};
+
+    use super::*;
+
+    fn section(keys: &str) -> Result<QueueSection, String> {
+        let text = format!(
+            "remote.source_pools.a.sources = [{{ address = '::1' }}, {{ address = '192.0.2.1', {keys} }}]"
+        );
+        let section = Layers::new().text("test", &text).and_then(Layers::build);
+        let section: QueueSection = section.map_err(|error| error.to_string())?;
+        section.check().map_err(|error| error.to_string())?;
+        Ok(section)
+    }
+
+    #[test]
+    fn a_proxy_belongs_to_its_source_and_is_written_back() {
+        for endpoint in ["10.0.0.5:1080", "[fd00::5]:1080", "socks.mail.svc:1080"] {
+            let keys = format!("proxy = '{endpoint}', username = 'u', password_file = 'p'");
+            let read = section(&keys).expect("valid");
+            assert_eq!(read.proxy("a", 0), None);
+            assert_eq!(read.proxy("a", 1).expect("a proxy").proxy, endpoint);
+            assert!(read.password_files().eq([("a", Path::new("p"))]));
+            let written = toml::to_string(&read).expect("written");
+            assert_eq!(toml::from_str(&written).ok(), Some(read));
+        }
+    }
+
+    #[test]
+    fn mistakes_are_named_without_a_password() {
+        let long = "u".repeat(256);
+        let long = format!("proxy = 'a:1', username = '{long}', password_file = 'p'");
+        for (keys, expected) in [
+            ("proxy = '10.0.0.5'", "HOST:PORT"),
+            ("proxy = '10.0.0.5:0'", "HOST:PORT"),
+            ("proxy = ':1080'", "HOST:PORT"),
+            ("proxy = 'fd00::5:1080'", "HOST:PORT"),
+            ("proxy = 'socks5://a:1080'", "HOST:PORT"),
+            ("proxy = 'u:hunter2@a:1080'", "HOST:PORT"),
+            ("proxy = 'a:1', username = 'u'", "together"),
+            ("proxy = 'a:1', password_file = 'p'", "together"),
+            ("proxy = 'a:1', password = 'hunter2'", "field `password`"),
+            ("username = 'u', password_file = 'p'", "field `proxy`"),
+            (&long, "1 to 255 bytes"),
+        ] {
+            let error = section(keys).expect_err(keys);
+            assert!(error.contains(expected), "{error}");
+            assert!(!error.contains("hunter2"), "{error}");
+        }
+    }
+
+    #[test]
+    fn an_unknown_setting_is_still_reported_as_unknown() {
+        let layers = Layers::new().set("remote.proxy=1").expect("valid");
+        let read = layers.build::<QueueSection>();
+        assert!(matches!(read, Err(ConfigError::UnknownKey { .. })));
+    }
+}
