@@ -114,6 +114,20 @@ smartHost:
   # The provider's SPF domain, for the records that `postino domain dns` prints; "" for none.
   spfInclude: null
 
+# Sends all mail through SOCKS5 proxies, so that it leaves from fixed addresses wherever the queue pods run. The
+# sources form the pool config.queue.remote.source_pools.socks.
+socks:
+  sources: []
+  # - proxy: 10.0.0.5:1080
+  #   address: 192.0.2.10       # The proxy's public address. It serves destinations of this address family.
+  #   helo: out1.example.org    # The name in that address's PTR record.
+  #   username: postino         # Optional.
+  #   passwordKey: password     # Its key in existingSecret.
+  # The Secret with the passwords. Only queue pods mount it, at /etc/postino/socks.
+  existingSecret: ""
+  # The proxies, as NetworkPolicy peers. Empty: each proxy's address, or its port anywhere if it has a host name.
+  to: []
+
 # SMTP without AUTH for applications in the cluster, at the ClusterIP Service NAME-relay. Their mail is signed.
 relay:
   enabled: false

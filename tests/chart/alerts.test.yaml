@@ -539,6 +539,8 @@ tests:
       - {series: 'postino_queue_secured_connections_total{namespace="post",pod="mail-postino-queue-a",policy="dane",outcome="tls_failed"}', values: "0+1x100"}
       - {series: 'postino_queue_secured_connections_total{namespace="post",pod="mail-postino-queue-a",policy="mta-sts",outcome="tls_failed"}', values: "0x10 4x89"}
       - {series: 'postino_queue_secured_connections_total{namespace="post",pod="mail-postino-queue-a",policy="verify",outcome="failed"}', values: "0+1x100"}
+      - {series: 'postino_queue_proxy_connections_total{namespace="post",pod="mail-postino-queue-a",proxy="a:1080",outcome="down"}', values: "0x4 1x64 2+1x30"}
+      - {series: 'postino_queue_proxy_connections_total{namespace="post",pod="mail-postino-queue-a",proxy="b:1080",outcome="unreachable"}', values: "0+1x100"}
       - {series: 'postino_routing_dane_off{namespace="post",pod="mail-postino-routing-a"}', values: "0x9 1x90"}
       # The store is away for a minute, and later for good.
       - {series: 'postino_queue_dkim_signings_total{namespace="post",pod="mail-postino-queue-a",outcome="failed"}', values: "0x4 9x44 10+1x50"}
@@ -548,6 +550,10 @@ tests:
       - eval_time: 80m
         alertname: PostinoSmartHostLoginFails
         exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+      - {eval_time: 60m, alertname: PostinoSocksProxyDown}
+      - eval_time: 80m
+        alertname: PostinoSocksProxyDown
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail, proxy: "a:1080"}}]
       - {eval_time: 30m, alertname: PostinoTlsPolicyFails}
       - eval_time: 50m
         alertname: PostinoTlsPolicyFails

@@ -22,6 +22,8 @@ OWNED = {
 SHAPES = {
     "outbound.smart_hosts": {"type": "object", "additionalProperties": {"type": "object", "required": ["host"]}},
     "outbound.tls_policy": {"type": "object", "additionalProperties": {"type": "string"}},
+    "queue.remote.destinations": {"type": "object", "additionalProperties": {"type": "object", "required": ["recipients"]}},
+    "queue.remote.source_pools": {"type": "object", "additionalProperties": {"type": "object"}},
     "quota.warn_at": {"type": "array", "items": {"type": "integer", "minimum": 10, "maximum": 100}},
     "ingress.milters": {"type": "array", "items": {"type": "object", "required": ["address"]}},
 }
@@ -126,6 +128,14 @@ RULES = {
     "smartHost.sign": {"type": ["boolean", "null"]},
     "smartHost.maxRecipients": {"type": ["integer", "null"], "minimum": 1},
     "smartHost.spfInclude": {"type": ["string", "null"], "pattern": r"^$|^[-\w]+(\.[-\w]+)+$"},
+    "socks.sources": {"type": "array", "items": {
+        "type": "object", "additionalProperties": False, "required": ["proxy", "address", "helo"],
+        "dependencies": {"passwordKey": ["username"]},
+        "properties": {"proxy": {"type": "string", "pattern": r"^([-._A-Za-z0-9]+|\[[0-9a-fA-F:]+\]):[1-9][0-9]{0,4}$"},
+                       "address": {"type": "string", "pattern": r"^[0-9a-fA-F:.]+$"}, "helo": NAME,
+                       "username": {"type": "string", "minLength": 1, "maxLength": 255}, "passwordKey": FILE}}},
+    "socks.existingSecret": OBJECT_NAME,
+    "socks.to": OBJECTS,
     "outboundCa.key": KEY,
     "rspamd.passwordKey": KEY,
     "rspamd.config": {"type": "object", "propertyNames": KEY, "additionalProperties": {"type": "string"}},

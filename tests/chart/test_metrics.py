@@ -29,6 +29,7 @@ CHECKS = ("ingress.authentication.exempt=[]", "ingress.spam.allow_networks=[]", 
           f"ingress.rspamd.url=http://{DEAD}", "ingress.rspamd.on_failure=accept", f"access.training.url=http://{DEAD}",
           "ingress.rates.exempt=[]", "ingress.rates.user_recipients_per_hour=5",
           'outbound.tls_policy={"secure.example" = "encrypt"}',
+          f"queue.remote.source_pools.a={{recipients=['socks.example'], sources=[{{address='192.0.2.1', proxy='{DEAD}'}}]}}",
           "hostname=mail.example.org", "acme.enabled=true", f"acme.directory=https://{DEAD}/directory")
 # What happens to be so, or not: labels whose values tell how something ended, or which certificates there are.
 FATES = "outcome|reason|code|result|site|certificate|health"

@@ -172,6 +172,10 @@ values:
     passwordKey: password
     port: 587
     username: ''
+  socks:
+    existingSecret: ''
+    sources: []
+    to: []
   store:
     quorumWaitSeconds: 7200
   tls:

@@ -312,6 +312,15 @@ groups:
           summary: 'a smart host rejects the login'
           description: 'Mail through it is deferred. postino queue list shows the reply.'
           runbook_url: '{{ $runbooks }}/PostinoSmartHostLoginFails.md'
+      - alert: PostinoSocksProxyDown
+        # Retries back off, so failures can be far apart.
+        expr: sum by (namespace, proxy) (increase(postino_queue_proxy_connections_total{outcome="down", {{ $pods }}}[1h])) > 1
+        for: 5m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'the SOCKS proxy {{ "{{ $labels.proxy }}" }} is down or rejects the login'
+          description: 'Mail leaves through the other proxies of its pool, or is deferred. The log of the queue pods has the cause.'
+          runbook_url: '{{ $runbooks }}/PostinoSocksProxyDown.md'
       - alert: PostinoTlsPolicyFails
         expr: sum by (namespace, policy) (increase(postino_queue_secured_connections_total{outcome="tls_failed", {{ $pods }}}[1h])) > 5
         for: 30m

@@ -172,6 +172,7 @@ these are others than before, its pods must start anew.
       "access" (dict "rates" (dict "exempt" list))) (deepCopy $.Values.config) (include "postino.rspamd.settings" $ | fromJson) -}}
 {{- include "postino.config.resolveAliases" (list $ $all) -}}
 {{- $all = set $all "outbound" (include "postino.outbound" $ | fromJson) -}}
+{{- with include "postino.sourcePools" $ | fromJson }}{{- $all = mergeOverwrite $all (dict "queue" (dict "remote" (dict "source_pools" .))) }}{{- end -}}
 {{- if has $role (list "routing" "queue") }}{{- $sections = append $sections "outbound" }}{{- end -}}
 {{- if has $role (list "ingress" "queue") }}{{- $sections = append $sections "reports" }}{{- end -}}
 {{- range $name, $number := ternary (include "postino.privatePorts" $ | fromJson) dict (eq $role "ingress") -}}

@@ -204,6 +204,7 @@ spec:
 {{- range $port := uniq $numbers }}{{- $ports = append $ports (dict "protocol" "TCP" "port" $port) }}{{- end }}
 {{- $out = append $out (dict "to" $internet "ports" $ports) }}
 {{- end }}
+{{- if eq $role "queue" }}{{- $out = concat $out (include "postino.socks.egress" $ | fromJsonArray) }}{{- end }}
 {{- /* helm test greets every protocol. */ -}}
 {{- if eq $role "check" }}
 {{- range $front := list "ingress" "access" }}

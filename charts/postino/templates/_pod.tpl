@@ -285,6 +285,9 @@ spec:
         {{- if and (eq $name "queue") $.Values.smartHost.existingSecret }}
         - {name: smart-host, mountPath: /etc/postino/smart-host, readOnly: true}
         {{- end }}
+        {{- if and (eq $name "queue") ($.Values.socks).existingSecret }}
+        - {name: socks, mountPath: /etc/postino/socks, readOnly: true}
+        {{- end }}
         {{- if $outboundCa }}
         - {name: outbound-ca, mountPath: /etc/postino/outbound-ca, readOnly: true}
         {{- end }}
@@ -320,6 +323,11 @@ spec:
     - name: smart-host
       secret:
         secretName: {{ $.Values.smartHost.existingSecret | quote }}
+    {{- end }}
+    {{- if and (eq $name "queue") ($.Values.socks).existingSecret }}
+    - name: socks
+      secret:
+        secretName: {{ $.Values.socks.existingSecret | quote }}
     {{- end }}
     {{- with $outboundCa }}
     - name: outbound-ca

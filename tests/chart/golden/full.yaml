@@ -5073,6 +5073,15 @@ spec:
             summary: 'a smart host rejects the login'
             description: 'Mail through it is deferred. postino queue list shows the reply.'
             runbook_url: 'deploy/runbooks/PostinoSmartHostLoginFails.md'
+        - alert: PostinoSocksProxyDown
+          # Retries back off, so failures can be far apart.
+          expr: sum by (namespace, proxy) (increase(postino_queue_proxy_connections_total{outcome="down", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 1
+          for: 5m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'the SOCKS proxy {{ $labels.proxy }} is down or rejects the login'
+            description: 'Mail leaves through the other proxies of its pool, or is deferred. The log of the queue pods has the cause.'
+            runbook_url: 'deploy/runbooks/PostinoSocksProxyDown.md'
         - alert: PostinoTlsPolicyFails
           expr: sum by (namespace, policy) (increase(postino_queue_secured_connections_total{outcome="tls_failed", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 5
           for: 30m
