@@ -27,7 +27,7 @@ use super::{Context, balancer, growth};
 /// How long a lead may take to go to another node.
 pub(super) const GIVE_LEAD: Duration = Duration::from_secs(4);
 /// The pause after a round that did something.
-const SOON: Duration = Duration::from_millis(100);
+pub(super) const SOON: Duration = Duration::from_millis(100);
 
 /// Works for as long as this node leads the control group; the future is dropped then.
 #[postino_boxed::boxed]
@@ -209,15 +209,9 @@ impl Conductor<'_> {
     /// Whether what is known is new and complete enough to plan: right after an election, nodes
     /// that have not reported yet look like dead ones.
     fn sees_all(&self, facts: &Facts, heard: &Heard) -> bool {
-        let expected = |node: &NodeId| {
-            let state = facts.state(*node);
-            state == NodeState::Active || state == NodeState::Draining
-        };
-        let mut expected = facts.nodes.keys().filter(|node| expected(node));
-        let patience = self.context.silence();
+        let has_waited = self.began.elapsed() > self.context.silence();
         !self.context.shards.cluster().is_admitting()
-            && heard.all_since(self.acted)
-            && (self.began.elapsed() > patience || expected.all(|node| heard.is_alive(*node)))
+            && facts.are_seen(heard, self.acted, has_waited)
     }
 
     async fn begin(&self, planned: &Move, limit: u32) -> Result<(), Status> {

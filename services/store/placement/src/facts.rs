@@ -13,6 +13,7 @@ use postino_store_state::levels::GROWTH;
 use postino_store_state::model::directory::{self, MoveRow, NodeRow, ReplicasRow};
 use postino_store_state::model::{Rows, layout};
 use postino_types::{NodeId, ShardId};
+use tokio::time::Instant;
 use tonic::Status;
 
 use super::Context;
@@ -74,6 +75,14 @@ impl Facts {
     pub(super) fn active(&self) -> usize {
         let states = self.nodes.values().map(NodeRow::standing);
         states.filter(|state| *state == NodeState::Active).count()
+    }
+
+    /// Whether the live nodes have reported since `acted`, and all nodes live or have had the time to report.
+    pub(super) fn are_seen(&self, heard: &Heard, acted: Instant, has_waited: bool) -> bool {
+        let is_expected =
+            |node: &&NodeId| matches!(self.state(**node), NodeState::Active | NodeState::Draining);
+        let mut expected = self.nodes.keys().filter(is_expected);
+        heard.all_since(acted) && (has_waited || expected.all(|node| heard.is_alive(*node)))
     }
 
     /// What the reports say and the rows do not.

@@ -20,6 +20,7 @@ mod driver;
 mod facts;
 mod growth;
 mod health;
+mod lead_planner;
 mod leads;
 mod levels;
 mod offers;
@@ -46,6 +47,8 @@ use tokio::time::Instant;
 pub use conductor::conduct;
 use facts::Facts;
 pub use health::Health;
+#[doc(hidden)]
+pub use lead_planner::LeadPlanner;
 pub use reporter::run as report;
 use reports::Reports;
 

@@ -12,6 +12,7 @@ use super::address::AddressBook;
 use super::error::ReadError;
 use super::membership::forward;
 use super::network::Prober;
+use super::runtime;
 use super::types::{Config, Raft};
 
 /// A heartbeat round that takes longer than this is probably waiting for the disks of followers.
@@ -45,7 +46,7 @@ pub(crate) async fn run(
             Ok(linearizer) => {
                 let raft = raft.clone();
                 // Waiting for apply does not hold up the next round.
-                tokio::spawn(async move {
+                runtime::spawn(async move {
                     let applied = linearizer.await_ready(&raft).await;
                     let index = applied.map(|state| state.read_log_id().index());
                     answer(waiting, &index.map_err(|_| ReadError::Stopped));
@@ -73,7 +74,7 @@ async fn by_probes(
             .map_err(|error| read_error(error, addresses))?;
         prober.confirm(raft).await.ok_or(ReadError::NoQuorum)
     };
-    let confirmed = tokio::time::timeout(prober.timeout(), confirm).await;
+    let confirmed = runtime::timeout(prober.timeout(), confirm).await;
     confirmed.unwrap_or(Err(ReadError::NoQuorum))
 }
 
@@ -85,7 +86,7 @@ async fn by_heartbeats(
 ) -> Result<Linearizer<Config>, RaftError<Config, LinearizableReadError<Config>>> {
     let probes = async {
         if !*is_slow {
-            tokio::time::sleep(SLOW_ROUND).await;
+            runtime::sleep(SLOW_ROUND).await;
         }
         prober.confirm(raft).await
     };

@@ -31,6 +31,7 @@ use super::shipments::Shipments;
 use super::status::{GroupStatus, Leadership, MemberProgress, watch_leadership};
 use super::tail::Tail;
 use super::types::{LogId, Raft};
+use crate::runtime;
 use crate::shares::Shares;
 
 /// A command to be replicated and applied.
@@ -176,10 +177,10 @@ impl Group {
             lease: Arc::clone(&parts.lease),
             rounds: parts.rounds,
         };
-        tokio::spawn(batcher.run(queue));
+        runtime::spawn(batcher.run(queue));
         let (barriers, queue) = mpsc::unbounded_channel();
         let addresses = Arc::clone(&parts.addresses);
-        tokio::spawn(barrier::run(
+        runtime::spawn(barrier::run(
             parts.raft.clone(),
             parts.prober.clone(),
             addresses,
@@ -351,7 +352,7 @@ impl Group {
         }
         let mut is_disconnected = self.is_disconnected();
         if is_disconnected {
-            tokio::time::sleep(RECONNECT).await;
+            runtime::sleep(RECONNECT).await;
             is_disconnected = self.is_disconnected();
         }
         // Queued behind entries that cannot commit, its outcome would be unknown until the quorum returns.

@@ -55,6 +55,7 @@ mod release;
 mod retention;
 mod round;
 mod rows;
+mod runtime;
 mod settings;
 pub mod shares;
 mod shipments;

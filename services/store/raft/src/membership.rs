@@ -9,7 +9,6 @@ use openraft::metrics::RaftMetrics;
 use openraft::type_config::TypeConfigExt;
 use openraft::{BasicNode, ChangeMembers, Instant as _};
 use postino_types::NodeId;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::NodeAddress;
 use super::address::AddressBook;
@@ -20,6 +19,7 @@ use super::health::Fitness;
 use super::lease::Lease;
 use super::logging::read_state;
 use super::release::Place;
+use super::runtime::{self, sleep, timeout, timeout_at};
 use super::succession::{self, Heir};
 use super::types::{Config, Raft, StoredMembership};
 
@@ -200,7 +200,7 @@ impl Group {
         choose: impl Fn(usize) -> Option<u64>,
         deadline: Duration,
     ) -> Result<(), MembershipError> {
-        let deadline = Instant::now() + deadline;
+        let deadline = runtime::now() + deadline;
         let mut leadership = self.leadership();
         let mut tries = 0;
         let term = leadership.borrow().term;
@@ -218,9 +218,10 @@ impl Group {
             let handed_over = leadership.wait_for(|now| !now.is_leader);
             let wait = async {
                 tokio::select! {
-                    now = handed_over => now.map(drop).map_err(|_| MembershipError::Stopped),
-                    () = again => Ok(()),
-                }
+                biased;
+                                    now = handed_over => now.map(drop).map_err(|_| MembershipError::Stopped),
+                                    () = again => Ok(()),
+                                }
             };
             timeout_at(deadline, wait)
                 .await

@@ -32,6 +32,7 @@ use super::recall::Gate;
 use super::release::{Alive, removed_at};
 use super::retention::{Extent, Retention};
 use super::round::Rounds;
+use super::runtime;
 use super::settings::RaftSettings;
 use super::sync::{SyncQueue, SyncThread};
 use super::types::{Config, Raft};
@@ -121,6 +122,8 @@ impl RaftNode {
         let openraft = settings
             .openraft(identity.cluster.to_string())
             .map_err(|error| RaftError::Settings(error.to_string()))?;
+        #[cfg(test)]
+        let openraft = super::simulation::mutated(openraft);
         // Nobody receives a snapshot yet: these files are of an earlier process.
         db.clear_sorted_files()?;
         let wellbeing = Wellbeing::new(identity.node, &endpoint, &db)?;
@@ -137,7 +140,7 @@ impl RaftNode {
             Arc::clone(&settings),
             Arc::clone(&addresses),
         ));
-        tokio::spawn(sweep(db.clone(), network.closed()));
+        runtime::spawn(sweep(db.clone(), network.closed()));
         let receiving = Arc::new(Semaphore::new(settings.snapshots_at_once));
         let starter = Starter {
             db: db.clone(),
@@ -176,8 +179,8 @@ impl RaftNode {
         // A node without peers has nobody to ask.
         node.review_gates().await;
         let closed = || node.network().closed();
-        tokio::spawn(closed().run_until_cancelled_owned(pulse::run(node.clone())));
-        tokio::spawn(closed().run_until_cancelled_owned(check::run(node.clone())));
+        runtime::spawn(closed().run_until_cancelled_owned(pulse::run(node.clone())));
+        runtime::spawn(closed().run_until_cancelled_owned(check::run(node.clone())));
         Ok(node)
     }
 
@@ -387,7 +390,7 @@ impl Starter {
             self.sync.clone(),
             alive,
         );
-        let lease = Arc::new(Lease::new(Arc::new(postino_clock::uptime), &self.settings));
+        let lease = Arc::new(Lease::new(runtime::uptime(), &self.settings));
         let spares = Arc::default();
         let factory = Factory {
             network: Arc::clone(&self.network),
@@ -407,7 +410,7 @@ impl Starter {
             retention: Arc::clone(&retention),
         };
         let found = found.map_or(0, |id| id.index);
-        tokio::spawn(purger.run(self.db.clone(), found, self.network.closed()));
+        runtime::spawn(purger.run(self.db.clone(), found, self.network.closed()));
         // Right after its start, the metrics of a replica know of no members yet.
         read_state(&raft, |_| ()).await;
         Ok(Group::start(Parts {

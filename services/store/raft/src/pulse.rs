@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use postino_types::ShardId;
 use tokio::task::unconstrained;
-use tokio::time::{Instant, sleep_until};
 
 use super::beat::{Beater, Load};
 use super::election::{self, Step, Timer};
@@ -16,6 +15,7 @@ use super::lease::Lease;
 use super::network::Beat;
 use super::node::RaftNode;
 use super::recall::vote_for_nobody;
+use super::runtime::{self, sleep_until};
 use super::succession::{Duty, Tenure};
 
 /// The timers of one replica.
@@ -31,7 +31,7 @@ impl Timers {
     fn new(lease: &Arc<Lease>) -> Self {
         Self {
             lease: Arc::clone(lease),
-            election: Timer::new(lease.now(), fastrand::f64()),
+            election: Timer::new(lease.now(), runtime::random()),
             beater: Beater::default(),
             tenure: Tenure::default(),
         }
@@ -41,10 +41,10 @@ impl Timers {
 /// Runs until it is cancelled.
 pub(crate) async fn run(node: RaftNode) {
     let mut all: HashMap<ShardId, Timers> = HashMap::new();
-    let mut next_beat = Instant::now();
+    let mut next_beat = runtime::now();
     let interval = node.network().settings().heartbeat;
     loop {
-        let now = Instant::now();
+        let now = runtime::now();
         let is_beat = now >= next_beat;
         if is_beat {
             next_beat = now + interval;
@@ -65,7 +65,7 @@ pub(crate) async fn run(node: RaftNode) {
             }
             if is_beat && group.gate().is_due() {
                 let group = group.clone();
-                tokio::spawn(async move { group.review_gate().await });
+                runtime::spawn(async move { group.review_gate().await });
             }
             if group.halted().why().is_some() {
                 continue;
@@ -80,12 +80,13 @@ pub(crate) async fn run(node: RaftNode) {
             }
         }
         for beat in beats.into_values() {
-            tokio::spawn(beat.send());
+            runtime::spawn(beat.send());
         }
         tokio::select! {
-            () = sleep_until(wake) => {}
-            () = node.network().peer_lost() => {}
-        }
+        biased;
+                    () = sleep_until(wake) => {}
+                    () = node.network().peer_lost() => {}
+                }
     }
 }
 
@@ -129,13 +130,13 @@ fn retire(group: &Group, tenure: &mut Tenure) {
         Duty::StepDown => {
             tracing::info!(%shard, "this node transfers its leadership to a healthier one");
             let group = group.clone();
-            tokio::spawn(async move { group.step_down().await });
+            runtime::spawn(async move { group.step_down().await });
         }
         Duty::Abdicate(term) => {
             tracing::info!(%shard, term, "a leadership transfer has timed out; an election follows");
             group.resign(term);
             let raft = raft.clone();
-            tokio::spawn(async move { vote_for_nobody(&raft, term + 1).await });
+            runtime::spawn(async move { vote_for_nobody(&raft, term + 1).await });
         }
     }
 }
@@ -148,14 +149,14 @@ fn elect(group: &Group, timers: &mut Timers) -> Option<Duration> {
         group.lease(),
         group.settings(),
         shard,
-        fastrand::f64(),
+        runtime::random(),
     ) {
         Step::Rest => None,
         Step::Wait(wait) => Some(wait),
         Step::Campaign(vote, wait) => {
             let fitness = group.monitor().fitness(group.shard(), *raft.node_id());
             if group.may_lead() && !timers.tenure.defers(vote.leader_id.term, fitness) {
-                tokio::spawn(election::campaign(raft.clone(), vote));
+                runtime::spawn(election::campaign(raft.clone(), vote));
             }
             Some(wait)
         }

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout_at};
 
+use super::runtime::{self, Instant, timeout_at};
 use super::sync::SyncQueue;
 
 /// How long proposals wait for a round at most.
@@ -42,7 +42,7 @@ pub(crate) struct Ticket {
 
 impl Rounds {
     pub(crate) fn new(sync: SyncQueue) -> Self {
-        let now = Instant::now();
+        let now = runtime::now();
         Self {
             state: Mutex::new(State {
                 number: 0,
@@ -62,14 +62,14 @@ impl Rounds {
 
     /// Whether proposals have had to wait lately.
     pub(crate) fn is_busy(&self) -> bool {
-        Instant::now() < self.state().busy_until
+        runtime::now() < self.state().busy_until
     }
 
     /// Waits until an entry may be proposed.
     pub(crate) async fn join(self: &Arc<Self>) -> Ticket {
         let ended = self.ended.notified();
         let (number, deadline) = {
-            let (mut state, now) = (self.state(), Instant::now());
+            let (mut state, now) = (self.state(), runtime::now());
             if state.entries == 0 || now >= state.deadline {
                 self.begin(&mut state, now);
                 return self.ticket(&mut state);
@@ -82,7 +82,7 @@ impl Rounds {
         let _ = timeout_at(deadline, ended).await;
         let mut state = self.state();
         if state.number == number {
-            self.begin(&mut state, Instant::now());
+            self.begin(&mut state, runtime::now());
         }
         self.ticket(&mut state)
     }

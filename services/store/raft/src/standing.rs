@@ -4,11 +4,11 @@ use std::future::Future;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
-use tokio::time::{Instant, sleep};
 
 use super::error::ReadError;
 use super::group::Group;
 use super::logging::read_state;
+use super::runtime::{self, sleep};
 
 /// How long a caller waits for a leader that applies nothing, as when the disks of its followers hang.
 const NO_PROGRESS: Duration = Duration::from_secs(8);
@@ -63,18 +63,18 @@ impl Group {
     pub(crate) async fn stuck(&self) {
         let applied = || self.raft().data_metrics().borrow_watched().last_applied;
         sleep(LOOK).await;
-        let (mut known, mut since) = (applied(), Instant::now());
+        let (mut known, mut since) = (applied(), runtime::now());
         loop {
             sleep(LOOK).await;
             if known != applied() {
-                (known, since) = (applied(), Instant::now());
+                (known, since) = (applied(), runtime::now());
             }
             let limit = match self.is_leader() && !self.has_lost_quorum() {
                 true => NO_PROGRESS,
                 false => self.patience(),
             };
             // A group without other members has no other place to send its callers.
-            if since.elapsed() >= limit && self.member_endpoints().len() > 1 {
+            if runtime::now() - since >= limit && self.member_endpoints().len() > 1 {
                 return;
             }
         }

@@ -10,6 +10,7 @@ use postino_types::{NodeId, ShardId};
 use tokio::sync::watch;
 
 use super::address::{AddressBook, NodeAddress};
+use super::runtime;
 use super::types::{Config, Raft};
 
 /// Who leads a shard, as far as this node knows.
@@ -88,7 +89,7 @@ pub(crate) fn watch_leadership(
 ) -> watch::Receiver<Leadership> {
     let mut metrics = raft.server_metrics();
     let (sender, receiver) = watch::channel(Leadership::default());
-    tokio::spawn(async move {
+    runtime::spawn(async move {
         let mut last_leader = None;
         loop {
             let mut now = leadership(&metrics.borrow_watched(), &addresses);
@@ -109,10 +110,11 @@ pub(crate) fn watch_leadership(
                 changed
             });
             tokio::select! {
-                changed = metrics.changed() => if changed.is_err() { break },
-                Ok(()) = resigned.changed() => {}
-                () = sender.closed() => break,
-            }
+            biased;
+                            changed = metrics.changed() => if changed.is_err() { break },
+                            Ok(()) = resigned.changed() => {}
+                            () = sender.closed() => break,
+                        }
         }
         // A group that has stopped leads nothing.
         sender.send_modify(|known| {

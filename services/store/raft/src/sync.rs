@@ -8,12 +8,13 @@
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use postino_store_db::Db;
 use tokio::sync::oneshot;
 
 use super::counters::Counters;
+use super::runtime::{self, Instant};
 
 /// How long a sync waits for writes that were announced.
 const LINGER: Duration = Duration::from_millis(1);
@@ -45,6 +46,9 @@ pub(crate) struct SyncQueue {
 struct Shared {
     waiting: Mutex<Waiting>,
     arrived: Condvar,
+    /// Wakes the task that syncs in a simulation.
+    #[cfg(test)]
+    simulated: tokio::sync::Notify,
 }
 
 #[derive(Default)]
@@ -57,6 +61,15 @@ struct Waiting {
     syncing: Option<Instant>,
     /// How long the last two syncs took, the last one first.
     took: [Duration; 2],
+}
+
+impl Waiting {
+    /// Begins a sync, and returns the callbacks that it completes.
+    fn begin(&mut self) -> Vec<Callback> {
+        self.expected = 0;
+        self.syncing = Some(runtime::now());
+        std::mem::take(&mut self.callbacks)
+    }
 }
 
 impl Shared {
@@ -78,6 +91,8 @@ impl SyncQueue {
         waiting.expected = waiting.expected.saturating_sub(1);
         let wakes = waiting.expected == 0 || waiting.callbacks.len() == 1;
         drop(waiting);
+        #[cfg(test)]
+        self.shared.simulated.notify_one();
         if wakes {
             self.shared.arrived.notify_one();
         }
@@ -98,7 +113,9 @@ impl SyncQueue {
     pub(crate) fn pace(&self) -> Pace {
         let waiting = self.shared.lock();
         Pace {
-            pending: waiting.syncing.map_or(Duration::ZERO, |at| at.elapsed()),
+            pending: waiting
+                .syncing
+                .map_or(Duration::ZERO, |at| runtime::now() - at),
             slow: (waiting.took.iter().all(|took| *took >= SLOW)).then_some(waiting.took[0]),
         }
     }
@@ -115,6 +132,25 @@ impl SyncQueue {
     #[cfg(test)]
     pub(crate) fn take(&self) -> Vec<Callback> {
         std::mem::take(&mut self.shared.lock().callbacks)
+    }
+
+    /// Waits for callbacks as the thread does, and begins their sync.
+    #[cfg(test)]
+    pub(crate) async fn begin(&self) -> Vec<Callback> {
+        while self.waiting() == 0 {
+            self.shared.simulated.notified().await;
+        }
+        if self.shared.lock().expected > 0 {
+            runtime::sleep(LINGER).await;
+        }
+        self.shared.lock().begin()
+    }
+
+    /// Ends the sync that [`Self::begin`] began.
+    #[cfg(test)]
+    pub(crate) fn end(&self, took: Duration) {
+        let mut waiting = self.shared.lock();
+        (waiting.syncing, waiting.took) = (None, [took, waiting.took[0]]);
     }
 
     /// Waits until everything that was written before this call is durable.
@@ -142,6 +178,12 @@ impl SyncThread {
         let queue = SyncQueue {
             shared: Arc::default(),
         };
+        #[cfg(test)]
+        if super::simulation::is_simulated() {
+            runtime::spawn(super::simulation::sync_on(queue.clone(), db));
+            let thread = None;
+            return Ok(Self { queue, thread });
+        }
         let shared = Arc::clone(&queue.shared);
         let thread = std::thread::Builder::new()
             .name("postino-sync".into())
@@ -186,9 +228,7 @@ fn run(shared: &Shared, db: &Db, counters: &Counters) {
                 .arrived
                 .wait_timeout_while(waiting, LINGER, |waiting| waiting.expected > 0);
             let (mut waiting, _) = lingered.unwrap_or_else(PoisonError::into_inner);
-            waiting.expected = 0;
-            waiting.syncing = Some(Instant::now());
-            std::mem::take(&mut waiting.callbacks)
+            waiting.begin()
         };
         let started = Instant::now();
         let synced = db.sync_wal();

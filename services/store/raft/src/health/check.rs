@@ -10,7 +10,6 @@ use postino_proto::cluster::v1::NodeHealth;
 use postino_proto::raft::v1::Vitals;
 use postino_store_db::Db;
 use postino_types::NodeId;
-use tokio::time::sleep;
 
 use super::{Acquaintances, Monitor, Observation, Sighting, label, marks};
 use crate::address::NodeAddress;
@@ -19,6 +18,7 @@ use crate::group::Group;
 use crate::lease::Clock;
 use crate::node::RaftNode;
 use crate::recall::{Inquiry, marker};
+use crate::runtime::{self, sleep};
 
 /// How often reads are probed.
 const PROBE: Duration = Duration::from_secs(1);
@@ -40,7 +40,7 @@ pub(crate) struct Wellbeing {
 
 impl Wellbeing {
     pub(crate) fn new(me: NodeId, endpoint: &str, db: &Db) -> std::io::Result<Self> {
-        let clock: Clock = Arc::new(postino_clock::uptime);
+        let clock: Clock = runtime::uptime();
         let inquiry = Inquiry::new(Arc::clone(&clock), db.last_sync_begun());
         inquiry.set_old(marker::exists(db)?);
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();

@@ -133,6 +133,10 @@ impl Monitor {
         let now = (self.clock)();
         let state = &mut *self.state();
         state.observe(self.me, seen, now);
+        #[cfg(test)]
+        if crate::simulation::lacks(crate::simulation::Fix::Demotion) {
+            return None;
+        }
         let nodes = self.sight(state, now);
         let mut verdicts = judge(&nodes);
         let healths = verdicts.iter().map(|(id, it)| (*id, it.health)).collect();

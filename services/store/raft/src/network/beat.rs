@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures::future::join_all;
 use postino_proto::raft::v1 as proto;
 use postino_types::{NodeId, ShardId};
-use tokio::time::timeout;
 
 use super::link::Link;
 use crate::beat;
@@ -16,6 +15,7 @@ use crate::group::Group;
 use crate::lease::{Lease, Promise};
 use crate::node::RaftNode;
 use crate::recall::recollect;
+use crate::runtime::timeout;
 
 type Kind = proto::message::Kind;
 

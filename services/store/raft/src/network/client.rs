@@ -17,7 +17,6 @@ use postino_proto::raft::v1 as proto;
 use postino_types::{NodeId, ShardId};
 use prost::Message as _;
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::{Instant, timeout};
 
 use super::link::{Link, LinkError, Receipt};
 use super::snapshot::{self, Shipment};
@@ -27,6 +26,7 @@ use crate::election;
 use crate::lease::Lease;
 use crate::retention::Retention;
 use crate::round::Rounds;
+use crate::runtime::{self, Instant, timeout};
 use crate::snapshot::ShardSnapshot;
 use crate::types::{CommittedLeaderId, Config, LogId, Vote};
 
@@ -162,7 +162,7 @@ async fn send_append(
         receipt,
         previous,
         last,
-        at: Instant::now(),
+        at: runtime::now(),
         _budget: budget,
     })
 }
@@ -184,7 +184,7 @@ async fn append_answer(
             if let Ok(Some(last)) = result
                 && sent.last != sent.previous
             {
-                spares.acknowledged(peer.get(), last.index, sent.at.elapsed());
+                spares.acknowledged(peer.get(), last.index, runtime::now() - sent.at);
             }
             Ok(result)
         }
@@ -309,16 +309,17 @@ impl RaftNetworkV2<Config> for Client {
         };
         let sent = snapshot::send(&self.network, &self.link, shipment);
         tokio::select! {
-            closed = cancel => Err(closed.into()),
-            sent = sent => match sent {
-                Ok(vote) => Ok(SnapshotResponse::new(vote)),
-                Err(status) => {
-                    let (peer, reason) = (self.link.peer(), status.message());
-                    tracing::info!(shard = %self.shard, %peer, reason, "a snapshot did not arrive");
-                    Err(Unreachable::new(&status).into())
+        biased;
+                    closed = cancel => Err(closed.into()),
+                    sent = sent => match sent {
+                        Ok(vote) => Ok(SnapshotResponse::new(vote)),
+                        Err(status) => {
+                            let (peer, reason) = (self.link.peer(), status.message());
+                            tracing::info!(shard = %self.shard, %peer, reason, "a snapshot did not arrive");
+                            Err(Unreachable::new(&status).into())
+                        }
+                    },
                 }
-            },
-        }
     }
 
     async fn transfer_leader(

@@ -5,14 +5,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures::TryStreamExt;
 use postino_proto::raft::v1 as proto;
 use postino_types::{NodeId, ShardId};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
-use tokio::time::timeout;
 
 use super::Network;
 use super::frame::frames;
 use crate::address::AddressBook;
+use crate::runtime::{self, timeout};
 use crate::settings::RaftSettings;
 
 /// Messages that may wait for the transport.
@@ -186,9 +187,10 @@ pub(super) async fn keep_up(network: Arc<Network>, link: Arc<Link>) {
     let mut reported = false;
     loop {
         let outcome = tokio::select! {
-            () = closed.cancelled() => break,
-            outcome = serve(&network, &link) => outcome,
-        };
+        biased;
+                    () = closed.cancelled() => break,
+                    outcome = serve(&network, &link) => outcome,
+                };
         let connection = link.connection.send_replace(None);
         if let Some(connection) = connection {
             // Dropping the senders tells those who wait.
@@ -204,12 +206,13 @@ pub(super) async fn keep_up(network: Arc<Network>, link: Arc<Link>) {
             reported = true;
         }
         // Spread out, so that nodes that lost each other do not meet again all at once.
-        let spread = pause.mul_f64(0.5 + fastrand::f64() / 2.0);
+        let spread = pause.mul_f64(0.5 + runtime::random() / 2.0);
         tokio::select! {
-            () = closed.cancelled() => break,
-            () = link.woken.notified() => {}
-            () = tokio::time::sleep(spread) => {}
-        }
+        biased;
+                    () = closed.cancelled() => break,
+                    () = link.woken.notified() => {}
+                    () = runtime::sleep(spread) => {}
+                }
         pause = (pause * 2).min(LONGEST_PAUSE);
     }
     let connection = link.connection.send_replace(None);
@@ -230,7 +233,7 @@ async fn serve(network: &Network, link: &Link) -> Result<(), tonic::Status> {
     let opened = opened
         .await
         .map_err(|_| tonic::Status::deadline_exceeded("the peer does not answer"))?;
-    let mut incoming = opened?.into_inner();
+    let mut incoming = opened?;
     let connection = Arc::new(Connection {
         outgoing,
         next_id: AtomicU64::new(1),
@@ -239,7 +242,7 @@ async fn serve(network: &Network, link: &Link) -> Result<(), tonic::Status> {
     });
     link.connection.send_replace(Some(Arc::clone(&connection)));
     tracing::debug!(peer = %link.peer, "connected to a peer");
-    while let Some(frame) = incoming.message().await? {
+    while let Some(frame) = incoming.try_next().await? {
         for message in frame.messages {
             let Some(kind) = message.kind else { continue };
             let waiting = lock(&connection.waiting).remove(&message.id);

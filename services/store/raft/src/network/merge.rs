@@ -4,15 +4,14 @@
 //! for a [spare](super::spare) follower wait too. openraft accepts one response for several requests.
 //! A read on a follower ends both waits.
 
-use std::sync::LazyLock;
 use std::time::Duration;
 
 use futures::stream::Fuse;
 use futures::{FutureExt as _, Stream, StreamExt};
 use openraft::raft::AppendEntriesRequest;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout_at};
 
+use crate::runtime::{self, Instant, timeout_at};
 use crate::tail;
 use crate::types::{Config, LogId};
 
@@ -81,7 +80,7 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn(u64) -> bool> Merger<S, F> {
             Some(request) => request,
             None => self.input.next().await?,
         };
-        let deadline = Instant::now() + COMMIT_WAIT;
+        let deadline = runtime::now() + COMMIT_WAIT;
         // A heartbeat is a stream of one request, so it does not wait.
         while request.entries.is_empty() {
             let next = tokio::select! {
@@ -136,8 +135,7 @@ pub(super) fn last(request: &Request) -> Option<LogId> {
 }
 
 fn next_batch() -> Instant {
-    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
-    let (origin, now) = (*ORIGIN, Instant::now());
+    let (origin, now) = (runtime::origin(), runtime::now());
     let into = (now - origin).as_nanos() % BATCH_PERIOD.as_nanos();
     now + BATCH_PERIOD - Duration::from_nanos(u64::try_from(into).unwrap_or(0))
 }

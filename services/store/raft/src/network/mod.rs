@@ -20,12 +20,13 @@ mod probe;
 mod service;
 mod snapshot;
 mod spare;
+mod transport;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use postino_client::{Channels, Line};
+use postino_client::Channels;
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::raft_client::RaftClient;
 use postino_telemetry::Role;
@@ -40,12 +41,17 @@ pub use pacer::Pacer;
 pub(crate) use probe::Prober;
 pub use service::RaftService;
 #[cfg(test)]
-pub(crate) use service::answer;
+pub(crate) use service::{accept, answer};
+#[cfg(test)]
+pub(crate) use snapshot::receive;
 pub(crate) use spare::Spares;
+pub(crate) use transport::Inbound;
+use transport::Transport;
 
 use super::address::AddressBook;
 use super::settings::RaftSettings;
 use super::shipments::Shipments;
+use crate::runtime;
 use postino_store_db::identity::{ClusterId, Identity};
 
 /// Raised when a peer could misread us.
@@ -119,7 +125,7 @@ impl Network {
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         let link = links.entry(peer).or_insert_with(|| {
             let link = Arc::new(Link::new(peer, recorded.to_owned(), &self.settings));
-            tokio::spawn(link::keep_up(Arc::clone(self), Arc::clone(&link)));
+            runtime::spawn(link::keep_up(Arc::clone(self), Arc::clone(&link)));
             link
         });
         link.record(recorded);
@@ -185,8 +191,13 @@ impl Network {
     }
 
     /// A new connection to a peer.
-    async fn connect(&self, endpoint: String) -> Result<RaftClient<Line>, tonic::Status> {
+    async fn connect(&self, endpoint: String) -> Result<Transport, tonic::Status> {
         let settings = &self.settings;
+        #[cfg(test)]
+        if crate::simulation::is_simulated() {
+            let connection = crate::simulation::Connection::open(self.node.get(), &endpoint);
+            return connection.await.map(Transport::Simulated);
+        }
         let channel = self.channels.connect(&endpoint, Role::Store, |endpoint| {
             endpoint
                 .connect_timeout(settings.connect_timeout)
@@ -200,9 +211,10 @@ impl Network {
         let channel = channel
             .await
             .map_err(|error| tonic::Status::unavailable(error.to_string()))?;
-        Ok(RaftClient::new(channel)
+        let client = RaftClient::new(channel)
             .max_decoding_message_size(FRAME_LIMIT)
-            .max_encoding_message_size(FRAME_LIMIT))
+            .max_encoding_message_size(FRAME_LIMIT);
+        Ok(Transport::Grpc(Box::new(client)))
     }
 
     /// Ends every connection, in both directions.

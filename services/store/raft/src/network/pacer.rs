@@ -4,7 +4,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until};
+use crate::runtime::{self, Instant, sleep_until};
 
 /// Bounds the bytes per second of one kind that a node sends: to those who catch up, of backups, or
 /// of accounts that move; or that it reads for checksums.
@@ -32,7 +32,7 @@ impl Pacer {
     /// The same on a thread that may block.
     pub fn pass_blocking(&self, bytes: usize) {
         if let Some(at) = self.turn(bytes) {
-            std::thread::sleep(at.saturating_duration_since(Instant::now()));
+            std::thread::sleep(at.saturating_duration_since(runtime::now()));
         }
     }
 
@@ -42,7 +42,7 @@ impl Pacer {
             return None;
         }
         let mut schedule = self.schedule.lock().unwrap_or_else(PoisonError::into_inner);
-        let (at, next) = plan(*schedule, Instant::now(), bytes, self.rate);
+        let (at, next) = plan(*schedule, runtime::now(), bytes, self.rate);
         *schedule = Some(next);
         Some(at)
     }

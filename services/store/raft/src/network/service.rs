@@ -1,11 +1,10 @@
 //! What a peer may ask this node.
 
-use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::{Either, ready};
-use futures::{Stream, StreamExt};
+use futures::{StreamExt, TryStreamExt};
 use openraft::errors::RaftError;
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::raft_server::{Raft as RaftApi, RaftServer};
@@ -13,16 +12,16 @@ use postino_store_db::Room;
 use postino_types::{NodeId, ShardId};
 use tokio::sync::mpsc;
 use tokio::task::unconstrained;
-use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::frame::frames;
-use super::{FRAME_LIMIT, PROTOCOL, beat, message, probe, snapshot};
+use super::{FRAME_LIMIT, Inbound, PROTOCOL, beat, message, probe, snapshot};
 use crate::beat::hear_append;
 use crate::election;
 use crate::group::Group;
 use crate::node::RaftNode;
 use crate::release::Place;
+use crate::runtime::{self, timeout};
 use crate::types::Config;
 
 /// How long a caller may take to say hello.
@@ -68,7 +67,7 @@ impl RaftService {
 }
 
 /// The frames that answer a peer.
-pub(crate) type Frames = Pin<Box<dyn Stream<Item = Result<proto::Frame, Status>> + Send>>;
+pub(crate) type Frames = Inbound<proto::Frame>;
 
 #[tonic::async_trait]
 impl RaftApi for RaftService {
@@ -78,24 +77,8 @@ impl RaftApi for RaftService {
         &self,
         request: Request<Streaming<proto::Frame>>,
     ) -> Result<Response<Frames>, Status> {
-        let node = self.node()?;
-        let mut incoming = request.into_inner();
-        let first = timeout(HELLO, incoming.message())
-            .await
-            .map_err(|_| Status::deadline_exceeded("no hello"))??;
-        let hello = first
-            .and_then(|frame| frame.hello)
-            .ok_or_else(|| Status::invalid_argument("the first frame must say hello"))?;
-        check(&hello, node)?;
-        let network = node.network();
-        network.announced(NodeId::new(hello.from), &hello.endpoint);
-        node.wellbeing().inquiry.contact();
-
-        let (answers, queue) = mpsc::channel(QUEUE);
-        let answer = network.hello(NodeId::new(hello.from));
-        tokio::spawn(read(node.clone(), hello.from, incoming, answers));
-        let frames = frames(answer, queue, Arc::clone(&network.sent));
-        Ok(Response::new(Box::pin(frames.map(Ok))))
+        let incoming = Box::pin(request.into_inner());
+        accept(self.node()?, incoming).await.map(Response::new)
     }
 
     async fn snapshot(
@@ -105,10 +88,31 @@ impl RaftApi for RaftService {
         let node = self.node()?;
         let closed = node.network().closed();
         tokio::select! {
-            () = closed.cancelled() => Err(Status::unavailable("the node is stopping")),
-            received = snapshot::receive(node, request.into_inner()) => received.map(Response::new),
-        }
+        biased;
+                    () = closed.cancelled() => Err(Status::unavailable("the node is stopping")),
+                    received = snapshot::receive(node, Box::pin(request.into_inner())) => received.map(Response::new),
+                }
     }
+}
+
+/// Serves the stream of a peer. Returns the frames that answer it.
+pub(crate) async fn accept(node: &RaftNode, mut incoming: Frames) -> Result<Frames, Status> {
+    let first = timeout(HELLO, incoming.try_next())
+        .await
+        .map_err(|_| Status::deadline_exceeded("no hello"))??;
+    let hello = first
+        .and_then(|frame| frame.hello)
+        .ok_or_else(|| Status::invalid_argument("the first frame must say hello"))?;
+    check(&hello, node)?;
+    let network = node.network();
+    network.announced(NodeId::new(hello.from), &hello.endpoint);
+    node.wellbeing().inquiry.contact();
+
+    let (answers, queue) = mpsc::channel(QUEUE);
+    let answer = network.hello(NodeId::new(hello.from));
+    runtime::spawn(read(node.clone(), hello.from, incoming, answers));
+    let frames = frames(answer, queue, Arc::clone(&network.sent));
+    Ok(Box::pin(frames.map(Ok)))
 }
 
 /// A node of another cluster, or one that looks for another node at this address,
@@ -132,15 +136,16 @@ pub(super) fn check(hello: &proto::Hello, node: &RaftNode) -> Result<(), Status>
 async fn read(
     node: RaftNode,
     peer: u64,
-    mut incoming: Streaming<proto::Frame>,
+    mut incoming: Frames,
     answers: mpsc::Sender<proto::Message>,
 ) {
     let closed = node.network().closed.clone();
     loop {
         let frame = tokio::select! {
-            () = closed.cancelled() => return,
-            frame = incoming.message() => frame,
-        };
+        biased;
+                    () = closed.cancelled() => return,
+                    frame = incoming.try_next() => frame,
+                };
         // A peer that went away opens another stream when it is back.
         let Ok(Some(frame)) = frame else { break };
         let kinds = frame.messages.iter().filter_map(|one| one.kind.as_ref());
@@ -182,7 +187,7 @@ async fn handle(node: &RaftNode, message: proto::Message, answers: &mpsc::Sender
         return;
     }
     let answers = answers.clone();
-    tokio::spawn(async move {
+    runtime::spawn(async move {
         let kind = answer.await;
         let _ = answers.send(reply(kind)).await;
     });

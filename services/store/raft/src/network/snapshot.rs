@@ -9,7 +9,8 @@ mod sender;
 
 use std::time::Duration;
 
-pub(super) use receiver::{Arrivals, receive};
+pub(super) use receiver::Arrivals;
+pub(crate) use receiver::receive;
 pub(super) use sender::{Shipment, send};
 
 /// How long an interrupted snapshot can be resumed.

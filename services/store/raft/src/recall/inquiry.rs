@@ -163,6 +163,10 @@ impl Inquiry {
 
     /// The terms on which the replica of node `me` takes part; `None` while it has to wait.
     pub(crate) fn terms(&self, me: u64, shard: ShardId, part: Part) -> Option<Terms> {
+        #[cfg(test)]
+        if crate::simulation::lacks(crate::simulation::Fix::Inquiry) {
+            return Some(Terms::default());
+        }
         let now = (self.clock)();
         let state = self.state();
         let told = || {

@@ -141,10 +141,29 @@ impl Executor {
     }
 
     pub(super) fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_in(self.owner(), future);
+    }
+
+    /// The node that the running task belongs to; 0 for none.
+    pub(super) fn owner(&self) -> u64 {
+        self.owner.get()
+    }
+
+    /// Drops the tasks of a node.
+    pub(super) fn kill(&self, node: u64) {
+        let mut tasks = self.tasks.borrow_mut();
+        let killed: Vec<_> = tasks.extract_if(.., |_, task| task.0 == node).collect();
+        // A task may spawn another one as it is dropped.
+        drop(tasks);
+        drop(killed);
+    }
+
+    /// Spawns a task of a node; 0: of none.
+    pub(super) fn spawn_in(&self, node: u64, future: impl Future<Output = ()> + Send + 'static) {
         let task = self.next_task.replace(self.next_task.get() + 1);
         self.tasks
             .borrow_mut()
-            .insert(task, (self.owner.get(), Box::pin(future)));
+            .insert(task, (node, Box::pin(future)));
         self.ready.lock().unwrap().insert(task);
     }
 

@@ -68,6 +68,12 @@ pub(super) enum Event {
     Started { node: u64 },
     /// A replica has stopped by itself, or does not come back into step.
     Stuck { node: u64, why: String },
+    /// A replica that has caught up lacks a command that was acknowledged.
+    Lost { node: u64, command: u64 },
+    /// A request has gone unserved for this long while its shard had a healthy quorum.
+    Waited { outage: Duration },
+    /// A fault begins or ends.
+    Fault { what: String },
 }
 
 /// A promise that was broken.
@@ -95,7 +101,11 @@ pub(super) enum Broken {
     RisingModSeqs,
     /// Replicas go on.
     Alive,
+    /// While a shard has a healthy quorum, it serves each request within [`LONGEST_OUTAGE`].
+    Progress,
 }
+
+pub(super) const LONGEST_OUTAGE: Duration = Duration::from_secs(10);
 
 /// All events, in their order, with the virtual time of each.
 #[derive(Debug, Default)]
@@ -106,6 +116,10 @@ pub(super) struct History {
 impl History {
     pub(super) fn record(&mut self, at: Duration, event: Event) {
         self.events.push((at, event));
+    }
+
+    pub(super) fn events(&self) -> &[(Duration, Event)] {
+        &self.events
     }
 
     pub(super) fn count(&self, wanted: impl Fn(&Event) -> bool) -> usize {
@@ -261,7 +275,10 @@ impl Check {
                 holds(kept, Broken::LettersKept)
             }
             Event::Stuck { .. } => Err(Broken::Alive),
+            Event::Lost { .. } => Err(Broken::OnceAndKept),
+            Event::Waited { outage } => holds(*outage <= LONGEST_OUTAGE, Broken::Progress),
             Event::Delivered { .. }
+            | Event::Fault { .. }
             | Event::Proposed { .. }
             | Event::Replaced { .. }
             | Event::BegunAnew { .. }
@@ -434,6 +451,19 @@ mod tests {
             (Broken::RisingUids, vec![appended(5, 2), appended(6, 2)]),
             (Broken::RisingUids, vec![appended(6, 2), appended(5, 3)]),
             (Broken::RisingModSeqs, vec![changed(5, 2), changed(6, 1)]),
+            (
+                Broken::OnceAndKept,
+                vec![Event::Lost {
+                    node: 1,
+                    command: 50,
+                }],
+            ),
+            (
+                Broken::Progress,
+                vec![Event::Waited {
+                    outage: LONGEST_OUTAGE + Duration::from_millis(1),
+                }],
+            ),
             (
                 Broken::Alive,
                 vec![Event::Stuck {

@@ -12,14 +12,18 @@
 //!
 //! Simulated: the clock, which task goes on next, the network, when a sync is made and told of, and
 //! the pauses between the steps of a change of members (`members`). Snapshots travel whole (`parcel`).
-//! Left out: more than one shard, and the threads that production runs apply, snapshots and syncs in.
+//! Left out: the threads that production runs apply, snapshots and syncs in.
 //!
 //! A seed should take about a second, 40 s of virtual time; the tests say how long theirs took.
+//!
+//! A second world (`cluster`) shares the executor and the history. It runs whole nodes with several shards, and
+//! checks progress.
 //!
 //! `tests/simulate.sh` runs more seeds, and one seed again.
 
 mod bridge;
 mod chance;
+mod cluster;
 mod executor;
 mod faults;
 mod history;
@@ -28,9 +32,11 @@ mod parcel;
 mod pulse;
 mod replica;
 mod runtime;
+pub(crate) mod shims;
 mod wire;
 mod world;
 
+pub(crate) use cluster::{Connection, Fix, lacks, mutated, sync_on};
 pub(crate) use executor::is_simulated;
 pub(crate) use runtime::Runtime;
 

@@ -5,7 +5,6 @@ use std::fmt;
 use std::future::Future;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::pin::Pin;
-use std::sync::OnceLock;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
@@ -30,8 +29,7 @@ const NEVER: Duration = Duration::from_secs(365 * 86_400);
 
 /// Where virtual time begins.
 fn origin() -> Instant {
-    static ORIGIN: OnceLock<Instant> = OnceLock::new();
-    *ORIGIN.get_or_init(Instant::now)
+    crate::runtime::origin().into_std()
 }
 
 impl openraft::Instant for Moment {
@@ -103,6 +101,13 @@ pub(crate) struct Timeout<F> {
     sleep: Sleep,
 }
 
+impl<F> Timeout<F> {
+    pub(super) fn new(sleep: Sleep, future: F) -> Self {
+        let future = Box::pin(future);
+        Self { future, sleep }
+    }
+}
+
 /// It was.
 #[derive(Debug)]
 pub(crate) struct Late;
@@ -112,6 +117,8 @@ impl fmt::Display for Late {
         f.write_str("too late")
     }
 }
+
+impl std::error::Error for Late {}
 
 impl<F: Future> Future for Timeout<F> {
     type Output = Result<F::Output, Late>;

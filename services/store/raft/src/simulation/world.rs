@@ -85,7 +85,7 @@ impl Recorder {
         }
     }
 
-    fn take(&self) -> History {
+    pub(super) fn take(&self) -> History {
         std::mem::take(&mut *self.0.lock().unwrap())
     }
 }

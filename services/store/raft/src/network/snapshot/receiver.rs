@@ -4,22 +4,22 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures::TryStreamExt;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::storage::Snapshot;
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::snapshot_part::Part;
 use postino_types::ShardId;
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinHandle;
-use tokio::time::timeout;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::GRACE;
 use crate::Group;
 use crate::codec::vote_out;
 use crate::network::service::{ASKING, HELLO, check};
-use crate::network::{guard, message};
+use crate::network::{Inbound, guard, message};
 use crate::node::RaftNode;
+use crate::runtime::{self, Blocking, timeout};
 use crate::snapshot::{self, Incoming, Meta, ShardSnapshot, SnapshotError};
 use crate::types::Vote;
 
@@ -44,13 +44,13 @@ impl Arrivals {
 struct Call {
     /// As in [`proto::SnapshotResume`].
     skipped: Option<u64>,
-    parts: Streaming<proto::SnapshotPart>,
+    parts: Inbound<proto::SnapshotPart>,
     answer: oneshot::Sender<Answer>,
 }
 
 /// Receives a snapshot or its rest, and has it installed.
-pub(crate) async fn receive(node: &RaftNode, mut parts: Streaming<proto::SnapshotPart>) -> Answer {
-    let first = timeout(HELLO, parts.message()).await;
+pub(crate) async fn receive(node: &RaftNode, mut parts: Inbound<proto::SnapshotPart>) -> Answer {
+    let first = timeout(HELLO, parts.try_next()).await;
     let first = first.map_err(|_| Status::deadline_exceeded("no hello"))??;
     let (head, skipped, is_new) = match first.and_then(|first| first.part) {
         Some(Part::Head(head)) => (head, Some(0), true),
@@ -80,7 +80,7 @@ pub(crate) async fn receive(node: &RaftNode, mut parts: Streaming<proto::Snapsho
         // An earlier one of the shard can no longer be resumed.
         arrivals.lock().insert(shard, (head.clone(), calls));
         let arrival = arrive(node.clone(), group, (vote, meta), queue);
-        tokio::spawn(node.network().closed().run_until_cancelled_owned(arrival));
+        runtime::spawn(node.network().closed().run_until_cancelled_owned(arrival));
     }
     let gone = || Status::not_found("the snapshot can no longer be resumed");
     let task = arrivals.lock().get(&shard).cloned();
@@ -131,13 +131,14 @@ async fn arrive(
             .take()
             .unwrap_or_else(|| Writer::start(&node, &group));
         let forwarded = tokio::select! {
-            forwarded = writing.forward(&group, &mut call.parts) => forwarded,
-            // The sender may notice a broken connection first.
-            Some(newer) = calls.recv() => {
-                next = Some(newer);
-                Ok(Forwarded::Interrupted)
-            }
-        };
+        biased;
+                    forwarded = writing.forward(&group, &mut call.parts) => forwarded,
+                    // The sender may notice a broken connection first.
+                    Some(newer) = calls.recv() => {
+                        next = Some(newer);
+                        Ok(Forwarded::Interrupted)
+                    }
+                };
         let answer = match forwarded {
             Ok(Forwarded::Interrupted) => {
                 let _ = call.answer.send(Err(Status::unavailable(
@@ -189,7 +190,7 @@ enum Forwarded {
 /// The thread that writes parts to files. Dropped, it deletes them.
 struct Writer {
     parts: mpsc::Sender<proto::SnapshotPart>,
-    thread: JoinHandle<Result<Incoming, SnapshotError>>,
+    thread: Blocking<Result<Incoming, SnapshotError>>,
     received: u64,
     has_end: bool,
 }
@@ -200,7 +201,7 @@ impl Writer {
         tracing::info!(%shard, "receiving a snapshot");
         Self {
             parts,
-            thread: tokio::task::spawn_blocking(move || snapshot::write(&db, shard, queue)),
+            thread: runtime::spawn_blocking(move || snapshot::write(&db, shard, queue)),
             received: 0,
             has_end: false,
         }
@@ -210,14 +211,14 @@ impl Writer {
     async fn forward(
         &mut self,
         group: &Group,
-        parts: &mut Streaming<proto::SnapshotPart>,
+        parts: &mut Inbound<proto::SnapshotPart>,
     ) -> Result<Forwarded, Status> {
         loop {
             // What has come so far goes again, before the disk is too full for anything else.
             if !group.has_room() {
                 return Err(Status::resource_exhausted("the disk is full"));
             }
-            let part = match timeout(SILENCE, parts.message()).await {
+            let part = match timeout(SILENCE, parts.try_next()).await {
                 Ok(Ok(Some(part))) => part,
                 _ if self.has_end => return Ok(Forwarded::All),
                 _ => return Ok(Forwarded::Interrupted),

@@ -12,7 +12,6 @@ use postino_store_db::Db;
 use postino_types::ShardId;
 use prost::Message as _;
 use tokio::sync::{SemaphorePermit, mpsc};
-use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
 use super::GRACE;
@@ -20,6 +19,7 @@ use crate::codec::vote_in;
 use crate::network::link::Link;
 use crate::network::service::HELLO;
 use crate::network::{Network, message};
+use crate::runtime::{self, sleep, timeout};
 use crate::shipments::Shipping;
 use crate::snapshot::{self, Parts};
 use crate::types::Vote;
@@ -165,15 +165,16 @@ impl Outbox<'_> {
             std::future::pending().await
         };
         tokio::select! {
-            response = client.snapshot(parts) => Ok(response?.into_inner()),
-            never = pump => never,
-        }
+        biased;
+                    response = client.snapshot(parts) => response,
+                    never = pump => never,
+                }
     }
 
     /// How many parts the receiver has; `None` if it cannot resume, or stays away.
     async fn ask_received(&self, head: &proto::SnapshotHead) -> Option<u64> {
-        let deadline = Instant::now() + GRACE;
-        while Instant::now() < deadline {
+        let deadline = runtime::now() + GRACE;
+        while runtime::now() < deadline {
             sleep(PAUSE).await;
             let ask = async {
                 let endpoint = self.link.endpoint(&self.network.addresses);
@@ -184,7 +185,7 @@ impl Outbox<'_> {
                     .await
             };
             match timeout(HELLO, ask).await {
-                Ok(Ok(response)) => return Some(response.into_inner().parts_received),
+                Ok(Ok(response)) => return Some(response.parts_received),
                 Ok(Err(status)) if !is_interruption(&status) => return None,
                 _ => {}
             }
