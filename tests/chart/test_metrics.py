@@ -102,7 +102,7 @@ class Postino(contextlib.ExitStack):
 
 def whatever_became(selector):
     """It without its choice of how things ended."""
-    return re.sub(rf'\b({FATES})\s*(=~|!=|=)\s*"[^"]*"', r'\1=~".+"', selector)
+    return re.sub(rf'\b({FATES})\s*(=~|!~|!=|=)\s*"[^"]*"', r'\1=~".+"', selector)
 
 
 def selectors(expression):
