@@ -14,9 +14,10 @@ use crate::training::TrainingConfig;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AccessConfig {
-    /// Memory for all messages that clients are appending. Messages of up to 32 KiB share a
-    /// separate 128 MiB. When memory runs out, APPEND fails temporarily. One network may use half
-    /// of what the others leave free; networks in `access.rates.exempt` may use all of it.
+    /// Memory for all messages that clients are appending. Messages of up to 32 KiB share half as
+    /// much in addition, at most 128 MiB. When memory runs out, APPEND fails temporarily. One
+    /// network may use half of what the others leave free; networks in `access.rates.exempt` may
+    /// use all of it.
     #[serde(alias = "message_memory")]
     pub letter_memory: ByteSize,
     /// The longest time that an IMAP or POP3 session continues after its password is changed or

@@ -62,9 +62,9 @@ pub struct IngressConfig {
     pub hand_over_timeout: Duration,
     /// Size of the chunks in which a message is sent to the store.
     pub chunk: ByteSize,
-    /// Memory for all incoming messages. Messages of up to 32 KiB share a separate 128 MiB. When
-    /// memory runs out, messages are deferred. One network may use half of what the others leave
-    /// free; networks in `ingress.rates.exempt` may use all of it.
+    /// Memory for all incoming messages. Messages of up to 32 KiB share half as much in addition,
+    /// at most 128 MiB. When memory runs out, messages are deferred. One network may use half of
+    /// what the others leave free; networks in `ingress.rates.exempt` may use all of it.
     #[serde(alias = "message_memory")]
     pub letter_memory: ByteSize,
     /// The addresses allowed in the `From:` field of a submitted message: "owned" (those that

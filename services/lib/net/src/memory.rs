@@ -11,8 +11,7 @@ use crate::{customer, is_within};
 
 /// Octets up to which a letter is a small one.
 const SMALL: usize = 32 << 10;
-/// Octets for all letters while they are small: an eighth of what the chart gives a pod, and enough for 4096
-/// of them.
+/// The most memory for small messages: enough for 4096 of them.
 const FOR_SMALL: usize = 128 << 20;
 
 /// Memory that the letters of a service share, with a part for small ones that large ones cannot use up;
@@ -38,10 +37,12 @@ impl LetterMemory {
     pub const LEAST: ByteSize = ByteSize::mib(32);
 
     /// Each [`customer`] may take half of what the others leave, and those that are exempt, all of it.
+    /// Small messages get half of `size` in addition, up to 128 MiB.
     pub fn new(size: ByteSize, exempt: &[IpNet]) -> Self {
+        let for_small = size.max(Self::LEAST).as_usize() / 2;
         Self {
             exempt: exempt.into(),
-            small: Pool::new(FOR_SMALL),
+            small: Pool::new(for_small.min(FOR_SMALL)),
             common: Pool::new(size.as_usize()),
         }
     }
@@ -224,6 +225,15 @@ mod tests {
         }
     }
 
+    /// The chart's memory budgets count on these sizes.
+    #[test]
+    fn small_messages_get_half_as_much_again_up_to_a_bound() {
+        for (size, small) in [(32, 16), (100, 50), (256, 128), (1024, 128)] {
+            let memory = LetterMemory::new(ByteSize::mib(size), &[]);
+            assert_eq!(memory.small.size, small << 20, "{size} MiB");
+        }
+    }
+
     /// Some thousand letters of 64 KiB had taken the part of the small ones, too.
     #[test]
     fn letters_that_grow_large_give_back_the_part_for_small_ones() {
@@ -251,7 +261,7 @@ mod tests {
             };
             iter::from_fn(small).take(20_000).collect::<Vec<_>>()
         };
-        let all = (FOR_SMALL + LetterMemory::LEAST.as_usize()) / SMALL;
+        let all = (48 << 20) / SMALL;
         let stalled = stall("192.0.2.1");
         assert_eq!(stalled.len(), all / 2);
         assert_eq!(stall("192.0.2.2").len(), all / 4);
