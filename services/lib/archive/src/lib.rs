@@ -13,6 +13,8 @@ pub mod mbox;
 pub mod metadata;
 pub mod read;
 pub mod roles;
+#[doc(hidden)]
+pub mod temporary;
 pub mod uidlist;
 
 use postino_types::FlagSet;

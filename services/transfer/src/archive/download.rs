@@ -102,5 +102,5 @@ pub fn unless_deleted<T>(read: Result<T, AdminError>) -> Result<Option<T>, Admin
 
 /// The error for a failure of a temporary file.
 pub fn temporary(error: io::Error) -> AdminError {
-    super::at(&std::env::temp_dir(), &error)
+    AdminError::Input(postino_archive::temporary::unwritable(error).to_string())
 }

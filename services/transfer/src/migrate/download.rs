@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use postino_archive::read::buffer;
+use postino_archive::temporary;
 use tempfile::SpooledTempFile;
 
 use super::fetched::Items;
@@ -109,6 +110,6 @@ impl Content {
         }
         self.size += part.len() as u64;
         let written = self.file.write_all(part);
-        written.map_err(|error| format!("cannot write a temporary file: {error}"))
+        written.map_err(|error| temporary::unwritable(error).to_string())
     }
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicU64;
 
 use postino_archive::read::{Event, Message, Plan};
+use postino_archive::temporary;
 use postino_archive::uidlist::UidlFormat;
 use postino_classifier::PREFIX_BYTES;
 use postino_types::MailboxName;
@@ -124,7 +125,7 @@ fn copy_of_pipe(path: &Path) -> io::Result<Option<NamedTempFile>> {
     } else {
         return Ok(None);
     };
-    let mut copy = NamedTempFile::new()?;
-    io::copy(&mut pipe, &mut copy)?;
+    let mut copy = NamedTempFile::new().map_err(temporary::unwritable)?;
+    io::copy(&mut pipe, &mut temporary::Writer(&mut copy))?;
     Ok(Some(copy))
 }

@@ -22,7 +22,7 @@ use super::run::Run;
 use super::walk::{Kind, MAX_SUBSCRIPTIONS, Skip, Source};
 use super::{mbox, modified_ms, names, single};
 use crate::maildir::PARTS;
-use crate::uidlist;
+use crate::{temporary, uidlist};
 use members::{Body, Member};
 
 /// What a member costs of the budget apart from its content, so that their number is bounded too.
@@ -45,7 +45,8 @@ impl Unpacked {
         let directory = tempfile::Builder::new()
             .prefix("postino-import-")
             .permissions(fs::Permissions::from_mode(0o700))
-            .tempdir()?;
+            .tempdir()
+            .map_err(temporary::unwritable)?;
         let mut unpacked = Self {
             archive: archive.to_owned(),
             metadata: fs::metadata(archive)?,
@@ -61,8 +62,7 @@ impl Unpacked {
             match unpacked.unpack(member, &budget) {
                 Err(error) if budget.is_spent() => return Err(error),
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {
-                    let advice = "set TMPDIR to a directory with more free space";
-                    return Err(io::Error::other(format!("{error}; {advice}")));
+                    return Err(temporary::unwritable(error));
                 }
                 Err(error) => unpacked.skip(&name, error.to_string()),
                 Ok(()) => {}

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 
 use tempfile::SpooledTempFile;
 
+use crate::temporary;
+
 /// The order of a file: by UID, then by time, then by the numbers in its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
@@ -19,7 +21,7 @@ struct Entry {
 }
 
 pub(super) struct Listing {
-    names: BufWriter<SpooledTempFile>,
+    names: BufWriter<temporary::Writer<SpooledTempFile>>,
     end: u64,
     entries: Vec<Entry>,
 }
@@ -27,7 +29,7 @@ pub(super) struct Listing {
 impl Listing {
     pub(super) fn new() -> Self {
         Self {
-            names: BufWriter::new(SpooledTempFile::new(512 << 10)),
+            names: BufWriter::new(temporary::Writer(SpooledTempFile::new(512 << 10))),
             end: 0,
             entries: Vec::new(),
         }
@@ -52,7 +54,7 @@ impl Listing {
         mut self,
     ) -> io::Result<impl Iterator<Item = io::Result<(PathBuf, Option<u32>)>>> {
         let names = self.names.into_inner();
-        let mut names = names.map_err(io::IntoInnerError::into_error)?;
+        let mut names = names.map_err(io::IntoInnerError::into_error)?.0;
         self.entries.sort_unstable();
         Ok(self.entries.into_iter().map(move |entry| {
             let mut name = vec![0; entry.length as usize];

@@ -17,6 +17,7 @@ use super::{Message, modified_ms, names, single};
 use crate::Attributes;
 use crate::maildir::{Keywords, flags_of, is_exact};
 use crate::metadata::{UidBase, invalid_keyword};
+use crate::temporary;
 use crate::uidlist::{self, base_name};
 
 const BINARY: &str = "not a message: binary data in an unknown compression or encryption";
@@ -192,7 +193,7 @@ fn message(run: &Run<'_>, source: &Source, path: &Path, flags: FlagSet) -> io::R
     }
     let mut content = buffer();
     let size = match is_exact && !opened.was_compressed {
-        true => io::copy(&mut opened.buffered(), &mut content)?,
+        true => io::copy(&mut opened.buffered(), &mut temporary::Writer(&mut content))?,
         false => single::copy_as_crlf(opened.buffered(), &mut content)?,
     };
     // Without the flags and without new or cur, which change when the owner reads the message.

@@ -12,7 +12,7 @@ use super::{Message, labels, names};
 use crate::Attributes;
 use crate::mbox::Reader;
 use crate::metadata::UidBase;
-use crate::uidlist;
+use crate::{temporary, uidlist};
 
 const PLACEHOLDER: &str = "the folder's internal placeholder message";
 const TRANSLATED: &str = "no Gmail system label in a known language was found, so all labels became \
@@ -37,7 +37,7 @@ pub(super) fn read(
     let (mut expunged, mut has_system_label) = (0_u64, None);
     let mut labels = labels::Labels::default();
     for number in 1_u64.. {
-        let mut content = BufWriter::new(buffer());
+        let mut content = BufWriter::new(temporary::Writer(buffer()));
         let stopped = |error| io::Error::other(format!("stopped at message {number}: {error}"));
         let Some(entry) = reader.next_entry(&mut content).map_err(stopped)? else {
             break;
@@ -59,7 +59,8 @@ pub(super) fn read(
         }
         let mut content = content
             .into_inner()
-            .map_err(io::IntoInnerError::into_error)?;
+            .map_err(|error| stopped(error.into_error()))?
+            .0;
         let uids = metadata.uid.zip(base).filter(|_| source.mailbox.is_inbox());
         let message = Message {
             mailbox: source.mailbox.clone(),
@@ -144,7 +145,7 @@ fn place(
         }
         let mut content = buffer();
         message.content.rewind()?;
-        io::copy(&mut message.content, &mut content)?;
+        io::copy(&mut message.content, &mut content).map_err(temporary::unwritable)?;
         run.message(Message {
             mailbox,
             content,

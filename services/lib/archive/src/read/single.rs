@@ -17,6 +17,7 @@ use crate::Attributes;
 use crate::lines::{ToCrlf, convert_all};
 use crate::maildir::{Keywords, flags_of};
 use crate::metadata::{self, Metadata, is_empty_line};
+use crate::temporary;
 
 /// A longer header is copied, but not searched for metadata.
 const MAX_HEADER: u64 = 1 << 20;
@@ -170,7 +171,10 @@ fn header(message: &mut impl BufRead) -> io::Result<(Vec<u8>, Vec<u8>)> {
 /// Copies with CRLF line ends. Returns the new position in `out`.
 pub(super) fn copy_as_crlf(mut source: impl BufRead, out: &mut SpooledTempFile) -> io::Result<u64> {
     let mut lines = ToCrlf::default();
-    convert_all(&mut source, out, |block, out| lines.convert(block, out))?;
+    let mut writer = temporary::Writer(&mut *out);
+    convert_all(&mut source, &mut writer, |block, out| {
+        lines.convert(block, out)
+    })?;
     out.stream_position()
 }
 

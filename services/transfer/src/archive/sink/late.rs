@@ -8,8 +8,9 @@ use std::mem;
 use postino_archive::read::buffer;
 use tempfile::SpooledTempFile;
 
-use super::{Message, unreadable};
+use super::Message;
 use crate::AdminError;
+use crate::archive::download::temporary;
 
 /// A queue of messages. Their contents share one temporary file, since there may be many.
 pub(super) struct Late {
@@ -33,7 +34,7 @@ impl Late {
             let offset = self.contents.seek(SeekFrom::End(0))?;
             Ok((offset, io::copy(&mut content, &mut self.contents)?))
         };
-        let (offset, size) = append().map_err(|error| unreadable(&message.label, &error))?;
+        let (offset, size) = append().map_err(temporary)?;
         self.messages.push_back((message, offset, size));
         Ok(())
     }
@@ -47,7 +48,7 @@ impl Late {
         contents
             .seek(SeekFrom::Start(offset))
             .and_then(|_| io::copy(&mut contents.take(size), &mut message.content))
-            .map_err(|error| unreadable(&message.label, &error))?;
+            .map_err(temporary)?;
         Ok(Some((message, size)))
     }
 }
