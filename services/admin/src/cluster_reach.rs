@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use postino_client::Channels;
-use postino_proto::cluster::v1::{Overview, StatusResponse};
+use postino_proto::cluster::v1::{NodeHealth, NodeVerdict, Overview, StatusResponse};
 use postino_store::cluster::status_of;
 use serde::Serialize;
 use tonic::{Code, Status};
@@ -31,6 +31,8 @@ const ASK_ANOTHER: &str = "select another store with --endpoint; if none answers
 #[derive(Debug, Serialize)]
 pub(super) struct Silent {
     node: u64,
+    /// `None` if an older store was asked.
+    name: Option<String>,
     endpoint: String,
     error: String,
 }
@@ -40,17 +42,25 @@ pub(super) struct Silent {
 pub(super) struct Outage {
     pub(super) error: AdminError,
     pub(super) silent: Vec<Silent>,
+    /// The faults of running stores, as the store that was asked sees them.
+    causes: Vec<String>,
 }
 
 impl Outage {
     /// Names the silent stores.
     pub(super) fn problem(&self) -> Problem {
-        let title = |store: &Silent| format!("node {} ({})", store.node, store.endpoint);
+        let title = |store: &Silent| match &store.name {
+            Some(name) => format!("{name} = node {} ({})", store.node, store.endpoint),
+            None => format!("node {} ({})", store.node, store.endpoint),
+        };
         let stores: Vec<String> = self.silent.iter().map(title).collect();
         let what = match stores.is_empty() {
             true => "all known stores answer, but none as the leader of shard 0".to_owned(),
             false => format!("unreachable stores: {}", stores.join(", ")),
         };
+        let what = [std::slice::from_ref(&what), &self.causes]
+            .concat()
+            .join("; ");
         let next = self.next().to_owned();
         Problem { what, next }
     }
@@ -99,6 +109,7 @@ pub(super) async fn look(target: &Target, own: &StatusResponse) -> Result<Overvi
     let failed = |error| Outage {
         error,
         silent: Vec::new(),
+        causes: causes(&own.verdicts),
     };
     let mut outage = match overview(&target.nodes().map_err(failed)?, OVERVIEW).await {
         Ok(overview) => return Ok(overview),
@@ -120,12 +131,24 @@ pub(super) async fn look(target: &Target, own: &StatusResponse) -> Result<Overvi
             Ok(_) => {}
             Err(status) => outage.silent.push(Silent {
                 node,
+                name: name(own, node).map(str::to_owned),
                 endpoint: endpoint.to_owned(),
                 error: status.message().to_owned(),
             }),
         }
     }
     Err(outage)
+}
+
+fn name(own: &StatusResponse, node: u64) -> Option<&str> {
+    let verdict = own.verdicts.iter().find(|verdict| verdict.node == node)?;
+    Some(&verdict.name)
+}
+
+fn causes(verdicts: &[NodeVerdict]) -> Vec<String> {
+    let is_sick = |it: &&NodeVerdict| !matches!(it.health(), NodeHealth::Up | NodeHealth::Down);
+    let cause = |it: &NodeVerdict| format!("node {} ({}): {}", it.node, it.name, it.cause);
+    verdicts.iter().filter(is_sick).map(cause).collect()
 }
 
 async fn status_within(
@@ -203,10 +226,33 @@ mod tests {
     }
 
     #[test]
+    fn an_outage_names_the_faults_of_running_stores() {
+        let verdict = |node, health: NodeHealth| NodeVerdict {
+            node,
+            name: format!("store-{node}"),
+            health: health.into(),
+            cause: "it waits for store-3".to_owned(),
+        };
+        let healths = [NodeHealth::Up, NodeHealth::OldVolume, NodeHealth::Down];
+        let verdicts: Vec<_> = (1..).zip(healths).map(|(id, it)| verdict(id, it)).collect();
+        let outage = Outage {
+            error: Status::unavailable("no leader").into(),
+            silent: Vec::new(),
+            causes: causes(&verdicts),
+        };
+        let what = outage.problem().what;
+        assert!(
+            what.ends_with("shard 0; node 2 (store-2): it waits for store-3"),
+            "{what}"
+        );
+    }
+
+    #[test]
     fn a_refusal_is_not_called_an_outage() {
         let error = AdminError::from(Outage {
             error: Status::permission_denied("not for ingress").into(),
             silent: Vec::new(),
+            causes: Vec::new(),
         });
         assert_eq!(error.to_string(), "not for ingress");
     }

@@ -55,6 +55,7 @@ async fn failed_stores_are_named_with_and_without_a_quorum() -> Result<()> {
         ] {
             assert!(said.contains(&store), "{said}");
         }
+        assert!(said.contains("store-3 = node"), "{said}");
         assert!(said.contains("-> start these stores"), "{said}");
     }
     let unreachable = format!("the store at {frozen} is unreachable");

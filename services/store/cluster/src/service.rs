@@ -158,6 +158,14 @@ impl Cluster {
             group.remote_held = here && held.contains(&group.shard);
         }
         answer.groups = groups;
+        let verdicts = postino_store_raft::judge(&node.sightings()).into_iter();
+        let verdicts = verdicts.map(|(node, verdict)| proto::NodeVerdict {
+            node,
+            name: verdict.name,
+            health: verdict.health.into(),
+            cause: verdict.cause,
+        });
+        answer.verdicts = verdicts.collect();
         answer.identity = Some(proto::Identity {
             shard_count: self.mail_shards()?,
             ..(*node.identity()).into()

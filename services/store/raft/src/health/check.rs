@@ -46,10 +46,19 @@ impl Wellbeing {
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         // The database is in DATA/store/db.
         let directory = db.path().ancestors().nth(2).and_then(Path::file_name);
+        let monitor = Monitor::new(me.get(), endpoint.to_owned(), clock);
+        let acquaintances = Acquaintances::load(db);
+        for known in acquaintances
+            .ids()
+            .into_iter()
+            .map(|id| acquaintances.get(id))
+        {
+            monitor.introduce(known.node, known.host, known.directory);
+        }
         Ok(Self {
-            monitor: Arc::new(Monitor::new(me.get(), endpoint.to_owned(), clock)),
+            monitor: Arc::new(monitor),
             inquiry: Arc::new(inquiry),
-            acquaintances: Acquaintances::load(db),
+            acquaintances,
             host: match host.trim() {
                 "" => "localhost".to_owned(),
                 host => host.to_owned(),
@@ -123,14 +132,7 @@ impl RaftNode {
     /// What this node has heard of each node, itself included. A silent node keeps its name.
     #[doc(hidden)]
     pub fn sightings(&self) -> BTreeMap<u64, Sighting> {
-        let mut nodes = self.wellbeing().monitor.sightings();
-        for (id, node) in nodes.iter_mut().filter(|(_, it)| it.vitals.host.is_empty()) {
-            let known = self.wellbeing().acquaintances.get(*id);
-            if node.silent.is_none() {
-                (node.vitals.host, node.vitals.directory) = (known.host, known.directory);
-            }
-        }
-        nodes
+        self.wellbeing().monitor.sightings()
     }
 
     /// The nodes that should get no leadership.

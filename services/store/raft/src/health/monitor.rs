@@ -102,6 +102,13 @@ impl Monitor {
         self.state().own.clone()
     }
 
+    /// Names a peer that this process has not heard yet.
+    pub(crate) fn introduce(&self, id: u64, host: String, directory: String) {
+        let mut state = self.state();
+        let vitals = &mut state.peers.entry(id).or_default().vitals;
+        (vitals.host, vitals.directory) = (host, directory);
+    }
+
     /// Records a beat of a peer, or its response to one.
     pub(crate) fn hear(&self, id: u64, vitals: Vitals) {
         let now = (self.clock)();
