@@ -68,6 +68,11 @@ impl Builder {
         self.count("stores", n)
     }
 
+    /// How many routing processes.
+    pub fn routings(self, n: usize) -> Self {
+        self.count("routings", n)
+    }
+
     /// How many queue processes.
     pub fn queues(self, n: usize) -> Self {
         self.count("queues", n)

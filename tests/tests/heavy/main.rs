@@ -7,6 +7,7 @@ mod crash;
 mod directory;
 mod encryption;
 mod faults;
+mod frozen;
 mod growth;
 mod large;
 mod mail_path;

@@ -146,7 +146,7 @@ impl Session {
             grant: None,
         };
         Ok(Letter {
-            upload: store.accept(id, transaction.announced),
+            upload: self.begin_upload(id, transaction.announced),
             scanner: Scanner::new(ScanLimits::default()),
             separator: match self.server.config.syntax {
                 SyntaxMode::Strict if !self.port.is_submission() => Separator::off(),

@@ -11,7 +11,7 @@ use postino_proto::{Fault, FaultKind, Reason};
 use postino_smtp::DataSummary;
 use postino_smtp::server::HandOver;
 use postino_types::{EnhancedStatus, Permanence, QueueId, Reply};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tonic::Code;
 use tracing::Instrument;
 
@@ -24,8 +24,19 @@ use crate::checks::{Edit, Outcome, Verdict, edited};
 
 /// Before a shard that may have a letter gets it again: it may be busy.
 const PAUSE: Duration = Duration::from_millis(500);
+/// How long a shard that has failed for a whole call may take to say whether it has the message.
+const LAST_QUESTION: Duration = Duration::from_secs(2);
 
 impl Session {
+    /// Begins an upload. Only a delegated message must keep its id, and so its shard.
+    pub(super) fn begin_upload(&self, id: QueueId, size: u64) -> AcceptUpload {
+        let upload = self.server.clients.store.accept(id, size);
+        match self.delegation {
+            Some(_) => upload,
+            None => upload.on_any_shard(),
+        }
+    }
+
     /// Hands a whole letter over. Only when this says "accepted" is it ours (RFC 5321 section 6.1).
     pub(super) async fn hand_over(
         &mut self,
@@ -159,6 +170,7 @@ impl Session {
                 sent.map_err(|error| refusal(&error))?;
             }
             let id = upload.queue_id();
+            let began = Instant::now();
             let error = match send(upload, finish, id).await {
                 Ok(filtered) => return Ok((id, filtered)),
                 Err(error) => error,
@@ -166,9 +178,21 @@ impl Session {
             if let Some(reply) = rejection(&error).filter(|_| tie == Tie::Loose) {
                 return Err(reply);
             }
-            tracing::warn!(%error, mail.queue_id = %id, "a message could not be passed to the store");
             let retry = tie.after(&error);
             let is_over = !is_whole || Instant::now() >= deadline || retry == Retry::Never;
+            let took = began.elapsed() + PAUSE;
+            let is_failover_over = took >= store.config().call_timeout.get();
+            if retry == Retry::AnyShard && !is_over && !is_failover_over {
+                tracing::info!(%error, mail.queue_id = %id, "a message is passed to another shard");
+            } else {
+                tracing::warn!(%error, mail.queue_id = %id, "a message could not be passed to the store");
+            }
+            // A restart is waited for. Stores that run without quorum may never get it back.
+            if tie == Tie::Tied && is_failover_over && store.reaches_any_store() {
+                let outcome = timeout(LAST_QUESTION, self.outcome_of(id)).await;
+                let outcome = outcome.unwrap_or_else(|_| Err(unknown_outcome(id, &error)));
+                return outcome.map(|id| (id, Vec::new()));
+            }
             if is_over {
                 return match tie {
                     Tie::Tied => self.outcome_of(id).await.map(|id| (id, Vec::new())),
@@ -188,7 +212,7 @@ impl Session {
                     id
                 }
             };
-            upload = store.accept(next, size);
+            upload = self.begin_upload(next, size);
         }
     }
 
@@ -211,12 +235,15 @@ impl Session {
         match self.server.clients.store.resolve_accept(request).await {
             Ok(resolved) if resolved.accepted.is_some() => Ok(id),
             Ok(_) => Err(unavailable()),
-            Err(error) => {
-                tracing::warn!(%error, mail.queue_id = %id, "it is unknown whether the store accepted a message");
-                Err(unavailable())
-            }
+            Err(error) => Err(unknown_outcome(id, &error)),
         }
     }
+}
+
+/// Logs that a message may yet be delivered, and gives the reply.
+fn unknown_outcome(id: QueueId, error: &dyn std::fmt::Display) -> Reply {
+    tracing::warn!(%error, mail.queue_id = %id, "it is unknown whether the store accepted a message");
+    unavailable()
 }
 
 /// Sends the end of a letter, and waits until the store has it.

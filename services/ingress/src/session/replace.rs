@@ -26,7 +26,7 @@ impl Session {
                 tracing::warn!(%error, "a replaced body cannot be stored");
                 unavailable()
             })?;
-            (letter.upload, letter.sent) = (store.accept(id, size), 0);
+            (letter.upload, letter.sent) = (self.begin_upload(id, size), 0);
         }
         let mut scanner = Scanner::new(Limits::default());
         scanner.feed(header);

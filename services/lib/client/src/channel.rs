@@ -1,5 +1,7 @@
 //! Connections to our own services: over TCP, with TLS or without, or within the process.
 
+mod skipping;
+
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::error::Error;
@@ -15,6 +17,7 @@ use postino_proto::Fault;
 use postino_telemetry::Role;
 use postino_tls::MutualTls;
 use postino_types::Opaque;
+use tokio::sync::Notify;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::service::interceptor::InterceptedService;
@@ -24,6 +27,7 @@ use tower::Service;
 use crate::CallError;
 use crate::cluster::{Marks, OwnCluster};
 use crate::dial::Dialer;
+use crate::link::{Link, Target};
 use crate::local::{LocalReads, LocalStore};
 use crate::names::Names;
 use crate::within::{InProcessListener, Within};
@@ -68,15 +72,11 @@ impl Service<Request<Body>> for Line {
 
 /// Connections kept at most; pods come and go under ever new addresses.
 const KEPT: usize = 1024;
-/// How long a connection to routing takes calls, until another one is there. One name stands for all routing
-/// pods, and each connection leads to one of them: those that come later get calls only by new connections.
-const ROUTING: Duration = Duration::from_secs(60);
 
-/// A connection that is kept.
-struct Kept {
-    line: Line,
-    /// When it was made, or another one was asked for.
-    since: Instant,
+/// How calls get to an endpoint.
+enum Way {
+    Network(Arc<Link>),
+    Within(Within),
 }
 
 /// A text that is no endpoint.
@@ -102,13 +102,15 @@ struct Inner {
     program: Option<String>,
     names: Names,
     known: Mutex<Known>,
+    /// Notified after each failed probe.
+    failures: Arc<Notify>,
 }
 
 /// Under one lock, since whether an endpoint is in this process decides how it is connected to.
 #[derive(Default)]
 struct Known {
-    /// By the role that the server has shown, if it had to, and the endpoint.
-    open: HashMap<Option<Role>, HashMap<String, Kept>>,
+    /// By the server's role and the endpoint.
+    open: HashMap<Role, HashMap<String, Arc<Link>>>,
     within: HashMap<String, Within>,
     /// Weak, since the store holds these channels.
     local: Weak<LocalReads>,
@@ -152,6 +154,7 @@ impl Channels {
                 program,
                 names: Names::default(),
                 known: Mutex::default(),
+                failures: Arc::default(),
             }),
             cluster: OwnCluster::default(),
             actor: None,
@@ -198,44 +201,38 @@ impl Channels {
     }
 
     fn get_at(&self, endpoint: &str, role: Role, now: Instant) -> Result<Channel, EndpointError> {
+        Ok(self.marked(Line(match self.way(endpoint, role, now)? {
+            Way::Network(link) => Kind::Network(link.channel(now)),
+            Way::Within(within) => Kind::Within(within),
+        })))
+    }
+
+    fn way(&self, endpoint: &str, role: Role, now: Instant) -> Result<Way, EndpointError> {
         let endpoint = self.plain(endpoint);
         let mut known = self.shared.lock();
         if let Some(within) = known.within.get(&*endpoint) {
-            return Ok(self.marked(Line(Kind::Within(within.clone()))));
+            return Ok(Way::Within(within.clone()));
         }
-        let open = known.open.entry(self.shown(role)).or_default();
-        if let Some(kept) = open.get_mut(&*endpoint) {
-            if role == Role::Routing && now >= kept.since + ROUTING {
-                kept.since = now;
-                tokio::spawn(self.clone().renew(endpoint.into_owned(), role));
-            }
-            return Ok(self.marked(kept.line.clone()));
+        if let Some(link) = known.open.get(&role).and_then(|open| open.get(&*endpoint)) {
+            return Ok(Way::Network(Arc::clone(link)));
         }
         let (settings, limit) = self.waiting(self.settings(&endpoint)?);
-        let connection = settings.connect_with_connector_lazy(self.dialer(role, limit));
-        let line = Line(Kind::Network(connection));
+        let target = Target {
+            role,
+            endpoint: endpoint.to_string(),
+            settings,
+            dialer: self.dialer(role, limit),
+            silence: self.shared.config.keepalive_timeout.get(),
+            is_configured: known.foreseen.iter().any(|it| self.plain(it) == endpoint),
+            failures: Arc::clone(&self.shared.failures),
+        };
+        let link = Link::new(target, now);
+        let open = known.open.entry(role).or_default();
         if open.len() >= KEPT {
             open.clear();
         }
-        let kept = Kept {
-            line: line.clone(),
-            since: now,
-        };
-        open.insert(endpoint.into_owned(), kept);
-        Ok(self.marked(line))
-    }
-
-    /// Puts another connection in the place of the one that is kept, as soon as it is up. Calls under way come
-    /// to their end on the old one.
-    async fn renew(self, endpoint: String, role: Role) {
-        let Ok(line) = self.connect(&endpoint, role, |settings| settings).await else {
-            return;
-        };
-        let mut known = self.shared.lock();
-        let open = known.open.get_mut(&self.shown(role));
-        if let Some(kept) = open.and_then(|open| open.get_mut(&endpoint)) {
-            (kept.line, kept.since) = (line, Instant::now());
-        }
+        open.insert(endpoint.into_owned(), Arc::clone(&link));
+        Ok(Way::Network(link))
     }
 
     /// Has `locate` learn where these endpoints are, too, each time.
@@ -350,11 +347,6 @@ impl Channels {
         }
     }
 
-    /// The role that a server has to show: without TLS, none.
-    fn shown(&self, role: Role) -> Option<Role> {
-        self.shared.tls.as_ref().map(|_| role)
-    }
-
     fn dialer(&self, role: Role, limit: Duration) -> Dialer {
         let tls = self.shared.tls.clone().map(|tls| (tls, role));
         Dialer::new(self.shared.names.clone(), tls, limit)
@@ -405,7 +397,7 @@ fn host_name(endpoint: &str) -> Option<String> {
 }
 
 /// An error with all that it came from: tonic's own says only that something did not work.
-fn with_sources(error: &dyn Error) -> String {
+pub(crate) fn with_sources(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(error) = source {
@@ -420,6 +412,7 @@ fn with_sources(error: &dyn Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncWriteExt;
     use tokio::net::TcpListener;
 
     use super::*;
@@ -461,7 +454,7 @@ mod tests {
         let get = |endpoint: &str, role, after| {
             let now = start + Duration::from_secs(after);
             drop(channels.get_at(endpoint, role, now).expect("an endpoint"));
-            let since = channels.shared.lock().open[&None][endpoint].since;
+            let since = channels.shared.lock().open[&role][endpoint].since();
             (now - since).as_secs()
         };
         for (after, old) in [(0, 0), (59, 59), (60, 0), (61, 1)] {
@@ -472,8 +465,11 @@ mod tests {
         get(&up, Role::Routing, 60);
         let limit = Duration::from_secs(60);
         let connected = tokio::time::timeout(limit, listener.accept()).await;
-        let _stream = connected.expect("in time").expect("connected");
-        let replaced = || channels.shared.lock().open[&None][&up].since < start + ROUTING;
+        let (mut stream, _) = connected.expect("in time").expect("connected");
+        let replaced = || channels.shared.lock().open[&Role::Routing][&up].since() < start + limit;
+        assert!(!replaced(), "a frozen process accepts connections, too");
+        let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+        stream.write_all(&settings).await.expect("written");
         let waited = async {
             while !replaced() {
                 tokio::task::yield_now().await;

@@ -1,5 +1,7 @@
 //! Connections over the network: plain ones, and those whose server must show which role it has.
 
+mod watched;
+
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -18,6 +20,8 @@ use tonic::transport::Uri;
 use tower::{Service, ServiceExt as _};
 
 use crate::names::Names;
+pub(crate) use watched::{Cause, Event, Failure};
+use watched::{Observer, Watched};
 
 /// What TCP gives, or TLS on top of it.
 pub(crate) type Stream = Either<TcpStream, ServerStream>;
@@ -32,8 +36,9 @@ pub(crate) struct Dialer {
     tls: Option<(MutualTls, Role)>,
     /// Kept here, and not by tonic, so that what runs into it counts as a connection that never came up.
     limit: Duration,
-    /// When somebody had last waited in vain.
-    missed: Arc<Mutex<Option<Instant>>>,
+    /// When somebody had last waited in vain, and why.
+    missed: Arc<Mutex<Option<(Instant, String)>>>,
+    observer: Option<Observer>,
 }
 
 impl Dialer {
@@ -47,14 +52,37 @@ impl Dialer {
             tls,
             limit,
             missed: Arc::default(),
+            observer: None,
         }
+    }
+
+    /// The same for another channel, whose connections report to `tell`. One that ends `silence` after its
+    /// last bytes has failed.
+    pub(crate) fn observed(
+        &self,
+        silence: Duration,
+        tell: impl Fn(Event) + Send + Sync + 'static,
+    ) -> Self {
+        let tell = Arc::new(tell);
+        Self {
+            tcp: self.tcp.clone(),
+            tls: self.tls.clone(),
+            limit: self.limit,
+            missed: Arc::default(),
+            observer: Some(Observer { tell, silence }),
+        }
+    }
+
+    /// The timeout for one connection.
+    pub(crate) fn limit(&self) -> Duration {
+        self.limit
     }
 }
 
 impl Service<Uri> for Dialer {
-    type Response = TokioIo<Stream>;
+    type Response = TokioIo<Watched>;
     type Error = io::Error;
-    type Future = Pin<Box<dyn Future<Output = io::Result<TokioIo<Stream>>> + Send>>;
+    type Future = Pin<Box<dyn Future<Output = io::Result<TokioIo<Watched>>> + Send>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
@@ -62,17 +90,28 @@ impl Service<Uri> for Dialer {
 
     fn call(&mut self, uri: Uri) -> Self::Future {
         let (missed, began) = (Arc::clone(&self.missed), Instant::now());
-        let last = *missed.lock().unwrap_or_else(PoisonError::into_inner);
-        if last.is_some_and(|at| began < at + PAUSE) {
-            return Box::pin(async move { late() });
+        let last = missed
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        if let Some((_, why)) = last.filter(|(at, _)| began < *at + PAUSE) {
+            return Box::pin(async move { Err(io::Error::other(why)) });
         }
         let dialed = timeout(self.limit, dial(uri, self.tcp.clone(), self.tls.clone()));
+        let observer = self.observer.clone();
         Box::pin(async move {
             let dialed = dialed.await.unwrap_or_else(|_| late());
-            if dialed.is_err() && began.elapsed() > PAUSE {
-                *missed.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+            if let Err(error) = &dialed {
+                let failure = Failure::of(error);
+                if began.elapsed() > PAUSE {
+                    let last = Some((Instant::now(), failure.text.clone()));
+                    *missed.lock().unwrap_or_else(PoisonError::into_inner) = last;
+                }
+                if let Some(observer) = &observer {
+                    (observer.tell)(Event::Failed(failure));
+                }
             }
-            dialed
+            Ok(TokioIo::new(Watched::new(dialed?, observer)))
         })
     }
 }
@@ -85,7 +124,7 @@ async fn dial(
     uri: Uri,
     tcp: HttpConnector<Names>,
     tls: Option<(MutualTls, Role)>,
-) -> io::Result<TokioIo<Stream>> {
+) -> io::Result<Stream> {
     let stream = tcp.oneshot(uri).await.map_err(io::Error::other)?;
     let stream = stream.into_inner();
     let stream = match tls {
@@ -95,5 +134,5 @@ async fn dial(
             Either::Right(stream.map_err(io::Error::other)?)
         }
     };
-    Ok(TokioIo::new(stream))
+    Ok(stream)
 }

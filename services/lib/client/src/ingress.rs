@@ -60,15 +60,16 @@ impl IngressClient {
     /// all are of a release without the service.
     #[postino_boxed::boxed]
     pub async fn connect(&self) -> Result<Submitter, CallError> {
-        if self.endpoints.is_empty() {
-            let why = "ingress_client.endpoints is not set";
-            return Err(CallError::Unavailable(why.to_owned()));
-        }
         let deadline = Instant::now() + CONNECT_TIMEOUT;
         let mut backoff = Backoff::new();
-        let mut turn = fastrand::usize(..self.endpoints.len());
+        let mut turn = fastrand::usize(..);
         loop {
-            let channel = self.channels.get(&self.endpoints[turn], Role::Ingress);
+            let chosen = self.channels.choose(&self.endpoints, Role::Ingress, turn);
+            let Some(endpoint) = chosen.await else {
+                let why = "ingress_client.endpoints is not set";
+                return Err(CallError::Unavailable(why.to_owned()));
+            };
+            let channel = self.channels.get(endpoint, Role::Ingress);
             let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
             let mut stub = SubmissionClient::new(channel);
             let error = match answer(stub.get_limits(GetLimitsRequest {}), ATTEMPT_TIMEOUT).await {
@@ -80,7 +81,7 @@ impl IngressClient {
                 return Err(CallError::Unavailable(error.to_string()));
             }
             sleep(wait).await;
-            turn = (turn + 1) % self.endpoints.len();
+            turn = turn.wrapping_add(1);
         }
     }
 }

@@ -15,6 +15,7 @@ mod directory;
 mod error;
 mod ingress;
 mod items;
+mod link;
 mod local;
 mod names;
 mod queue;

@@ -100,10 +100,11 @@ fn look_up(name: &str) -> io::Result<Addresses> {
     Ok(found.map(|address| SocketAddr::new(address, 0)).collect())
 }
 
-/// `TimedOut` means that no name server has answered.
+/// `TimedOut` means that no name server has answered, and `NotFound` that the name does not exist.
 fn lookup_error(error: LookupError) -> io::Error {
     match error.kind() {
         LookupErrorKind::Again => io::Error::new(io::ErrorKind::TimedOut, io::Error::from(error)),
+        LookupErrorKind::NoName => io::Error::new(io::ErrorKind::NotFound, io::Error::from(error)),
         _ => error.into(),
     }
 }

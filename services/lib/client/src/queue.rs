@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use tonic::{Response, Status};
 
 use crate::retry::{Verdict, judge};
-use crate::{CallError, Channels};
+use crate::{CallError, Channel, Channels};
 
 /// Queue pods among themselves. Cheap to clone.
 #[derive(Clone)]
@@ -37,8 +37,7 @@ impl QueueClient {
     where
         S: Stream<Item = AttemptStep> + Send + 'static,
     {
-        let channel = self.channels.get(endpoint, Role::Queue);
-        let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        let channel = self.channel(endpoint).await?;
         let mut stub = Stub::new(channel).max_decoding_message_size(self.channels.max_message());
         answer(stub.attempt(steps), limit).await
     }
@@ -54,11 +53,19 @@ impl QueueClient {
     where
         S: Stream<Item = AttemptStep> + Send + 'static,
     {
-        let channel = self.channels.get(endpoint, Role::Queue);
-        let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        let channel = self.channel(endpoint).await?;
         let max = self.channels.max_message();
         let mut stub = SecuredQueueClient::new(channel).max_decoding_message_size(max);
         answer(stub.attempt(steps), limit).await
+    }
+
+    /// Fails if the pod does not answer: the caller then makes the attempt itself.
+    async fn channel(&self, endpoint: &str) -> Result<Channel, CallError> {
+        if !self.channels.answers(endpoint, Role::Queue).await {
+            return Err(CallError::Unavailable("it does not answer".to_owned()));
+        }
+        let channel = self.channels.get(endpoint, Role::Queue);
+        channel.map_err(|error| CallError::Unavailable(error.to_string()))
     }
 }
 

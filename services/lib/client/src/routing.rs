@@ -44,7 +44,7 @@ use crate::{AdminToken, CallError, Channel, Channels};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RoutingClientConfig {
-    /// Endpoints, http://HOST:PORT; used in turn.
+    /// Endpoints, http://HOST:PORT; used in turn. One that does not answer is skipped.
     pub endpoints: Vec<String>,
     /// Timeout for a call, including retries. Route lookups may wait for DNS.
     pub call_timeout: Duration,
@@ -177,7 +177,7 @@ impl RoutingClient {
         let mut backoff = Backoff::new();
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
-            let channel = self.channel()?;
+            let channel = self.channel().await?;
             let limit = left.min(self.config.attempt_timeout.get());
             let text = match timeout(limit, attempt(channel)).await {
                 Ok(Ok(answer)) => return Ok(answer),
@@ -197,15 +197,17 @@ impl RoutingClient {
         }
     }
 
-    fn channel(&self) -> Result<Channel, CallError> {
-        let endpoints = &self.config.endpoints;
-        if endpoints.is_empty() {
+    async fn channel(&self) -> Result<Channel, CallError> {
+        let (endpoints, turn) = (
+            &self.config.endpoints,
+            self.turn.fetch_add(1, Ordering::Relaxed),
+        );
+        let Some(endpoint) = self.channels.choose(endpoints, Role::Routing, turn).await else {
             return Err(CallError::Unavailable(
                 "no routing endpoint is configured".to_owned(),
             ));
-        }
-        let turn = self.turn.fetch_add(1, Ordering::Relaxed) % endpoints.len();
-        let channel = self.channels.get(&endpoints[turn], Role::Routing);
+        };
+        let channel = self.channels.get(endpoint, Role::Routing);
         channel.map_err(|error| CallError::Unavailable(error.to_string()))
     }
 }

@@ -10,6 +10,8 @@ use tokio::time::Instant;
 /// How long new messages avoid a shard after a call to it has failed. Nodes keep naming a leader that has
 /// lost its quorum, so the topology does not show such a shard.
 const AVOIDED: Duration = Duration::from_secs(20);
+/// Failures of a shard that are further apart belong to different outages.
+const OUTAGE_GAP: Duration = Duration::from_secs(5);
 
 /// A view that grows with every answer; it may be old, and is then corrected by the next refusal.
 #[derive(Debug, Clone, Default)]
@@ -20,8 +22,14 @@ pub(crate) struct View {
     first_mail_shards: u32,
     leaders: HashMap<ShardId, Leader>,
     endpoints: BTreeSet<String>,
-    /// When a call to each shard last failed, unless its retry has succeeded.
-    failed: HashMap<ShardId, Instant>,
+    /// The shards whose calls have failed, unless a retry has succeeded.
+    failed: HashMap<ShardId, Failures>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Failures {
+    first: Instant,
+    last: Instant,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -51,15 +59,41 @@ impl View {
         self.leaders.get(&shard)?.endpoint.as_deref()
     }
 
+    pub(crate) fn term(&self, shard: ShardId) -> u64 {
+        self.leaders.get(&shard).map_or(0, |leader| leader.term)
+    }
+
+    /// Whether a node other than `endpoint` leads the shard, in a term after `term`.
+    pub(crate) fn has_successor(&self, shard: ShardId, term: u64, endpoint: &str) -> bool {
+        self.term(shard) > term && self.leader(shard).is_some_and(|it| it != endpoint)
+    }
+
+    /// Forgets which shards a node leads.
+    pub(crate) fn forget_leaderships(&mut self, endpoint: &str) {
+        for leader in self.leaders.values_mut() {
+            leader.endpoint.take_if(|known| known == endpoint);
+        }
+    }
+
+    /// Forgets a node that has left the cluster.
+    pub(crate) fn remove(&mut self, endpoint: &str) {
+        self.endpoints.remove(endpoint);
+        self.forget_leaderships(endpoint);
+    }
+
     /// All nodes, in a fixed order.
     pub(crate) fn endpoints(&self) -> Vec<String> {
         self.endpoints.iter().cloned().collect()
     }
 
-    /// Whom to ask about a shard, but for the `silent`: the leader, if it is known; otherwise the nodes in
+    /// Whom to ask about a shard, but for the silent: the leader, if it is known; otherwise the nodes in
     /// turn, each of which may know it, or answer in its place.
-    pub(crate) fn whom(&self, shard: ShardId, silent: &[String], turn: usize) -> Option<&str> {
-        let is_silent = |endpoint: &str| silent.iter().any(|node| node == endpoint);
+    pub(crate) fn whom(
+        &self,
+        shard: ShardId,
+        is_silent: impl Fn(&str) -> bool,
+        turn: usize,
+    ) -> Option<&str> {
         if let Some(leader) = self.leader(shard)
             && !is_silent(leader)
         {
@@ -124,7 +158,16 @@ impl View {
     }
 
     pub(crate) fn avoid(&mut self, shard: ShardId, now: Instant) {
-        self.failed.insert(shard, now);
+        let earlier = self.failed.get(&shard);
+        let ongoing = earlier.filter(|it| now < it.last + OUTAGE_GAP);
+        let first = ongoing.map_or(now, |it| it.first);
+        self.failed.insert(shard, Failures { first, last: now });
+    }
+
+    /// For how long calls to a shard have kept failing.
+    pub(crate) fn outage(&self, shard: ShardId) -> Duration {
+        let failed = self.failed.get(&shard);
+        failed.map_or(Duration::ZERO, |it| it.last - it.first)
     }
 
     pub(crate) fn stop_avoiding(&mut self, shard: ShardId) {
@@ -134,7 +177,12 @@ impl View {
     /// Whether a shard has a leader, and no call to it has failed lately.
     pub(crate) fn is_available(&self, shard: ShardId) -> bool {
         let failed = self.failed.get(&shard);
-        self.leader(shard).is_some() && failed.is_none_or(|at| at.elapsed() >= AVOIDED)
+        self.leader(shard).is_some() && failed.is_none_or(|it| it.last.elapsed() >= AVOIDED)
+    }
+
+    /// Whether any mail shard is available.
+    pub(crate) fn has_available_shard(&self) -> bool {
+        (1..=self.mail_shards).any(|shard| self.is_available(ShardId::new(shard)))
     }
 
     /// A mail shard for a new letter: the preferred one, unless it is known to be unavailable; else
@@ -203,10 +251,11 @@ mod tests {
     fn silent_nodes_are_not_asked_even_if_they_lead() {
         let nodes = ["a", "c", "b"].map(str::to_owned);
         let (mut view, shard) = (View::new(&nodes), ShardId::new(1));
-        assert_eq!(view.whom(shard, &[], 1), Some("b"));
+        assert_eq!(view.whom(shard, |_| false, 1), Some("b"));
         view.merge(answer(1, 5, "a"));
         for (silent, whom) in [(0, Some("a")), (1, Some("c")), (2, Some("b")), (3, None)] {
-            assert_eq!(view.whom(shard, &nodes[..silent], 1), whom, "{silent}");
+            let is_silent = |node: &str| nodes[..silent].iter().any(|it| it == node);
+            assert_eq!(view.whom(shard, is_silent, 1), whom, "{silent}");
         }
     }
 
@@ -237,6 +286,15 @@ mod tests {
         assert_eq!(view.choose(None, 0), Some(one));
         view.avoid(one, Instant::now().checked_sub(AVOIDED).unwrap());
         assert_eq!(view.choose(None, 0), Some(one));
+    }
+
+    #[test]
+    fn an_outage_lasts_while_failures_follow_each_other() {
+        let (mut view, shard, start) = (View::default(), ShardId::new(1), Instant::now());
+        for (at, outage) in [(0, 0), (4, 4), (8, 8), (13, 0), (14, 1)] {
+            view.avoid(shard, start + Duration::from_secs(at));
+            assert_eq!(view.outage(shard).as_secs(), outage, "at {at} s");
+        }
     }
 
     #[test]

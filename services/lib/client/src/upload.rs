@@ -27,7 +27,7 @@ use tonic::{Response, Status};
 use tracing::Instrument;
 
 use crate::retry::Repeat;
-use crate::store::{MOVES, StoreClient};
+use crate::store::{GivesUp, MOVES, StoreClient};
 use crate::{CallError, Channel};
 
 pub use append_all::AppendAllUpload;
@@ -83,6 +83,11 @@ pub trait Kind: Clone + Send + Sync + 'static {
     fn account(&mut self) -> Option<&mut Account> {
         None
     }
+    /// Its id in the spool, if it goes there.
+    #[doc(hidden)]
+    fn queue_id(&mut self) -> Option<&mut QueueId> {
+        None
+    }
     #[doc(hidden)]
     fn begin(&self) -> Self::Request;
     #[doc(hidden)]
@@ -120,6 +125,7 @@ pub struct Upload<K: Kind> {
     shard: ShardId,
     kind: K,
     state: State<K>,
+    gives_up: GivesUp,
 }
 
 /// A letter on its way into the spool.
@@ -158,6 +164,7 @@ impl<K: Kind> Upload<K> {
                 chunks: Vec::new(),
                 octets: 0,
             },
+            gives_up: GivesUp::AtDeadline,
         }
     }
 
@@ -184,7 +191,7 @@ impl<K: Kind> Upload<K> {
             }
             let chunks = std::mem::take(chunks);
             // The stream goes out once, so it had better go to the leader.
-            self.client.locate(self.shard).await;
+            self.locate().await;
             self.state = self.flow();
             for chunk in chunks {
                 self.send(chunk).await?;
@@ -192,6 +199,22 @@ impl<K: Kind> Upload<K> {
             return Ok(());
         }
         self.send(step).await
+    }
+
+    /// Finds the shard's leader. Nothing has been sent yet, so the message may still change its shard.
+    async fn locate(&mut self) {
+        let deadline = Instant::now() + self.client.quick().call;
+        while !self.client.locate(self.shard, self.gives_up).await
+            && self.gives_up == GivesUp::ForAnotherShard
+            && self.client.has_available_shard()
+            && Instant::now() < deadline
+        {
+            let minted = self.client.mint_queue_id(None).await;
+            let (Ok(minted), Some(id)) = (minted, self.kind.queue_id()) else {
+                return;
+            };
+            (*id, self.shard) = (minted, minted.shard());
+        }
     }
 
     /// Ends the message and waits until the store has it.
@@ -220,6 +243,9 @@ impl<K: Kind> Upload<K> {
             }
             return Err(error.into());
         }
+        // A restart is waited for. Stores that run without quorum may never get it back.
+        let failover = Instant::now() + self.client.quick().call / 2;
+        let waits = |now| now < deadline && (now < failover || !self.client.reaches_any_store());
         loop {
             match self.kind.resolve(&self.client).await {
                 Resolved::Accepted(response) => return Ok(response),
@@ -227,7 +253,7 @@ impl<K: Kind> Upload<K> {
                     let text = "the message was not accepted".to_owned();
                     return Err(CallError::Unavailable(text).into());
                 }
-                Resolved::NotYet if Instant::now() < deadline => {}
+                Resolved::NotYet if waits(Instant::now()) => {}
                 Resolved::NotYet | Resolved::Never => return Err(error.into()),
             }
         }
@@ -270,6 +296,7 @@ impl<K: Kind> Upload<K> {
         let (max, mut limits) = (self.client.max_message(), self.client.quick());
         // An attempt that the deadline cuts short would tie the message to a shard that refused it.
         limits.answer = limits.attempt;
+        limits.gives_up = self.gives_up;
         let accepted = self
             .client
             .call(self.shard, Repeat::Always, limits, |channel, _| {
@@ -362,6 +389,16 @@ impl Upload<LetterUpload> {
         )
     }
 
+    /// For a message that any shard may take. If its shard has no leader or quorum and another one is
+    /// available, a small message soon fails as not accepted, and a large one gets a new id before its first
+    /// byte is sent.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn on_any_shard(mut self) -> Self {
+        self.gives_up = GivesUp::ForAnotherShard;
+        self
+    }
+
     /// The id the letter will be known by.
     pub fn queue_id(&self) -> QueueId {
         self.kind.queue_id
@@ -372,6 +409,10 @@ impl Kind for LetterUpload {
     type Request = AcceptRequest;
     type Finish = AcceptFinish;
     type Response = AcceptResponse;
+
+    fn queue_id(&mut self) -> Option<&mut QueueId> {
+        Some(&mut self.queue_id)
+    }
 
     fn begin(&self) -> AcceptRequest {
         let begin = AcceptBegin {

@@ -29,7 +29,8 @@ pub struct GrpcConfig {
     pub connect_timeout: Duration,
     /// Interval of pings on an idle connection.
     pub keepalive_interval: Duration,
-    /// A connection is closed if a ping gets no response within this time.
+    /// A connection is closed if a ping gets no response within this time. Clients then skip the
+    /// endpoint until it answers a probe.
     pub keepalive_timeout: Duration,
     /// Mutual TLS.
     pub tls: GrpcTlsConfig,
@@ -46,7 +47,7 @@ impl Default for GrpcConfig {
             max_streams: 100_000,
             connect_timeout: Duration::secs(2),
             // Calls on their way to a machine that loses its power are lost after both.
-            keepalive_interval: Duration::secs(2),
+            keepalive_interval: Duration::secs(1),
             keepalive_timeout: Duration::secs(2),
             tls: GrpcTlsConfig::default(),
         }

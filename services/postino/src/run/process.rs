@@ -127,6 +127,7 @@ impl Process {
         let tiers = Tiers::new(config.net.drain.get());
         let registry = Registry::new();
         telemetry.register(&registry);
+        channels.register(&registry);
         let (copies, copied) = tokio::sync::mpsc::channel(1000);
         Ok(Self {
             copies,
@@ -183,6 +184,7 @@ impl Process {
             self.follow_providers();
         }
         self.watch_store();
+        self.report_unreachable_stores();
         process_metrics::register(self);
         self.serve_http();
         Ok(())
@@ -246,6 +248,23 @@ impl Process {
             shutdown.until_begun(reached).await;
             anyhow::Ok(())
         });
+    }
+
+    /// Stores tell each other of their own links, so a process with no other role reports nothing.
+    fn report_unreachable_stores(&mut self) {
+        let mut roles = self.roles.clone();
+        roles.retain(|role| *role != Role::Store);
+        if roles.is_empty() {
+            return;
+        }
+        let (store, shutdown) = (self.store.clone(), self.tiers.shutdown(Place::Base));
+        self.tiers
+            .spawn(Place::Base, "unreachable stores", async move {
+                shutdown
+                    .until_begun(store.report_unreachable_stores(&roles))
+                    .await;
+                anyhow::Ok(())
+            });
     }
 
     fn follow_providers(&mut self) {

@@ -302,8 +302,13 @@ impl Shards {
         StoreClient::new(config, self.inner.channels.clone())
     }
 
-    /// A channel to the node at `endpoint`.
+    /// A channel to the node at `endpoint`. Fails at once while that node is skipped after a timeout, with a
+    /// fault that makes clients try another node.
     pub fn channel_to(&self, endpoint: &str) -> Result<Channel, Status> {
+        if self.inner.channels.is_silent(endpoint, Role::Store) {
+            let why = format!("the store at {endpoint} does not answer this node");
+            return Err(Fault::new(FaultKind::NotLeader, why).into());
+        }
         let channel = self.inner.channels.get(endpoint, Role::Store);
         channel.map_err(|error| Status::unavailable(error.to_string()))
     }

@@ -42,6 +42,7 @@ impl<'a> Call<'a> {
     /// The channel for the next attempt, after a pause if a round is over; or the error of the call.
     #[postino_boxed::boxed]
     pub(super) async fn next_channel(&mut self) -> Result<Channel, CallError> {
+        self.skip_silent().await;
         if self.asked == self.client.endpoints.len() {
             // Where no node is up, waiting does not help.
             let error = self.passing.take().ok_or_else(|| self.down.clone())?;
@@ -54,10 +55,23 @@ impl<'a> Call<'a> {
             }
             sleep(wait).await;
             self.asked = 0;
+            self.skip_silent().await;
         }
         let endpoint = &self.client.endpoints[self.asked];
         let channel = self.client.channels.get(endpoint, Role::Store);
         channel.map_err(|error| CallError::invalid(error.to_string()))
+    }
+
+    /// Passes over endpoints that do not answer. The last one is tried anyway if no other has answered.
+    async fn skip_silent(&mut self) {
+        let (channels, endpoints) = (&self.client.channels, &self.client.endpoints);
+        while let Some(endpoint) = endpoints.get(self.asked) {
+            let is_last_hope = self.asked + 1 == endpoints.len() && self.passing.is_none();
+            if is_last_hope || channels.answers(endpoint, Role::Store).await {
+                return;
+            }
+            self.asked += 1;
+        }
     }
 
     /// Records a failed attempt; `None` is a timeout. Returns the error of the call if the failure is final.

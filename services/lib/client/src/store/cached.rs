@@ -35,6 +35,8 @@ pub use settings::DirectoryConfig;
 
 /// How long the first read may take before the nodes are asked whether shard 0 has quorum.
 const FIRST_READ: Duration = Duration::from_secs(2);
+/// How long after that read an absent address waits for a leader, whose answer is certain.
+const ELECTION: Duration = Duration::from_secs(1);
 /// How long a lookup waits for another one to renew the lease.
 const RENEWAL_WAIT: Duration = Duration::from_millis(200);
 /// The pause before a read is repeated during an outage.
@@ -177,7 +179,7 @@ impl StoreClient {
     async fn read_directory(&self, questions: &[About]) -> Result<Vec<Answer>, CallError> {
         let (state, whole) = (&self.0.directory, self.quick().call);
         let deadline = Instant::now() + whole;
-        let mut limit = FIRST_READ.min(whole);
+        let mut limit = None;
         loop {
             if self.has_old_stores() {
                 return Ok(vec![self.read_singly(&questions[0]).await?]);
@@ -186,7 +188,8 @@ impl StoreClient {
                 Some(stand_in) => match self.read_stale(&stand_in.endpoint, questions).await {
                     // It may be no more than an election, after which an absence is certain.
                     Ok(found)
-                        if stand_in.since.elapsed() < whole
+                        if stand_in.since.elapsed() < ELECTION
+                            && !self.has_lost_several_stores()
                             && Instant::now() + PAUSE < deadline
                             && found.iter().any(Answer::is_absent) =>
                     {
@@ -196,7 +199,7 @@ impl StoreClient {
                     Ok(found) => return Ok(found),
                     Err(error) => error,
                 },
-                None => match self.read_current(questions, limit).await {
+                None => match self.read_from_quorum(questions, limit).await {
                     Ok(found) => {
                         state.outage.end();
                         return Ok(found);
@@ -220,8 +223,24 @@ impl StoreClient {
             if left.is_zero() {
                 return Err(error);
             }
-            limit = left.min(self.quick().attempt);
+            limit = Some(left.min(self.quick().attempt));
             sleep(PAUSE).await;
+        }
+    }
+
+    /// `limit` is `None` for the first read, which ends early if quorum is in doubt.
+    async fn read_from_quorum(
+        &self,
+        questions: &[About],
+        limit: Option<Duration>,
+    ) -> Result<Vec<Answer>, CallError> {
+        let first = FIRST_READ.min(self.quick().call);
+        tokio::select! {
+            biased;
+            found = self.read_current(questions, limit.unwrap_or(first)) => found,
+            () = self.several_stores_lost(), if limit.is_none() => {
+                Err(CallError::Unavailable("several stores do not answer".to_owned()))
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use postino_types::ShardId;
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
-use super::{Limits, StoreClient};
+use super::{GivesUp, Limits, StoreClient};
 use crate::retry::{Backoff, Repeat, Verdict};
 use crate::{CallError, Channel};
 
@@ -19,6 +19,8 @@ const BUSY_ATTEMPTS: u32 = 3;
 /// How long a node that was silent is not asked again while others answer: they name a dead leader until they
 /// have elected another.
 const SILENCE: Duration = Duration::from_secs(1);
+/// How long a new message waits for its shard before it goes to another. A transfer of leadership takes less.
+const SHARD_WAIT: Duration = Duration::from_millis(500);
 
 type Answer = Box<dyn Any + Send>;
 type Attempt<'a> = BoxFuture<'a, Result<Answer, Status>>;
@@ -29,6 +31,7 @@ struct Call<'a> {
     shard: ShardId,
     repeat: Repeat,
     limits: Limits,
+    began: Instant,
     deadline: Instant,
     backoff: Backoff,
     /// Which node comes next while the leader is not known.
@@ -83,7 +86,14 @@ impl StoreClient {
                 Repeat::Always => left.max(limits.answer).min(limits.attempt),
                 Repeat::Unsubmitted => left.max(limits.answer),
             };
-            let verdict = match self.attempt(&endpoint, limit, &attempt).await {
+            let outcome = tokio::select! {
+                biased;
+                outcome = self.attempt(&endpoint, limit, &attempt) => outcome,
+                () = self.replaced(shard, &endpoint), if repeat == Repeat::Always => {
+                    Err(Verdict::Lost("no answer from the former leader".to_owned()))
+                }
+            };
+            let verdict = match outcome {
                 Ok(answer) => {
                     call.answered(&endpoint);
                     return Ok(answer);
@@ -92,7 +102,7 @@ impl StoreClient {
             };
             let (wait, reason) = call.failed(&endpoint, verdict).await?;
             tracing::debug!(%shard, %endpoint, %reason, "call to the store is made again");
-            if Instant::now() + wait >= call.deadline {
+            if Instant::now() + wait >= call.deadline || call.gives_up() {
                 return Err(match call.maybe_done {
                     true => CallError::Unknown(reason),
                     false => CallError::Unavailable(reason),
@@ -110,6 +120,7 @@ impl<'a> Call<'a> {
             shard,
             repeat,
             limits,
+            began: Instant::now(),
             deadline: Instant::now() + limits.call,
             backoff: Backoff::new(),
             turn: fastrand::usize(..),
@@ -121,14 +132,37 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Whom to ask next. Once all nodes were silent, they are asked again.
+    /// Whether the call ends before its deadline.
+    fn gives_up(&self) -> bool {
+        let client = self.client;
+        self.has_failed
+            && match self.limits.gives_up {
+                GivesUp::AtDeadline => false,
+                GivesUp::ForAnotherShard => {
+                    !self.maybe_done
+                        && self.began.elapsed() >= SHARD_WAIT
+                        && client.has_available_shard()
+                }
+                GivesUp::InOutage => client.lock_view().outage(self.shard) >= client.quick().call,
+            }
+    }
+
+    /// Whether a node was silent in this call, or is skipped by the whole process.
+    fn avoids(&self, endpoint: &str) -> bool {
+        self.silent.iter().any(|it| it == endpoint) || self.client.is_skipped(endpoint)
+    }
+
+    /// Whom to ask next. Once all nodes were silent, they are asked again; skipped ones only if all are.
     fn endpoint(&mut self) -> Result<String, CallError> {
         self.turn = self.turn.wrapping_add(1);
+        let (client, shard, turn) = (self.client, self.shard, self.turn);
         // Read in place: each call comes by here, and a view names all shards.
-        let view = self.client.lock_view();
-        let endpoint = view.whom(self.shard, &self.silent, self.turn).or_else(|| {
-            self.silent.clear();
-            view.whom(self.shard, &self.silent, self.turn)
+        let view = client.lock_view();
+        let endpoint = view.whom(shard, |it| self.avoids(it), turn).or_else(|| {
+            let silent = std::mem::take(&mut self.silent);
+            view.whom(shard, |it| client.is_skipped(it), turn)
+                .or_else(|| view.whom(shard, |it| silent.iter().any(|node| node == it), turn))
+                .or_else(|| view.whom(shard, |_| false, turn))
         });
         let nobody = || CallError::Unavailable("no store endpoint is configured".to_owned());
         endpoint.map(str::to_owned).ok_or_else(nobody)
@@ -167,9 +201,7 @@ impl<'a> Call<'a> {
                     false => Err(fault.into()),
                 };
             }
-            Verdict::Elsewhere(Some(leader))
-                if leader != endpoint && !self.silent.contains(&leader) =>
-            {
+            Verdict::Elsewhere(Some(leader)) if leader != endpoint && !self.avoids(&leader) => {
                 self.client.update(|view| view.hint(self.shard, leader));
                 let wait = self.backoff.redirect(random);
                 return Ok((wait, "the leader changed".to_owned()));

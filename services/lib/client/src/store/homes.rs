@@ -56,7 +56,7 @@ impl StoreClient {
                 return Box::pin(call(request, shard)).await;
             }
             Place::Anywhere => {
-                let shard = self.lock_view().choose(None, fastrand::u64(..));
+                let shard = self.view().choose(None, fastrand::u64(..));
                 return Box::pin(call(request, shard.unwrap_or(ShardId::CONTROL))).await;
             }
             Place::Account(account) => account,

@@ -18,7 +18,7 @@ use postino_proto::store::v1::{
 };
 use postino_types::ShardId;
 
-use super::{BodyStream, Place, StoreClient, streaming, timed, unary};
+use super::{BodyStream, GivesUp, Limits, Place, StoreClient, streaming, timed, unary};
 use crate::upload::{AppendUpload, Upload};
 use crate::{CallError, Items};
 
@@ -103,10 +103,15 @@ impl StoreClient {
         let (shard, max) = (ShardId::new(begin.shard), self.max_message());
         // Why the last attempt's body ended too early.
         let broken = Arc::new(Mutex::new(None));
+        // Deliveries that wait for a shard without quorum would take all of the queue's slots.
+        let limits = Limits {
+            gives_up: GivesUp::InOutage,
+            ..self.slow()
+        };
         let delivered = self.call(
             shard,
             MailStoreClient::CALLS.deliver.repeat,
-            self.slow(),
+            limits,
             |channel, limit| {
                 let steps = steps(begin.clone(), body(), Arc::clone(&broken));
                 let request = timed(steps, limit);

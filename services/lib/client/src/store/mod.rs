@@ -37,6 +37,7 @@ mod snooze;
 mod spam;
 mod spool;
 mod tracking;
+mod unreachable;
 mod web_login;
 
 use std::future::Future;
@@ -45,7 +46,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::Stream;
+use futures::stream::FuturesUnordered;
+use futures::{Stream, StreamExt};
 use postino_proto::store::v1::directory_client::DirectoryClient;
 use postino_proto::store::v1::{GetTopologyRequest, Topology};
 use postino_proto::{Fault, FaultKind};
@@ -68,6 +70,8 @@ pub type BodyStream = Pin<Box<dyn Stream<Item = Result<Bytes, CallError>> + Send
 
 /// How long one node may take to tell the topology.
 const TOPOLOGY_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a node may take before the next one is asked as well.
+const TOPOLOGY_HEDGE: Duration = Duration::from_millis(250);
 /// How often is said at most that stores of another cluster answer.
 const FOREIGN_PAUSE: Duration = Duration::from_secs(60);
 
@@ -113,6 +117,17 @@ pub(crate) struct Limits {
     /// Whether a call waits until an account that is moving is where it moves to; or is handed back
     /// to somebody who has other work meanwhile.
     pub(crate) waits_for_moves: bool,
+    pub(crate) gives_up: GivesUp,
+}
+
+/// When a call to a shard without a leader or quorum ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum GivesUp {
+    AtDeadline,
+    /// Soon, if it was certainly not submitted and another mail shard is available.
+    ForAnotherShard,
+    /// After its first failure, once calls to the shard have failed for `call_timeout`.
+    InOutage,
 }
 
 impl StoreClient {
@@ -244,6 +259,7 @@ impl StoreClient {
             attempt: config.attempt_timeout.get(),
             answer: Duration::ZERO,
             waits_for_moves: true,
+            gives_up: GivesUp::AtDeadline,
         }
     }
 
@@ -261,6 +277,7 @@ impl StoreClient {
             attempt: whole,
             answer: Duration::ZERO,
             waits_for_moves: false,
+            gives_up: GivesUp::AtDeadline,
         }
     }
 
@@ -268,8 +285,18 @@ impl StoreClient {
         self.0.view.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// A copy of the view, in which skipped nodes lead nothing.
     fn view(&self) -> View {
-        self.lock_view().clone()
+        let mut view = self.lock_view().clone();
+        for endpoint in self.skipped_stores() {
+            view.forget_leaderships(&endpoint);
+        }
+        view
+    }
+
+    /// Whether a new message can go to a shard that has not failed lately.
+    pub(crate) fn has_available_shard(&self) -> bool {
+        self.view().has_available_shard()
     }
 
     fn update(&self, change: impl FnOnce(&mut View)) {
@@ -308,11 +335,15 @@ impl StoreClient {
     }
 
     /// Asks for the topology, unless that was done a moment ago; the `silent` come last.
-    #[postino_boxed::boxed]
     async fn refresh(&self, silent: &[String]) {
-        const PAUSE: Duration = Duration::from_millis(100);
+        self.refresh_after(Duration::from_millis(100), silent).await;
+    }
+
+    /// The same, unless it was done within `pause`.
+    #[postino_boxed::boxed]
+    async fn refresh_after(&self, pause: Duration, silent: &[String]) {
         let mut refreshed = self.0.refreshed.lock().await;
-        if refreshed.is_some_and(|at| at.elapsed() < PAUSE) {
+        if refreshed.is_some_and(|at| at.elapsed() < pause) {
             return;
         }
         match self.ask_topology(silent).await {
@@ -321,7 +352,15 @@ impl StoreClient {
                 topology
                     .leaders
                     .retain(|leader| !silent.contains(&leader.endpoint));
-                self.update(|view| view.merge(topology));
+                // A node that still answers stays: the topology may be out of date.
+                let mut left = self.skipped_stores();
+                left.retain(|it| {
+                    !topology.endpoints.is_empty() && !topology.endpoints.contains(it)
+                });
+                self.update(|view| {
+                    left.iter().for_each(|endpoint| view.remove(endpoint));
+                    view.merge(topology);
+                });
             }
             Err(error) => tracing::debug!(%error, "no topology"),
         }
@@ -330,27 +369,45 @@ impl StoreClient {
         *refreshed = Some(Instant::now());
     }
 
-    /// Asks the nodes in turn, from a random one on and the `silent` last, until one answers.
+    /// Asks the nodes in turn, from a random one on, until one answers. The `silent` and the skipped come
+    /// last, and then configured endpoints that have left the topology.
     async fn ask_topology(&self, silent: &[String]) -> Result<Topology, CallError> {
-        let mut endpoints = self.view().endpoints();
+        let mut endpoints = self.lock_view().endpoints();
         let first = fastrand::usize(..endpoints.len().max(1));
         endpoints.rotate_left(first);
-        endpoints.sort_by_key(|endpoint| silent.contains(endpoint));
-        let mut last = CallError::Unavailable("no store endpoint is configured".to_owned());
-        for endpoint in &endpoints {
-            let ask = async |channel: Channel, _: Duration| {
-                let mut stub = DirectoryClient::new(channel);
-                stub.get_topology(GetTopologyRequest {})
-                    .await
-                    .map(tonic::Response::into_inner)
-            };
-            let answer = self.attempt(endpoint, TOPOLOGY_TIMEOUT, &ask).await;
-            match answer.and_then(|topology| self.own_topology(endpoint, topology)) {
-                Ok(topology) => return Ok(topology),
-                Err(verdict) => last = CallError::Unavailable(format!("{endpoint}: {verdict:?}")),
+        endpoints.sort_by_cached_key(|it| (self.is_skipped(it), silent.contains(it)));
+        for configured in &self.0.config.endpoints {
+            if !endpoints.contains(configured) {
+                endpoints.push(configured.clone());
             }
         }
-        Err(last)
+        let mut last = CallError::Unavailable("no store endpoint is configured".to_owned());
+        let (mut endpoints, mut pending) = (endpoints.iter(), FuturesUnordered::new());
+        loop {
+            if let Some(endpoint) = endpoints.next() {
+                pending.push(self.topology_of(endpoint));
+            }
+            match timeout(TOPOLOGY_HEDGE, pending.next()).await {
+                Ok(Some(Ok(topology))) => return Ok(topology),
+                Ok(Some(Err(error))) => last = error,
+                Ok(None) => return Err(last),
+                Err(_) => {}
+            }
+        }
+    }
+
+    #[postino_boxed::boxed]
+    async fn topology_of(&self, endpoint: &str) -> Result<Topology, CallError> {
+        let ask = async |channel: Channel, _: Duration| {
+            let mut stub = DirectoryClient::new(channel);
+            stub.get_topology(GetTopologyRequest {})
+                .await
+                .map(tonic::Response::into_inner)
+        };
+        let answer = self.attempt(endpoint, TOPOLOGY_TIMEOUT, &ask).await;
+        answer
+            .and_then(|topology| self.own_topology(endpoint, topology))
+            .map_err(|verdict| CallError::Unavailable(format!("{endpoint}: {verdict:?}")))
     }
 
     /// A topology, if it is that of the cluster that this client belongs to.

@@ -34,6 +34,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 const REOPEN_AFTER: Duration = Duration::from_secs(1);
 /// The pause after a refusal. An older store refuses each stream, and logs a warning.
 const REFUSED_PAUSE: Duration = Duration::from_secs(60);
+/// A slower read becomes a call, which notices a change of the leader.
+const SLOW_READ: Duration = Duration::from_secs(2);
 /// The most bytes that a set of one UID has.
 const ONE_UID_BYTES: usize = 32;
 
@@ -157,7 +159,7 @@ impl StoreClient {
         let shard = self.home(&mut account);
         let stream = self.read_stream(shard);
         let found = stream.send(read(Some(account)))?;
-        if let Ok(found) = timeout(self.quick().attempt, found).await {
+        if let Ok(found) = timeout(self.quick().attempt.min(SLOW_READ), found).await {
             return found.ok();
         }
         self.abandon(shard, &stream);
@@ -208,6 +210,7 @@ impl StoreClient {
     ) -> Result<(Open, Streaming<StreamReadsResponse>), Verdict> {
         self.refresh_if_old().await;
         let leader = self.lock_view().leader(shard).map(str::to_owned);
+        let leader = leader.filter(|leader| !self.is_skipped(leader));
         let endpoint = leader.ok_or(Verdict::Elsewhere(None))?;
         let max = self.max_message();
         let open = |channel, _| async move {

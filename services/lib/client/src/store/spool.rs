@@ -13,7 +13,7 @@ use postino_proto::store::v1::{
 };
 use postino_types::{QueueId, ShardId};
 
-use super::{BodyStream, Place, StoreClient, shard_of, streaming, timed, unary};
+use super::{BodyStream, GivesUp, Limits, Place, StoreClient, shard_of, streaming, timed, unary};
 use crate::upload::{AcceptUpload, Upload};
 use crate::{CallError, Items};
 
@@ -62,15 +62,26 @@ impl StoreClient {
         Upload::of_letter(self.clone(), queue_id, size_hint)
     }
 
-    /// Finds a shard's leader by asking for a letter that never was. What comes of it does not
-    /// matter: the call that follows says it again.
-    pub(crate) async fn locate(&self, shard: ShardId) {
-        if let Some(never) = QueueId::mint(shard, 0, 0) {
-            let request = GetLetterRequest {
-                queue_id: never.to_string(),
-            };
-            let _ = self.get_letter(request).await;
-        }
+    /// Finds a shard's leader by asking for a letter that never was. Returns whether it has answered.
+    #[postino_boxed::boxed]
+    pub(crate) async fn locate(&self, shard: ShardId, gives_up: GivesUp) -> bool {
+        let Some(never) = QueueId::mint(shard, 0, 0) else {
+            return false;
+        };
+        let limits = Limits {
+            gives_up,
+            ..self.quick()
+        };
+        let repeat = SpoolClient::CALLS.get_letter.repeat;
+        let asked = self.call(shard, repeat, limits, |channel, limit| {
+            let queue_id = never.to_string();
+            let request = timed(GetLetterRequest { queue_id }, limit);
+            async move { SpoolClient::new(channel).get_letter(request).await }
+        });
+        !matches!(
+            asked.await,
+            Err(CallError::Unavailable(_) | CallError::Unknown(_))
+        )
     }
 
     /// A source of a letter's accepted message that can be opened any number of times, as

@@ -2,5 +2,6 @@
 
 mod leader;
 mod login;
+mod skipping;
 mod support;
 mod upload;

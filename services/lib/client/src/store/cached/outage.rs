@@ -11,7 +11,7 @@ use futures::stream::FuturesUnordered;
 use postino_proto::store::v1::directory_question::About;
 use postino_proto::store::v1::directory_reads_client::DirectoryReadsClient;
 use postino_proto::store::v1::{ProbeDirectoryRequest, ProbeDirectoryResponse};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::known::Answer;
 use super::{DirectoryConfig, lock, request};
@@ -20,6 +20,10 @@ use crate::{CallError, Channel, StoreClient};
 
 /// How long a store may take to answer a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a round waits for more answers once it has one. A store waits 500 ms for its leader.
+const PROBE_ROUND: Duration = Duration::from_millis(600);
+/// How long a read may take while several stores are skipped, before the others are probed.
+const DOUBTFUL_READ: Duration = Duration::from_millis(250);
 /// How long the result of a round of probes is used.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -91,6 +95,21 @@ fn choose(probes: Vec<(String, ProbeDirectoryResponse)>, limit: Duration) -> Opt
 }
 
 impl StoreClient {
+    /// Whether so many stores do not answer that shard 0 may lack more than a leader.
+    pub(super) fn has_lost_several_stores(&self) -> bool {
+        self.skipped_stores().len() > 1
+    }
+
+    /// Returns once that is so, but not at once.
+    pub(super) async fn several_stores_lost(&self) {
+        loop {
+            sleep(DOUBTFUL_READ).await;
+            if self.has_lost_several_stores() {
+                return;
+            }
+        }
+    }
+
     /// `None` if the leader is to be asked.
     pub(super) async fn stand_in(&self) -> Option<StandIn> {
         let outage = &self.0.directory.outage;
@@ -127,14 +146,20 @@ impl StoreClient {
             stub.probe(request).await.map(tonic::Response::into_inner)
         };
         let (probe, mut pending) = (&probe, FuturesUnordered::new());
-        for endpoint in self.view().endpoints() {
+        let mut endpoints = self.lock_view().endpoints();
+        if self.reaches_any_store() {
+            endpoints.retain(|endpoint| !self.is_skipped(endpoint));
+        }
+        for endpoint in endpoints {
             pending.push(async move {
                 let answer = self.attempt(&endpoint, PROBE_TIMEOUT, probe).await;
                 answer.ok().map(|answer| (endpoint, answer))
             });
         }
         let mut probes = Vec::new();
-        while let Some(answer) = pending.next().await {
+        let began = Instant::now();
+        let end = |is_first| began + if is_first { PROBE_TIMEOUT } else { PROBE_ROUND };
+        while let Ok(Some(answer)) = timeout_at(end(probes.is_empty()), pending.next()).await {
             probes.extend(answer);
             if probes.last().is_some_and(|(_, probe)| probe.has_quorum) {
                 break;

@@ -3,6 +3,7 @@
 //! against the real client in the end-to-end tests.
 
 mod missing;
+pub(crate) mod proxy;
 mod services;
 
 use std::collections::{HashMap, VecDeque};
@@ -13,7 +14,9 @@ use bytes::Bytes;
 use postino_client::{Channels, StoreClient, StoreClientConfig};
 use postino_config::GrpcConfig;
 use postino_net::{Listeners, Shutdown, serve_grpc};
-use postino_proto::store::v1::{Credential, JudgeRequest, JudgeResponse, LookupResponse, Topology};
+use postino_proto::store::v1::{
+    Credential, JudgeRequest, JudgeResponse, LookupResponse, ReportUnreachableRequest, Topology,
+};
 use postino_types::{QueueId, ShardId};
 use tonic::Status;
 use tonic::service::Routes;
@@ -53,6 +56,8 @@ struct State {
     accepted: bool,
     judgement: JudgeResponse,
     judged: Vec<JudgeRequest>,
+    reports: Vec<ReportUnreachableRequest>,
+    without_quorum: Option<ShardId>,
 }
 
 /// One scripted node.
@@ -69,6 +74,21 @@ impl Node {
     /// The next calls of this name are answered so; later ones are served.
     pub(crate) fn script(&self, call: &'static str, acts: impl IntoIterator<Item = Act>) {
         self.state().script.entry(call).or_default().extend(acts);
+    }
+
+    /// The next calls of this name are served.
+    pub(crate) fn clear_script(&self, call: &'static str) {
+        self.state().script.remove(call);
+    }
+
+    /// GetLetter fails for this shard.
+    pub(crate) fn lacks_quorum(&self, shard: ShardId) {
+        self.state().without_quorum = Some(shard);
+    }
+
+    /// The requests of ReportUnreachable so far.
+    pub(crate) fn reports(&self) -> Vec<ReportUnreachableRequest> {
+        self.state().reports.clone()
     }
 
     /// Letters of which somebody asks were accepted, or not.

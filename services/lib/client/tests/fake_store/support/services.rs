@@ -3,11 +3,13 @@
 use std::pin::Pin;
 
 use futures::{Stream, StreamExt};
+use postino_proto::Fault;
 use postino_proto::store::v1::directory_server::{Directory, DirectoryServer};
 use postino_proto::store::v1::logins_server::{Logins, LoginsServer};
 use postino_proto::store::v1::mail_store_server::{MailStore, MailStoreServer};
 use postino_proto::store::v1::spool_server::{Spool, SpoolServer};
 use postino_proto::store::v1::*;
+use postino_types::QueueId;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -73,6 +75,14 @@ impl Directory for Node {
         Ok(Response::new(self.state().topology.clone()))
     }
 
+    async fn report_unreachable(
+        &self,
+        request: Request<ReportUnreachableRequest>,
+    ) -> Answer<ReportUnreachableResponse> {
+        self.state().reports.push(request.into_inner());
+        Ok(Response::new(ReportUnreachableResponse {}))
+    }
+
     missing! {
         announce(AnnounceRequest) -> AnnounceResponse;
     }
@@ -130,6 +140,10 @@ impl Spool for Node {
     async fn get_letter(&self, request: Request<GetLetterRequest>) -> Answer<Letter> {
         self.act("get_letter").await?;
         let queue_id = request.into_inner().queue_id;
+        let shard = queue_id.parse::<QueueId>().expect("an id").shard();
+        if self.state().without_quorum == Some(shard) {
+            return Err(Fault::not_leader(None).into());
+        }
         Ok(Response::new(Letter {
             queue_id,
             ..Letter::default()

@@ -1,0 +1,115 @@
+//! Stores that this process cannot reach, and leaders that have been replaced while a call waits.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use postino_proto::store::v1::ReportUnreachableRequest;
+use postino_proto::store::v1::directory_client::DirectoryClient;
+use postino_telemetry::Role;
+use postino_types::ShardId;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{StoreClient, timed};
+use crate::Channel;
+use crate::retry::Verdict;
+
+/// The interval of reports, and the timeout of one. A store keeps a report for 3 s.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// How long no report goes to a store of an earlier release, which logs each unknown call.
+const OLD_STORE: Duration = Duration::from_secs(60);
+/// How long an attempt waits before other stores are asked for the shard's leader, and how often they are.
+const SLOW_ATTEMPT: Duration = Duration::from_secs(1);
+const LEADER_CHECK: Duration = Duration::from_millis(500);
+
+impl StoreClient {
+    pub(super) fn is_skipped(&self, endpoint: &str) -> bool {
+        self.0.channels.is_skipped(endpoint, Role::Store)
+    }
+
+    /// The known stores that do not answer.
+    pub(super) fn skipped_stores(&self) -> Vec<String> {
+        let mut endpoints = self.lock_view().endpoints();
+        endpoints.retain(|endpoint| self.is_skipped(endpoint));
+        endpoints
+    }
+
+    /// Whether any known store answers, with or without quorum.
+    #[doc(hidden)]
+    pub fn reaches_any_store(&self) -> bool {
+        let endpoints = self.lock_view().endpoints();
+        endpoints.iter().any(|endpoint| !self.is_skipped(endpoint))
+    }
+
+    /// Returns once the shard has a leader of a later term than now, other than `endpoint`. A store with a
+    /// hung disk answers pings, so only its successor shows that waiting for it is useless.
+    pub(super) async fn replaced(&self, shard: ShardId, endpoint: &str) {
+        let term = self.lock_view().term(shard);
+        sleep(SLOW_ATTEMPT).await;
+        loop {
+            self.refresh_after(LEADER_CHECK, &[endpoint.to_owned()])
+                .await;
+            if self.lock_view().has_successor(shard, term, endpoint) {
+                return;
+            }
+            sleep(LEADER_CHECK / 2).await;
+        }
+    }
+
+    /// Tells the stores that answer which ones fail their probes, so that those give up their leadership.
+    /// `roles` are the roles of this process that depend on it. A process runs this once.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn report_unreachable_stores(&self, roles: &[Role]) -> Infallible {
+        let roles: Vec<_> = roles.iter().map(|role| role.as_str()).collect();
+        let host = dns_lookup::get_hostname().unwrap_or_else(|_| "an unknown host".to_owned());
+        let reporter = format!("{} on {host}", roles.join(", "));
+        let mut old_stores: Vec<(String, Instant)> = Vec::new();
+        let channels = &self.0.channels;
+        loop {
+            let now = Instant::now();
+            let known = self.lock_view().endpoints();
+            let (endpoints, mut others): (Vec<_>, Vec<_>) = known
+                .into_iter()
+                .partition(|endpoint| channels.has_failed_probe(endpoint, Role::Store));
+            if endpoints.is_empty() {
+                channels.failed_probe().await;
+                continue;
+            }
+            old_stores.retain(|(_, until)| *until > now);
+            others.retain(|it| !self.is_skipped(it) && old_stores.iter().all(|old| old.0 != *it));
+            let request = ReportUnreachableRequest {
+                endpoints,
+                reporter: reporter.clone(),
+            };
+            let refused = self.report(others, &request).await;
+            old_stores.extend(refused.into_iter().map(|it| (it, now + OLD_STORE)));
+            sleep_until(now + REPORT_INTERVAL).await;
+        }
+    }
+
+    /// Sends one report to each store. Returns those that lack the method.
+    async fn report(&self, stores: Vec<String>, request: &ReportUnreachableRequest) -> Vec<String> {
+        let send = |channel: Channel, limit| {
+            let request = timed(request.clone(), limit);
+            async move {
+                let mut stub = DirectoryClient::new(channel);
+                stub.report_unreachable(request).await
+            }
+        };
+        let (send, mut pending) = (&send, FuturesUnordered::new());
+        for store in stores {
+            pending.push(async move {
+                let answer = self.attempt(&store, REPORT_INTERVAL, send).await;
+                matches!(answer, Err(Verdict::Final(error)) if error.is_unknown_method())
+                    .then_some(store)
+            });
+        }
+        let mut refused = Vec::new();
+        while let Some(store) = pending.next().await {
+            refused.extend(store);
+        }
+        refused
+    }
+}

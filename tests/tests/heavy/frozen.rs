@@ -1,0 +1,129 @@
+//! Processes that are frozen with SIGSTOP. All timeouts have their defaults.
+
+use std::net::SocketAddr;
+
+use anyhow::{Context, Result, ensure};
+use postino_tests::letter::{fresh_id, letter};
+use postino_tests::load::cost::get;
+use postino_tests::smtp::Smtp;
+use postino_tests::status::{is_settled, until_status};
+use postino_tests::wait::{seconds, until};
+use postino_tests::{ALICE, BOB, Cluster, PASSWORD, imap, smtp};
+use rustix::process::Signal;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+
+const SHARDS: usize = 4;
+
+/// Logs in to POP3. The session holds the maildrop's lock until it is dropped.
+async fn pop3(server: SocketAddr) -> Result<BufReader<TcpStream>> {
+    let mut session = BufReader::new(TcpStream::connect(server).await?);
+    let (user, password) = (format!("USER {BOB}\r\n"), format!("PASS {PASSWORD}\r\n"));
+    for command in ["", &user, &password] {
+        session.write_all(command.as_bytes()).await?;
+        let mut reply = String::new();
+        session.read_line(&mut reply).await?;
+        ensure!(reply.starts_with("+OK"), "{reply}");
+    }
+    Ok(session)
+}
+
+/// The value of the metric whose line starts with `series`.
+async fn metric(cluster: &Cluster, process: &str, series: &str) -> Option<usize> {
+    let http = cluster.address(process, "http").ok()?;
+    let (_, page) = get(http, "/metrics").await.ok()?;
+    let line = page.lines().find(|line| line.starts_with(series))?;
+    line.rsplit_once(' ')?.1.parse().ok()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn frozen_routing_queue_and_access_processes_hold_up_nothing() -> Result<()> {
+    const MESSAGES: usize = 20;
+    let cluster = Cluster::builder().stores(1).routings(2);
+    let cluster = cluster.set("store.shards", SHARDS).start().await?;
+    let leases = async |queue| metric(&cluster, queue, "postino_queue_shards").await;
+    let has_all = async |queue| (leases(queue).await? == SHARDS).then_some(());
+    until("queue-1 has all shards", seconds(30), async || {
+        has_all("queue-1").await
+    })
+    .await?;
+    cluster.add("access", 2).await?;
+    let _locked = pop3(cluster.address("access-2", "pop3")?).await?;
+    let other = cluster.address("access-1", "pop3")?;
+    let refused = pop3(other).await.err().context("a second lock")?;
+    ensure!(refused.to_string().contains("[IN-USE]"), "{refused}");
+
+    let frozen = ["routing-1", "queue-1", "access-2"];
+    for process in frozen {
+        cluster.signal(process, Signal::STOP)?;
+    }
+    cluster.add("queue", 2).await?;
+    for _ in 0..MESSAGES {
+        let message = letter(&fresh_id(), ALICE, BOB, 1000);
+        smtp::send(cluster.smtp()?, ALICE, &[ALICE, BOB], &message).await?;
+    }
+    until("the maildrop is free", seconds(30), async || {
+        pop3(other).await.ok()
+    })
+    .await?;
+    until("queue-2 has all shards", seconds(30), async || {
+        has_all("queue-2").await
+    })
+    .await?;
+    cluster.until_queue_is_empty(seconds(30)).await?;
+
+    let routing = format!("http://{}", cluster.address("routing-1", "admin")?);
+    let series = format!("postino_client_endpoint_down{{role=\"routing\",endpoint=\"{routing}\"}}");
+    let logged = |text: &str| {
+        let log = cluster.log("ingress-1");
+        let lines = log.lines();
+        lines
+            .filter(|it| it.contains(text) && it.contains(&routing))
+            .count()
+    };
+    let warned = async || (logged("does not answer") > 0).then_some(());
+    until("a warning names the endpoint", seconds(30), warned).await?;
+    assert_eq!(metric(&cluster, "ingress-1", &series).await, Some(1));
+    for process in frozen {
+        cluster.signal(process, Signal::CONT)?;
+    }
+    let is_back = async || (logged("answers again") > 0).then_some(());
+    until("the endpoint is used again", seconds(30), is_back).await?;
+    assert_eq!(metric(&cluster, "ingress-1", &series).await, Some(0));
+    assert_eq!(logged("does not answer"), 1);
+    let has_lost = async || cluster.log("queue-1").contains("lease lost").then_some(());
+    until("queue-1 knows its loss", seconds(30), has_lost).await?;
+    for user in [ALICE, BOB] {
+        let inbox = imap::inbox(cluster.imap()?, user, PASSWORD, MESSAGES).await?;
+        assert_eq!(inbox.len(), MESSAGES, "{user}");
+    }
+    cluster.down().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn frozen_followers_do_not_tie_a_message_until_its_timeout() -> Result<()> {
+    // The test's SMTP client waits for one minute.
+    let cluster = Cluster::builder().set("ingress.hand_over_timeout", "10m");
+    let cluster = cluster.set("store.shards", 1).start().await?;
+    let is_ready = |status: &_| is_settled(status, 2, 3);
+    until_status(&cluster, "store-1", "the shards are settled", is_ready).await?;
+    let mut session = Smtp::greet(cluster.smtp()?).await?;
+    // Fills the caches of the next message.
+    let first = letter(&fresh_id(), ALICE, BOB, 1000);
+    assert_eq!(session.transaction(ALICE, &[BOB], &first).await?.code, 250);
+    let leader = cluster.leader(1).await?;
+    session.expect(&format!("MAIL FROM:<{ALICE}>"), 250).await?;
+    session.expect(&format!("RCPT TO:<{BOB}>"), 250).await?;
+    session.expect("DATA", 354).await?;
+    let mut followers = vec!["store-1", "store-2", "store-3"];
+    followers.retain(|store| *store != leader);
+    for store in &followers {
+        cluster.signal(store, Signal::STOP)?;
+    }
+    let reply = session.data(&letter(&fresh_id(), ALICE, BOB, 1000)).await?;
+    assert_eq!(reply.code, 451, "{reply:?}");
+    for store in &followers {
+        cluster.signal(store, Signal::CONT)?;
+    }
+    cluster.down().await
+}
