@@ -1,6 +1,6 @@
 //! Working one shard under its lease: what is due is started, what ends is planned again.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use postino_proto::store::v1::{DueLetter, FollowRequest, ListDueRequest};
 use postino_types::QueueId;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::{self, JoinError, JoinSet};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use crate::agenda::Agenda;
@@ -19,7 +19,7 @@ use crate::lease::Lease;
 use crate::ports::{CallError, Store};
 use crate::schedule::millis;
 use crate::settle::{SettleSettings, Settler};
-use crate::work::{Desk, Next};
+use crate::work::{Desk, Next, Scope};
 
 /// How long nothing may come from a stream that gives a sign of life every 2 s.
 const SILENCE: Duration = Duration::from_secs(5);
@@ -78,6 +78,7 @@ pub(crate) async fn work_shard(
         letters: JoinSet::new(),
         tasks: HashMap::new(),
         counted: (0, 0),
+        handover: None,
     };
     shard.run(events, &leave).await;
     following.abort();
@@ -107,6 +108,14 @@ struct Shard {
     tasks: HashMap<task::Id, QueueId>,
     /// What the gauges were told: waiting and working letters.
     counted: (i64, i64),
+    handover: Option<Handover>,
+}
+
+/// The shard is being given back. Local deliveries go on while earlier attempts finish.
+struct Handover {
+    deadline: Instant,
+    /// The tasks that began before it, and still run.
+    earlier: HashSet<task::Id>,
 }
 
 impl Shard {
@@ -117,7 +126,11 @@ impl Shard {
         let mut list_not_before = list_again;
         let lost = self.lease.tenure.lost().clone();
         let activity = self.lease.tenure.activity().clone();
-        loop {
+        while self
+            .handover
+            .as_ref()
+            .is_none_or(|it| !it.earlier.is_empty())
+        {
             let room = self.start_due();
             if room == Room::Free && self.letters.is_empty() {
                 activity.end_work();
@@ -129,8 +142,10 @@ impl Shard {
                 list_again = Instant::now() + self.settings.horizon / 2;
             }
             let due = self.agenda.next_due_ms().filter(|_| room == Room::Free);
+            let deadline = self.handover.as_ref().map(|it| it.deadline);
             tokio::select! {
-                () = leave.cancelled() => break,
+                () = leave.cancelled(), if deadline.is_none() => self.begin_handover(),
+                () = sleep_until(deadline.unwrap_or(list_again)), if deadline.is_some() => break,
                 () = lost.cancelled() => break,
                 () = until_ms(due) => {}
                 () = sleep_until(list_again) => {}
@@ -159,6 +174,13 @@ impl Shard {
         }
     }
 
+    fn begin_handover(&mut self) {
+        self.handover = Some(Handover {
+            deadline: Instant::now() + self.settings.handover,
+            earlier: self.tasks.keys().copied().collect(),
+        });
+    }
+
     /// Starts the letters that are due, as far as there is room.
     fn start_due(&mut self) -> Room {
         while self
@@ -181,8 +203,12 @@ impl Shard {
             let asked = self.agenda.take_asked(id).map(Asked::at);
             let (desk, lease) = (Arc::clone(&self.desk), self.lease.clone());
             let settler = self.settler.clone();
+            let scope = match self.handover {
+                Some(_) => Scope::Local,
+                None => Scope::All,
+            };
             let work = postino_telemetry::in_current_role(async move {
-                let next = desk.work(id, asked, &lease, &settler).await;
+                let next = desk.work(id, asked, scope, &lease, &settler).await;
                 drop(permit);
                 next
             });
@@ -197,6 +223,9 @@ impl Shard {
             Ok((task, next)) => (task, Ok(next)),
             Err(error) => (error.id(), Err(error)),
         };
+        if let Some(handover) = &mut self.handover {
+            handover.earlier.remove(&task);
+        }
         let Some(id) = self.tasks.remove(&task) else {
             return;
         };
@@ -249,9 +278,11 @@ impl Shard {
     /// Waits for what is under way.
     async fn finish(&mut self) {
         let lost = self.lease.tenure.lost().clone();
+        let deadline = self.handover.as_ref().map(|it| it.deadline);
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + self.settings.handover);
         let rest = async { while self.letters.join_next().await.is_some() {} };
         tokio::select! {
-            ended = timeout(self.settings.handover, rest) => {
+            ended = timeout_at(deadline, rest) => {
                 if ended.is_err() {
                     tracing::warn!("attempts that did not finish in time were aborted");
                 }

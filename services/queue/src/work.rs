@@ -44,6 +44,14 @@ pub(crate) enum Next {
     Postponed(u64),
 }
 
+/// Which recipients of a message are tried.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    All,
+    /// The shard is about to pass to another process, which a new remote attempt would delay.
+    Local,
+}
+
 /// What works letters needs; shared by all shards of the process.
 pub(crate) struct Desk {
     /// The store.
@@ -76,6 +84,7 @@ impl Desk {
         &self,
         id: QueueId,
         asked: Option<Asked>,
+        scope: Scope,
         lease: &Lease,
         settler: &Settler,
     ) -> Next {
@@ -97,11 +106,17 @@ impl Desk {
             settler,
         };
         let transaction = self.remote.config.recipients;
-        let mut ends: FuturesUnordered<_> = groups(&letter, now, transaction)
+        let mut groups = groups(&letter, now, transaction);
+        let mut next = later(&letter, now);
+        let is_remote = |group: &Group| matches!(group, Group::Remote { .. });
+        if scope == Scope::Local && groups.iter().any(is_remote) {
+            groups.retain(|group| !is_remote(group));
+            next = next.earlier(Next::Postponed(now + millis(self.schedule.min_backoff)));
+        }
+        let mut ends: FuturesUnordered<_> = groups
             .into_iter()
             .map(|group| self.group_alone(&job, group))
             .collect();
-        let mut next = later(&letter, now);
         while let Some(end) = ends.next().await {
             next = next.earlier(end);
         }

@@ -903,6 +903,28 @@ async fn a_holder_that_lost_its_lease_records_nothing() {
 }
 
 #[tokio::test]
+async fn local_delivery_goes_on_while_a_handover_waits_for_a_slow_server() {
+    let slow = MailServer::start(Manners {
+        drips: true,
+        ..Manners::default()
+    })
+    .await;
+    let (store, queue) = start_remote(config(), &[slow.address]);
+    let connections = || slow.connections.load(Ordering::SeqCst);
+    store.spool("a@example.org", &["x@remote.example"], LETTER);
+    until("the attempt has begun", || connections() == 1).await;
+    queue.shutdown.begin();
+    // The second message certainly arrives after the handover has begun.
+    settled(&store, "a@example.org", &["7:x@example.org"], LETTER).await;
+    let mixed = ["8:y@example.org", "y@remote.example"];
+    store.spool("a@example.org", &mixed, LETTER);
+    let is_delivered = || store.state().mailboxes.contains_key(&8);
+    until("the local recipient has the message", is_delivered).await;
+    assert_eq!(connections(), 1);
+    queue.shutdown.abort();
+}
+
+#[tokio::test]
 async fn a_queue_that_stops_gives_its_shards_back() {
     let store = MemoryStore::new();
     let queue = start_one(config(), &store, &MemoryRouting::to(&[]));
