@@ -32,7 +32,7 @@ pub(super) fn length(time: &Range<u64>) -> u64 {
     time.end.saturating_sub(time.start)
 }
 
-fn overlap(one: &Range<u64>, other: &Range<u64>) -> u64 {
+pub(super) fn overlap(one: &Range<u64>, other: &Range<u64>) -> u64 {
     length(&(one.start.max(other.start)..one.end.min(other.end)))
 }
 

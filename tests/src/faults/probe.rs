@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::PASSWORD;
 use super::outage::OUTAGE_LIMIT;
-use super::timeline::{Attempt, Recorder, Service};
+use super::timeline::{Attempt, PENDING, Recorder, Service};
 use crate::Cluster;
 use crate::imap::Imap;
 use crate::letter::{named_letter, names};
@@ -204,7 +204,7 @@ impl Account {
 
     /// Notes an attempt that has no outcome yet, and returns its index.
     fn begin(&self, service: Service) -> usize {
-        let (start, outcome) = (self.recorder.now(), Err("pending".to_owned()));
+        let (start, outcome) = (self.recorder.now(), Err(PENDING.to_owned()));
         self.attempts(service, |attempts| {
             attempts.push(Attempt { start, outcome });
             attempts.len() - 1

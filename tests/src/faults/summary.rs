@@ -4,32 +4,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 use std::ops::Range;
 
-use super::outage::{Outage, length, without};
-use super::timeline::{Service, Timeline, as_seconds};
+use super::outage::{Outage, length, overlap, without};
+use super::timeline::{PENDING, Service, Span, Timeline, as_seconds};
 
-/// The longest outage of each service, and then the slowest delivery of one message.
+/// The services whose slowest single attempt is shown. It has no limit while later ones succeed.
+const SINGLE: [Service; 2] = [Service::Smtp, Service::Delivery];
+
+/// The longest outage of each service, and then the slowest attempts.
 #[derive(Debug, Default)]
-struct Row([u64; Service::ALL.len() + 1]);
+struct Row([u64; Service::ALL.len() + SINGLE.len()]);
 
 impl Row {
-    const SLOWEST: usize = Service::ALL.len();
-
     fn note(&mut self, column: usize, time: &Range<u64>) {
         self.0[column] = self.0[column].max(length(time));
     }
 }
 
 impl Timeline {
-    /// The waits of single messages. These have no limit while later messages arrive.
-    fn deliveries(&self) -> Vec<Outage<'_>> {
+    /// The waits of single attempts, without those that were refused.
+    fn singles(&self, service: Service) -> Vec<Outage<'_>> {
         let (gaps, mut waits) = (self.without_quorum(), Vec::new());
         for (account, services) in &self.attempts {
-            for attempt in services.get(&Service::Delivery).into_iter().flatten() {
-                let end = *attempt.outcome.as_ref().unwrap_or(&self.end);
+            for attempt in services.get(&service).into_iter().flatten() {
+                let end = match &attempt.outcome {
+                    Ok(end) => *end,
+                    Err(error) if error == PENDING => self.end,
+                    Err(_) => continue,
+                };
                 let parts = without(attempt.start..end, &gaps).into_iter();
                 waits.extend(parts.map(|time| Outage {
                     account,
-                    service: Service::Delivery,
+                    service,
                     time,
                     error: "",
                 }));
@@ -42,9 +47,15 @@ impl Timeline {
     fn rows(&self, key: impl Fn(&Outage) -> Option<String>) -> BTreeMap<String, Row> {
         let outages = self.outages().into_iter();
         let outages = outages.map(|outage| (outage.service as usize, outage));
-        let deliveries = self.deliveries().into_iter().map(|it| (Row::SLOWEST, it));
+        let singles = (Service::ALL.len()..)
+            .zip(SINGLE)
+            .flat_map(|(column, service)| {
+                self.singles(service)
+                    .into_iter()
+                    .map(move |wait| (column, wait))
+            });
         let mut rows: BTreeMap<String, Row> = BTreeMap::new();
-        for (column, outage) in outages.chain(deliveries) {
+        for (column, outage) in outages.chain(singles) {
             if let Some(key) = key(&outage) {
                 rows.entry(key).or_default().note(column, &outage.time);
             }
@@ -52,8 +63,14 @@ impl Timeline {
         rows
     }
 
+    /// The kind of the fault that covers most of `time`, and of one that overlaps it there.
     fn kinds(&self, time: &Range<u64>) -> String {
-        let kinds: BTreeSet<&str> = self.active(time).map(|span| span.kind.as_str()).collect();
+        let main = self
+            .active(time)
+            .max_by_key(|span| overlap(&span.time, time));
+        let is_beside = |span: &&Span| main.is_some_and(|main| overlap(&main.time, &span.time) > 0);
+        let spans = self.active(time).filter(is_beside);
+        let kinds: BTreeSet<&str> = spans.map(|span| span.kind.as_str()).collect();
         match kinds.is_empty() {
             true => "(no fault)".to_owned(),
             false => Vec::from_iter(kinds).join("+"),
@@ -74,7 +91,7 @@ fn table(f: &mut Formatter<'_>, title: &str, rows: &BTreeMap<String, Row>) -> fm
     for service in Service::ALL {
         write!(f, "{:>10}", format!("{service:?}"))?;
     }
-    writeln!(f, "  slowest message")?;
+    writeln!(f, "  | slowest 250, delivery")?;
     for (key, row) in rows {
         write!(f, "  {key:<30}")?;
         for longest in row.0 {
@@ -116,5 +133,44 @@ impl Display for Timeline {
             as_seconds(lost),
             self.machine(&(0..self.end))
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faults::timeline::Attempt;
+
+    #[test]
+    fn an_outage_belongs_to_its_main_fault_and_a_slow_attempt_is_shown() {
+        let span = |kind: &str, time| Span {
+            kind: kind.to_owned(),
+            time,
+            ..Span::default()
+        };
+        let attempt = |(start, end)| Attempt {
+            start,
+            outcome: Ok(end),
+        };
+        let attempts = [(900, 9000), (3000, 3100), (30_000, 34_000)].map(attempt);
+        let services = [(Service::Smtp, attempts.to_vec())].into();
+        let timeline = Timeline {
+            faults: vec![
+                span("kill", 0..1000),
+                span("port", 1500..20_000),
+                span("hung", 25_000..40_000),
+                span("frozen", 31_000..50_000),
+            ],
+            attempts: [("a@example.org".to_owned(), services)].into(),
+            end: 60_000,
+            ..Timeline::default()
+        };
+        let rows = timeline.rows(|outage| Some(timeline.kinds(&outage.time)));
+        let rows: Vec<_> = rows.iter().map(|(key, row)| (&**key, row.0)).collect();
+        let expected = [
+            ("frozen+hung", [4000, 0, 0, 0, 4000, 0]),
+            ("port", [2200, 0, 0, 0, 8100, 0]),
+        ];
+        assert_eq!(rows, expected);
     }
 }

@@ -18,6 +18,9 @@ const TICK: Duration = Duration::from_millis(100);
 /// A tick that is this late is a stall.
 const STALL: u64 = 200;
 
+/// The error of an attempt that has no outcome yet.
+pub(super) const PENDING: &str = "pending";
+
 /// What an account needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Service {
