@@ -187,8 +187,8 @@ impl Session {
             } else {
                 tracing::warn!(%error, mail.queue_id = %id, "a message could not be passed to the store");
             }
-            // A restart is waited for. Stores that run without quorum may never get it back.
-            if tie == Tie::Tied && is_failover_over && store.reaches_any_store() {
+            // A restart or a slow disk is waited for. Stores that run without quorum may never get it back.
+            if tie == Tie::Tied && is_failover_over && store.has_lost_some_stores() {
                 let outcome = timeout(LAST_QUESTION, self.outcome_of(id)).await;
                 let outcome = outcome.unwrap_or_else(|_| Err(unknown_outcome(id, &error)));
                 return outcome.map(|id| (id, Vec::new()));
@@ -212,7 +212,11 @@ impl Session {
                     id
                 }
             };
-            upload = self.begin_upload(next, size);
+            upload = match tie {
+                Tie::Loose => self.begin_upload(next, size),
+                // The first copy can still be committed, so this one must keep its id.
+                Tie::Tied => store.accept(next, size),
+            };
         }
     }
 

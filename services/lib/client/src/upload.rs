@@ -243,9 +243,9 @@ impl<K: Kind> Upload<K> {
             }
             return Err(error.into());
         }
-        // A restart is waited for. Stores that run without quorum may never get it back.
+        // A restart or a slow disk is waited for. Stores that run without quorum may never get it back.
         let failover = Instant::now() + self.client.quick().call / 2;
-        let waits = |now| now < deadline && (now < failover || !self.client.reaches_any_store());
+        let waits = |now| now < deadline && (now < failover || !self.client.has_lost_some_stores());
         loop {
             match self.kind.resolve(&self.client).await {
                 Resolved::Accepted(response) => return Ok(response),

@@ -36,10 +36,18 @@ impl StoreClient {
     }
 
     /// Whether any known store answers, with or without quorum.
-    #[doc(hidden)]
-    pub fn reaches_any_store(&self) -> bool {
+    pub(crate) fn reaches_any_store(&self) -> bool {
         let endpoints = self.lock_view().endpoints();
         endpoints.iter().any(|endpoint| !self.is_skipped(endpoint))
+    }
+
+    /// Whether some stores answer and others do not, so that a shard may have lost its quorum for long. If all
+    /// answer, a disk is only slow; if none does, they are probably restarting.
+    #[doc(hidden)]
+    pub fn has_lost_some_stores(&self) -> bool {
+        let endpoints = self.lock_view().endpoints();
+        let skipped = endpoints.iter().filter(|it| self.is_skipped(it)).count();
+        0 < skipped && skipped < endpoints.len()
     }
 
     /// Returns once the shard has a leader of a later term than now, other than `endpoint`. A store with a
