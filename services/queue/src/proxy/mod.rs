@@ -55,7 +55,7 @@ pub(crate) enum Fault {
     Refused,
     /// The proxy works, but the destination does not answer. The proxy's firewall may be the cause.
     Silent,
-    /// The proxy reports that the destination refused the connection or is unreachable.
+    /// The proxy reports that the destination refused the connection.
     Unreachable,
 }
 
@@ -103,6 +103,7 @@ impl Proxy {
                 return Ok(stream);
             }
             Ok(Err(SocksError::Destination(why))) => (Fault::Unreachable, why.to_owned()),
+            Ok(Err(SocksError::NoRoute(why))) => (Fault::Silent, why.to_owned()),
             Ok(Err(error)) => (Fault::Refused, format!("{destination}: {error}")),
             Err(_) => {
                 drop(stream);

@@ -41,7 +41,10 @@ pub(super) enum SocksError {
     /// The proxy did not try the destination, or does not say that it did.
     #[error("{0}")]
     Refused(&'static str),
-    /// The proxy tried the destination.
+    /// The proxy got no answer from the destination, or has lost its own uplink.
+    #[error("{0}")]
+    NoRoute(&'static str),
+    /// The destination refused the connection.
     #[error("{0}")]
     Destination(&'static str),
 }
@@ -117,10 +120,10 @@ fn failure(code: u8) -> SocksError {
     match code {
         1 => SocksError::Refused("general failure"),
         2 => SocksError::Refused("not allowed by the proxy's rules"),
-        3 => SocksError::Destination("network unreachable"),
-        4 => SocksError::Destination("host unreachable"),
+        3 => SocksError::NoRoute("network unreachable"),
+        4 => SocksError::NoRoute("host unreachable"),
         5 => SocksError::Destination("connection refused"),
-        6 => SocksError::Destination("timed out"),
+        6 => SocksError::NoRoute("timed out"),
         7 => SocksError::Refused("CONNECT is not supported"),
         8 => SocksError::Refused("the address family is not supported"),
         _ => SocksError::Refused("unknown reply code"),
@@ -189,7 +192,9 @@ mod tests {
         for code in 1..=255 {
             let failed = exchange(None, "192.0.2.1:25", &[5, 0, 5, code]).await;
             let is_destination = matches!(failed, Err(SocksError::Destination(_)));
-            assert_eq!(is_destination, (3..=6).contains(&code), "{code}");
+            assert_eq!(is_destination, code == 5, "{code}");
+            let has_no_route = matches!(failed, Err(SocksError::NoRoute(_)));
+            assert_eq!(has_no_route, [3, 4, 6].contains(&code), "{code}");
         }
     }
 }
