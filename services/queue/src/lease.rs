@@ -39,8 +39,19 @@ impl Terms {
     /// As [`Self::renewal`], but moved forward to a whole number of periods after `start`. The renewals
     /// of all shards then share one wake-up of this process, and one of each store.
     pub(crate) fn shared_renewal(&self, start: Instant, deadline: Instant) -> Instant {
-        let latest = self.renewal(deadline);
         let period = self.ttl.saturating_sub(self.margin) / 3;
+        Self::in_step(start, self.renewal(deadline), period)
+    }
+
+    /// The same for a lease with work, twice as often. It then outlasts a change of the shard's leader: the remote
+    /// deliveries of a lost lease are not settled, and are sent again.
+    pub(crate) fn busy_renewal(&self, start: Instant, deadline: Instant) -> Instant {
+        let period = self.ttl.saturating_sub(self.margin) / 6;
+        let latest = deadline.checked_sub(period * 5).unwrap_or(deadline);
+        Self::in_step(start, latest, period)
+    }
+
+    fn in_step(start: Instant, latest: Instant, period: Duration) -> Instant {
         let since = latest.saturating_duration_since(start).as_nanos();
         let early = since.checked_rem(period.as_nanos()).unwrap_or(0);
         latest - Duration::from_nanos(u64::try_from(early).unwrap_or(0))
@@ -137,6 +148,13 @@ mod tests {
                 assert_eq!(asked, start + period * round);
             }
         }
+    }
+
+    #[test]
+    fn a_lease_with_work_is_renewed_earlier() {
+        let start = Instant::now();
+        let renewal = TERMS.busy_renewal(start, TERMS.deadline(start));
+        assert_eq!(renewal, start + Duration::from_secs(8) / 6);
     }
 
     #[test]

@@ -184,8 +184,12 @@ impl Leases {
     /// Waits for the time to renew and renews once.
     async fn renewed(&self, lease: &Lease) {
         let activity = lease.tenure.activity();
+        let due = match activity.is_quiet() {
+            true => self.terms.shared_renewal(*START, lease.tenure.deadline()),
+            false => self.terms.busy_renewal(*START, lease.tenure.deadline()),
+        };
         tokio::select! {
-            () = sleep_until(self.terms.shared_renewal(*START, lease.tenure.deadline())) => {}
+            () = sleep_until(due) => {}
             () = activity.waking() => {}
         }
         let renewal = activity.begin_renewal();

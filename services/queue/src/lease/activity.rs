@@ -57,6 +57,11 @@ impl Activity {
         new == State::Working
     }
 
+    /// Whether work would have to wait for a confirmed renewal.
+    pub(crate) fn is_quiet(&self) -> bool {
+        matches!(*self.0.borrow(), State::Resting)
+    }
+
     /// All work has ended.
     pub(crate) fn end_work(&self) {
         self.change(|state| match state {
