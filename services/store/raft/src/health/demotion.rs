@@ -35,6 +35,12 @@ fn demotes(health: NodeHealth) -> bool {
     !matches!(health, Unspecified | Up | Down | LinkDown)
 }
 
+/// Whether a node cannot serve as a leader, whatever the others are like.
+fn is_broken(health: NodeHealth) -> bool {
+    use NodeHealth::{HungDisk, OldVolume, ReadErrors};
+    matches!(health, HungDisk | ReadErrors | OldVolume)
+}
+
 impl Demotions {
     pub(super) fn update(&mut self, healths: &BTreeMap<u64, NodeHealth>, now: Duration) {
         let bad = healths.iter().filter(|(_, health)| demotes(**health));
@@ -43,13 +49,16 @@ impl Demotions {
         self.now = now;
         self.demoted.retain(|_, at| now < *at + RECOVERY);
         let running = healths.values().filter(|it| **it != NodeHealth::Down);
+        let may_be_shared = |id: &u64| healths.get(id).is_some_and(|it| !is_broken(*it));
         // When most disks are slow, moving leaders helps nobody.
-        if self.suspected.len() * 2 > running.count() {
+        let is_shared =
+            self.suspected.keys().filter(|id| may_be_shared(id)).count() * 2 > running.count();
+        if is_shared {
             self.demoted.clear();
-            return;
         }
         let sick = self.suspected.iter();
-        let sick = sick.filter(|(_, since)| now >= **since + ONSET);
+        let sick =
+            sick.filter(|(id, since)| now >= **since + ONSET && !(is_shared && may_be_shared(id)));
         self.demoted.extend(sick.map(|(id, _)| (*id, now)));
     }
 
@@ -87,6 +96,14 @@ mod tests {
             [Recovering, Sick, Fit]
         );
         assert_eq!(at(state, 11_600, [Up, SlowDisk, Down]), [Fit, Sick, Fit]);
+    }
+
+    #[test]
+    fn a_lesser_fault_elsewhere_does_not_keep_a_broken_node_in_the_lead() {
+        let state = &mut Demotions::default();
+        let healths = [NodeHealth::ClientsCutOff, NodeHealth::ReadErrors, Up];
+        at(state, 0, healths);
+        assert_eq!(at(state, 800, healths), [Sick, Sick, Fit]);
     }
 
     #[test]
