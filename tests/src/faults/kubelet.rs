@@ -88,7 +88,7 @@ impl Arena {
             }
             self.recorder.say(format!("  {name} has ended by itself"));
             let excuse = self.kubelet.state().excused.get(name).copied();
-            if !excuse.is_some_and(|until| until.is_none_or(|until| Instant::now() < until)) {
+            if excuse.is_none_or(|until| until.is_some_and(|until| Instant::now() >= until)) {
                 self.kubelet.state().unexcused.push(name.to_owned());
             }
             // A store whose disk still fails ends again.

@@ -127,3 +127,28 @@ async fn frozen_followers_do_not_tie_a_message_until_its_timeout() -> Result<()>
     }
     cluster.down().await
 }
+
+/// A large message is streamed once, so ingress must find the new leader first, with its own certificate.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_message_finds_the_successor_of_a_frozen_leader_under_mutual_tls() -> Result<()> {
+    let cluster = Cluster::builder().tls().set("store.shards", 1);
+    let cluster = cluster.start().await?;
+    let send = async || {
+        let message = letter(&fresh_id(), ALICE, BOB, 3 << 20);
+        smtp::send(cluster.smtp()?, ALICE, &[BOB], &message).await
+    };
+    until_status(&cluster, "store-1", "the cluster is settled", |it| {
+        is_settled(it, 2, 3)
+    })
+    .await?;
+    send().await?;
+    let leader = cluster.leader(1).await?;
+    cluster.signal(&leader, Signal::STOP)?;
+    send().await?;
+    cluster.signal(&leader, Signal::CONT)?;
+    for store in ["store-1", "store-2", "store-3"] {
+        let log = cluster.log(store);
+        assert!(!log.contains("lacks the required role"), "{log}");
+    }
+    Ok(())
+}

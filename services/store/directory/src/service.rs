@@ -59,6 +59,15 @@ impl Directory for DirectoryService {
         }))
     }
 
+    async fn confirm_leader(
+        &self,
+        request: Request<ConfirmLeaderRequest>,
+    ) -> Result<Response<ConfirmLeaderResponse>, Status> {
+        let group = self.shards.led(ShardId::new(request.get_ref().shard))?;
+        self.shards.leader_barrier(&group).await?;
+        Ok(Response::new(ConfirmLeaderResponse {}))
+    }
+
     async fn report_unreachable(
         &self,
         request: Request<ReportUnreachableRequest>,

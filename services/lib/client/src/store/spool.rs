@@ -2,16 +2,18 @@
 
 use bytes::Bytes;
 use futures::StreamExt;
+use postino_proto::store::v1::directory_client::DirectoryClient;
 use postino_proto::store::v1::dispatch_client::DispatchClient;
 use postino_proto::store::v1::spool_client::SpoolClient;
 use postino_proto::store::v1::{
-    AcquireLeaseRequest, AcquireLeaseResponse, BodyChunk, FollowEvent, FollowRequest,
-    GetDueResponse, GetLetterRequest, Letter, ListDueRequest, ListDueResponse, ListLettersRequest,
-    ListLettersResponse, ReadLetterBodyRequest, ReleaseLeaseRequest, ReleaseLeaseResponse,
-    RenewLeaseRequest, RenewLeaseResponse, ResolveAcceptRequest, ResolveAcceptResponse,
-    RetryNowRequest, RetryNowResponse, SettleRequest, SettleResponse,
+    AcquireLeaseRequest, AcquireLeaseResponse, BodyChunk, ConfirmLeaderRequest, FollowEvent,
+    FollowRequest, GetDueResponse, GetLetterRequest, Letter, ListDueRequest, ListDueResponse,
+    ListLettersRequest, ListLettersResponse, ReadLetterBodyRequest, ReleaseLeaseRequest,
+    ReleaseLeaseResponse, RenewLeaseRequest, RenewLeaseResponse, ResolveAcceptRequest,
+    ResolveAcceptResponse, RetryNowRequest, RetryNowResponse, SettleRequest, SettleResponse,
 };
 use postino_types::{QueueId, ShardId};
+use tonic::Code;
 
 use super::{BodyStream, GivesUp, Limits, Place, StoreClient, shard_of, streaming, timed, unary};
 use crate::upload::{AcceptUpload, Upload};
@@ -62,7 +64,7 @@ impl StoreClient {
         Upload::of_letter(self.clone(), queue_id, size_hint)
     }
 
-    /// Finds a shard's leader by asking for a letter that never was. Returns whether it has answered.
+    /// Finds a shard's leader. Returns whether it has answered.
     #[postino_boxed::boxed]
     pub(crate) async fn locate(&self, shard: ShardId, gives_up: GivesUp) -> bool {
         let Some(never) = QueueId::mint(shard, 0, 0) else {
@@ -72,11 +74,24 @@ impl StoreClient {
             gives_up,
             ..self.quick()
         };
-        let repeat = SpoolClient::CALLS.get_letter.repeat;
+        let repeat = DirectoryClient::CALLS.confirm_leader.repeat;
         let asked = self.call(shard, repeat, limits, |channel, limit| {
-            let queue_id = never.to_string();
-            let request = timed(GetLetterRequest { queue_id }, limit);
-            async move { SpoolClient::new(channel).get_letter(request).await }
+            let request = timed(ConfirmLeaderRequest { shard: shard.get() }, limit);
+            let mut directory = DirectoryClient::new(channel.clone());
+            async move {
+                match directory.confirm_leader(request).await {
+                    // An older store is asked for a message that does not exist.
+                    Err(status) if status.code() == Code::Unimplemented => {
+                        let queue_id = never.to_string();
+                        let request = timed(GetLetterRequest { queue_id }, limit);
+                        SpoolClient::new(channel)
+                            .get_letter(request)
+                            .await
+                            .map(drop)
+                    }
+                    confirmed => confirmed.map(drop),
+                }
+            }
         });
         !matches!(
             asked.await,

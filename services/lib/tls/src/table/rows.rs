@@ -337,6 +337,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.store.v1.Collections/ListKeptObjects", &[STORE]),
     ("/postino.store.v1.Directory/Lookup", &[STORE, ROUTING, INGRESS, ACCESS]),
     ("/postino.store.v1.Directory/GetTopology", &[STORE, ROUTING, QUEUE, INGRESS, ACCESS]),
+    ("/postino.store.v1.Directory/ConfirmLeader", &[STORE, QUEUE, INGRESS, ACCESS]),
     ("/postino.store.v1.Directory/ReportUnreachable", &[STORE, ROUTING, QUEUE, INGRESS, ACCESS]),
     ("/postino.store.v1.Directory/Announce", &[QUEUE]),
     ("/postino.store.v1.DirectoryReads/Read", &[STORE, ROUTING, QUEUE, INGRESS, ACCESS]),
