@@ -313,6 +313,11 @@ fn open_rocks(
     encryption: Option<&Encryption>,
 ) -> Result<rocksdb::DB, DbError> {
     let mut options = settings.database_options();
+    #[cfg(any(test, feature = "faults"))]
+    if merging == Merging::Never {
+        // A simulation opens thousands of databases on tmpfs, where each would fill 70 MB.
+        options = options.get_options_from_string("allow_fallocate=false")?;
+    }
     let families = || family::descriptors(settings, merging, encryption);
     let damage = match rocksdb::DB::open_cf_descriptors(&options, directory, families()) {
         Err(error) if error.kind() == rocksdb::ErrorKind::Corruption => error,

@@ -91,13 +91,13 @@ struct Backup {
 
 impl World {
     /// Injects one fault, or two if `most` allows it, and waits for their end. Returns their kinds.
-    pub(super) async fn episode(&self, most: usize) -> Vec<Kind> {
-        let (first, one) = (pick(&KINDS), self.victim());
+    pub(super) async fn episode(&self, kinds: &[Kind], most: usize) -> Vec<Kind> {
+        let (first, one) = (pick(kinds), self.victim());
         if matches!(first, OldVolumeAfterCut | OldVolumeWithoutWitness) {
             self.restore_after_cut(first).await;
             return vec![first];
         }
-        if most < 2 || one_in(2) {
+        if most < 2 || kinds != KINDS || one_in(2) {
             let backup = (first == OldVolume).then(|| self.back_up(one));
             self.inject(first, one, backup).await;
             return vec![first];

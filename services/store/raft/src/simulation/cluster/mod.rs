@@ -90,15 +90,15 @@ struct Run {
 }
 
 impl Run {
-    /// Injects this many faults. All that happens follows from the seed.
-    fn of(seed: u64, faults: usize, without: Option<Fix>) -> Self {
+    /// Injects this many faults of these kinds. All that happens follows from the seed.
+    fn of(seed: u64, faults: usize, kinds: &'static [Kind], without: Option<Fix>) -> Self {
         let recorders: Vec<_> = shards().map(|_| Recorder::default()).collect();
         Scene::set(
             if seed % 8 == 7 { 5 } else { 3 },
             without,
             recorders.clone(),
         );
-        let live = async move { World::new().live(faults).await };
+        let live = async move { World::new().live(faults, kinds).await };
         let tally = catch_unwind(AssertUnwindSafe(|| executor::run(seed, live)));
         Scene::clear();
         let mut histories: Vec<_> = recorders.iter().map(Recorder::take).collect();
@@ -146,7 +146,7 @@ impl World {
         }
     }
 
-    async fn live(self, faults: usize) -> Tally {
+    async fn live(self, faults: usize, among: &[Kind]) -> Tally {
         self.found().await;
         self.settle().await;
         for shard in shards() {
@@ -157,7 +157,7 @@ impl World {
         let (mut tally, mut left) = (Tally::default(), faults);
         while left > 0 && !self.is_stuck.load(Ordering::Relaxed) {
             sleep(millis(3000)).await;
-            let kinds = self.episode(left).await;
+            let kinds = self.episode(among, left).await;
             left -= kinds.len();
             tally.paired += kinds.len() / 2 * 2;
             for kind in kinds {

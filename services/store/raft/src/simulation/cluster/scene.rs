@@ -164,7 +164,7 @@ impl Scene {
             let sets = (0..1_u32 << voters.len())
                 .filter(|set| set.count_ones() as usize == voters.len() / 2 + 1);
             for set in sets {
-                let members = (0..).zip(&voters).filter(|(bit, _)| set >> bit & 1 == 1);
+                let members = (0..).zip(&voters).filter(|(bit, _)| (set >> bit) & 1 == 1);
                 let quorum = (shard, members.map(|(_, node)| *node).collect(), None);
                 scene.state.send_modify(|state| state.quorums.push(quorum));
             }

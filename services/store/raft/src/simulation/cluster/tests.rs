@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use super::faults::KINDS;
+use super::faults::{KINDS, Kind};
 use super::{Fix, Run, Tally};
 use crate::simulation::history::{Broken, Event};
 use crate::simulation::number;
@@ -103,7 +103,7 @@ fn every_shard_stays_safe_and_makes_progress() {
     let began = Instant::now();
     let work = || {
         for seed in std::iter::from_fn(|| left.lock().unwrap().next()) {
-            let run = Run::of(seed, FAULTS, None);
+            let run = Run::of(seed, FAULTS, &KINDS, None);
             if one.is_some() {
                 narrate(&run);
             }
@@ -128,38 +128,40 @@ fn every_shard_stays_safe_and_makes_progress() {
 
 #[test]
 fn a_seed_gives_the_same_histories_again() {
-    let [first, again, other] = [1, 1, 2].map(|seed| Run::of(seed, FAULTS / 2, None).histories);
+    let [first, again, other] =
+        [1, 1, 2].map(|seed| Run::of(seed, FAULTS / 2, &KINDS, None).histories);
     for ((first, again), other) in first.iter().zip(&again).zip(&other) {
         assert_eq!(first.difference(again), None);
         assert_ne!(first.difference(other), None);
     }
 }
 
-/// Asserts that a seed breaks one of the promises without the fix, and none with it. The pinned seed comes first.
-/// A change to the product can alter its history, and then the following ones are tried.
-fn is_found(without: Fix, pinned: u64, promises: &[Broken]) {
-    const FEW: usize = 4;
-    let found = (pinned..pinned + 300).find(|seed| {
-        let mut broken = Run::of(*seed, FEW, Some(without)).check();
+/// Asserts that faults of one kind break one of the promises without the fix, and none with it. The pinned seed comes
+/// first. A change to the product can alter its history, and then the following ones are tried.
+fn is_found(without: Fix, kind: &'static [Kind; 1], pinned: u64, promises: &[Broken]) {
+    const FEW: usize = 3;
+    let found = (pinned..pinned + 100).find(|seed| {
+        let mut broken = Run::of(*seed, FEW, kind, Some(without)).check();
         broken.retain(|promise, _| promises.contains(promise));
         println!("seed {seed} without {without:?}: {broken:#?}");
         !broken.is_empty()
     });
     let seed = found.expect("no seed finds the mutant");
-    assert_eq!(Run::of(seed, FEW, None).check(), BTreeMap::new());
+    assert_eq!(Run::of(seed, FEW, kind, None).check(), BTreeMap::new());
 }
 
 #[test]
 fn without_demotion_an_unreachable_leader_is_found() {
-    is_found(Fix::Demotion, 0, &[Broken::Progress]);
+    is_found(Fix::Demotion, &[Kind::BlockedPort], 2, &[Broken::Progress]);
 }
 
 #[test]
 fn without_the_inquiry_an_old_volume_loses_a_write() {
-    is_found(Fix::Inquiry, 0, &[Broken::OnceAndKept, Broken::OneLeader]);
+    let lost = [Broken::OnceAndKept, Broken::OneLeader];
+    is_found(Fix::Inquiry, &[Kind::OldVolumeWithoutWitness], 0, &lost);
 }
 
 #[test]
 fn without_reversion_an_old_volume_never_catches_up() {
-    is_found(Fix::Reversion, 0, &[Broken::Alive]);
+    is_found(Fix::Reversion, &[Kind::OldVolume], 0, &[Broken::Alive]);
 }
