@@ -207,6 +207,9 @@ pub enum Starttls {
     Never,
 }
 
+const LEASE_TTL: Duration = Duration::secs(7);
+const ANNOUNCE_TTL: Duration = Duration::secs(5);
+
 impl Default for QueueConfig {
     fn default() -> Self {
         Self {
@@ -215,10 +218,10 @@ impl Default for QueueConfig {
             jitter: 0.2,
             lifetime: Duration::days(5),
             delay_notice: None,
-            lease_ttl: Duration::secs(7),
+            lease_ttl: LEASE_TTL,
             lease_margin: Duration::secs(1),
             announce_interval: Duration::secs(2),
-            announce_ttl: Duration::secs(5),
+            announce_ttl: ANNOUNCE_TTL,
             handover: Duration::secs(30),
             horizon: Duration::secs(60),
             page: 500,
@@ -288,7 +291,7 @@ impl QueueConfig {
             ),
             (self.lifetime > zero, "lifetime must not be 0"),
             (
-                self.lease_margin < self.lease_ttl,
+                self.lease_margin < self.effective_lease_ttl(),
                 "lease_margin must be shorter than lease_ttl",
             ),
             (
@@ -296,7 +299,7 @@ impl QueueConfig {
                 "announce_interval must not be 0",
             ),
             (
-                self.announce_interval < self.announce_ttl,
+                self.announce_interval < self.effective_announce_ttl(),
                 "announce_interval must be shorter than announce_ttl",
             ),
             (self.horizon > zero, "horizon must not be 0"),
@@ -344,10 +347,26 @@ impl QueueConfig {
         }
     }
 
+    /// A long `lease_margin` keeps the default of 0.2.0, for which it was chosen.
+    fn effective_lease_ttl(&self) -> Duration {
+        match self.lease_ttl == LEASE_TTL && self.lease_margin > Duration::secs(2) {
+            true => Duration::secs(10),
+            false => self.lease_ttl,
+        }
+    }
+
+    /// The same for a long `announce_interval`.
+    pub(crate) fn effective_announce_ttl(&self) -> Duration {
+        match self.announce_ttl == ANNOUNCE_TTL && self.announce_interval > Duration::secs(2) {
+            true => Duration::secs(8),
+            false => self.announce_ttl,
+        }
+    }
+
     /// The terms of leases.
     pub fn terms(&self) -> Terms {
         Terms {
-            ttl: self.lease_ttl.get(),
+            ttl: self.effective_lease_ttl().get(),
             margin: self.lease_margin.get(),
         }
     }
@@ -407,8 +426,15 @@ mod tests {
     #[test]
     fn defaults_are_sound_and_mistakes_are_named() {
         assert_eq!(QueueConfig::default().check(), Ok(()));
-        let mut config = QueueConfig::default();
-        config.lease_margin = config.lease_ttl;
+        let mut config = QueueConfig {
+            lease_margin: Duration::secs(9),
+            announce_interval: Duration::secs(7),
+            ..QueueConfig::default()
+        };
+        // Valid in 0.2.0, whose defaults were longer.
+        assert_eq!(config.check(), Ok(()));
+        assert_eq!(config.terms().ttl.as_secs(), 10);
+        config.lease_ttl = config.lease_margin;
         let error = config.check().expect_err("a mistake");
         assert_eq!(
             error.to_string(),

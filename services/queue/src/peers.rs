@@ -128,7 +128,7 @@ pub async fn announce(
     config: QueueConfig,
     view: watch::Sender<Peers>,
 ) {
-    let request = identity.announcement(config.announce_ttl.as_millis());
+    let request = identity.announcement(config.effective_announce_ttl().as_millis());
     loop {
         match store.announce(request.clone()).await {
             Ok(peers) => {
