@@ -35,10 +35,10 @@ fn demotes(health: NodeHealth) -> bool {
     !matches!(health, Unspecified | Up | Down | LinkDown)
 }
 
-/// Whether a node cannot serve as a leader, whatever the others are like.
-fn is_broken(health: NodeHealth) -> bool {
-    use NodeHealth::{HungDisk, OldVolume, ReadErrors};
-    matches!(health, HungDisk | ReadErrors | OldVolume)
+/// Whether load or the network can give all nodes this health, sooner or later.
+fn may_be_shared(health: NodeHealth) -> bool {
+    use NodeHealth::{SlowDisk, Stalled, Unreachable};
+    matches!(health, SlowDisk | Stalled | Unreachable)
 }
 
 impl Demotions {
@@ -49,17 +49,19 @@ impl Demotions {
         self.now = now;
         self.demoted.retain(|_, at| now < *at + RECOVERY);
         let running = healths.values().filter(|it| **it != NodeHealth::Down);
-        let may_be_shared = |id: &u64| healths.get(id).is_some_and(|it| !is_broken(*it));
+        let running = running.count();
+        let has_heir = self.suspected.len() < running;
+        let shared = healths.values().filter(|it| may_be_shared(**it)).count();
         // When most disks are slow, moving leaders helps nobody.
-        let is_shared =
-            self.suspected.keys().filter(|id| may_be_shared(id)).count() * 2 > running.count();
-        if is_shared {
-            self.demoted.clear();
+        let counts =
+            |health: NodeHealth| has_heir && !(may_be_shared(health) && shared * 2 > running);
+        for (id, health) in healths {
+            match self.suspected.get(id) {
+                Some(_) if !counts(*health) => _ = self.demoted.remove(id),
+                Some(since) if now >= *since + ONSET => _ = self.demoted.insert(*id, now),
+                _ => {}
+            }
         }
-        let sick = self.suspected.iter();
-        let sick =
-            sick.filter(|(id, since)| now >= **since + ONSET && !(is_shared && may_be_shared(id)));
-        self.demoted.extend(sick.map(|(id, _)| (*id, now)));
     }
 
     pub(super) fn fitness(&self, node: u64) -> Fitness {
@@ -104,6 +106,15 @@ mod tests {
         let healths = [NodeHealth::ClientsCutOff, NodeHealth::ReadErrors, Up];
         at(state, 0, healths);
         assert_eq!(at(state, 800, healths), [Sick, Sick, Fit]);
+    }
+
+    /// As when the link between two machines breaks that each run all roles.
+    #[test]
+    fn leadership_goes_to_the_one_node_that_all_clients_reach() {
+        let (state, cut) = (&mut Demotions::default(), NodeHealth::ClientsCutOff);
+        at(state, 0, [cut, cut, Up]);
+        assert_eq!(at(state, 800, [cut, cut, Up]), [Sick, Sick, Fit]);
+        assert_eq!(at(state, 1200, [cut; 3]), [Fit; 3]);
     }
 
     #[test]
