@@ -21,6 +21,12 @@ pub struct DirectoryUnavailable(pub String);
 
 /// Looks addresses up.
 pub trait Directory: Send + Sync + 'static {
+    /// Returns once this process reaches no store.
+    #[doc(hidden)]
+    fn cut_off(&self) -> impl Future<Output = ()> + Send {
+        std::future::pending()
+    }
+
     /// What the directory holds for a folded address, or for the catch-all `@domain`.
     fn lookup(
         &self,
@@ -68,6 +74,10 @@ pub trait Directory: Send + Sync + 'static {
 
 /// The store's directory, as of at most a second ago unless an answer is stale.
 impl Directory for DirectoryCache {
+    async fn cut_off(&self) {
+        self.store().cut_off().await;
+    }
+
     async fn lookup(&self, address: &str) -> Result<LookupResponse, DirectoryUnavailable> {
         match DirectoryCache::lookup(self, address.to_owned()).await {
             Ok(found) => Ok(Arc::unwrap_or_clone(found)),

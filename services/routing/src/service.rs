@@ -11,6 +11,7 @@ use postino_proto::routing::v1::{
     CheckSenderRequest, CheckSenderResponse, Host, Hosts, PlanRequest, PlanResponse, Refusal,
     ResolveRequest, ResolveResponse, Targets, TlsPolicy, plan_response, resolve_response,
 };
+use postino_proto::{Fault, FaultKind};
 use postino_telemetry::mark;
 use postino_types::{Domain, EmailAddress, EnhancedStatus, Recipient, Reply};
 use tonic::{Request, Response, Status};
@@ -166,6 +167,17 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         }
     }
 
+    /// Sends the caller to another routing process if this one reaches no store.
+    async fn unless_cut_off<T>(&self, work: impl Future<Output = T>) -> Result<T, Status> {
+        tokio::select! {
+            biased;
+            done = work => Ok(done),
+            () = self.directory.cut_off() => {
+                Err(Fault::new(FaultKind::Uninitialised, "routing reaches no store").into())
+            }
+        }
+    }
+
     /// Where the expansion of a recipient ends.
     async fn expand(
         &self,
@@ -200,8 +212,9 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
                 if let Recipient::Address(address) = &recipient {
                     span.record("mail.recipient_domain", address.domain().as_str());
                 }
-                self.resolve_fully(&recipient, relay, authenticated_account, announced)
-                    .await
+                let resolved =
+                    self.resolve_fully(&recipient, relay, authenticated_account, announced);
+                self.unless_cut_off(resolved).await?
             }
             Err(error) => (Step::Refused(bad_address(&error.to_string())), Vec::new()),
         };
@@ -225,8 +238,8 @@ impl<R: Directory, D: Dns> Routing for RoutingService<R, D> {
         let CheckSenderRequest { account, address } = request.into_inner();
         let allowed = match address.parse::<EmailAddress>() {
             Ok(address) => self
-                .may_send(account, &address)
-                .await
+                .unless_cut_off(self.may_send(account, &address))
+                .await?
                 .map_err(|error| Status::unavailable(error.to_string()))?,
             Err(_) => false,
         };

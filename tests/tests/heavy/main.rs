@@ -9,6 +9,7 @@ mod encryption;
 mod faults;
 mod frozen;
 mod growth;
+mod half_failed;
 mod large;
 mod mail_path;
 mod moves;

@@ -110,12 +110,21 @@ impl Link {
         let mut state = self.lock();
         state.used = now;
         let channel = state.connection.channel.clone();
-        if self.target.role == Role::Routing && now >= state.since + ROUTING {
-            state.since = now;
-            drop(state);
-            tokio::spawn(Arc::clone(self).renew());
+        drop(state);
+        if self.target.role == Role::Routing {
+            Arc::clone(self).renew_after(ROUTING, now);
         }
         channel
+    }
+
+    /// Starts to replace the connection, if it has this age.
+    pub(crate) fn renew_after(self: Arc<Self>, age: Duration, now: Instant) {
+        let mut state = self.lock();
+        if now >= state.since + age {
+            state.since = now;
+            drop(state);
+            tokio::spawn(self.renew());
+        }
     }
 
     /// Replaces the connection once a new one answers. Running calls end on the old one.

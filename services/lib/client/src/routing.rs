@@ -32,6 +32,7 @@ use postino_proto::routing::v1::{FindDestinationsRequest, FindDestinationsRespon
 use postino_proto::routing::v1::{FindRouteRequest, FindRouteResponse};
 use postino_proto::routing::v1::{LookUpClientRequest, LookUpClientResponse};
 use postino_proto::routing::v1::{ProbeProviderResponse, ProviderUser};
+use postino_proto::{Fault, FaultKind};
 use postino_telemetry::Role;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
@@ -39,6 +40,9 @@ use tonic::{Response, Status};
 
 use crate::retry::{Backoff, Repeat, Verdict, judge};
 use crate::{AdminToken, CallError, Channel, Channels};
+
+/// How long a call looks for a routing process that reaches a store.
+const WITHOUT_STORES: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// Section `[routing_client]`: connections from other roles to the routing service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -173,14 +177,20 @@ impl RoutingClient {
         A: Fn(Channel) -> F,
         F: Future<Output = Result<R, Status>>,
     {
-        let deadline = Instant::now() + self.config.call_timeout.get();
+        let began = Instant::now();
+        let mut deadline = began + self.config.call_timeout.get();
         let mut backoff = Backoff::new();
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
-            let channel = self.channel().await?;
+            let (endpoint, channel) = self.channel().await?;
             let limit = left.min(self.config.attempt_timeout.get());
             let text = match timeout(limit, attempt(channel)).await {
                 Ok(Ok(answer)) => return Ok(answer),
+                Ok(Err(status)) if is_cut_off(&status) => {
+                    self.channels.reconnect(endpoint, Role::Routing);
+                    deadline = deadline.min(began + WITHOUT_STORES);
+                    status.message().to_owned()
+                }
                 Ok(Err(status)) => match judge(&status) {
                     Verdict::Final(error) => return Err(error),
                     Verdict::Busy(fault) | Verdict::Moving(fault) => fault.message,
@@ -197,7 +207,7 @@ impl RoutingClient {
         }
     }
 
-    async fn channel(&self) -> Result<Channel, CallError> {
+    async fn channel(&self) -> Result<(&str, Channel), CallError> {
         let (endpoints, turn) = (
             &self.config.endpoints,
             self.turn.fetch_add(1, Ordering::Relaxed),
@@ -208,6 +218,12 @@ impl RoutingClient {
             ));
         };
         let channel = self.channels.get(endpoint, Role::Routing);
-        channel.map_err(|error| CallError::Unavailable(error.to_string()))
+        let channel = channel.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        Ok((endpoint, channel))
     }
+}
+
+/// Whether the routing process says that it reaches no store.
+fn is_cut_off(status: &Status) -> bool {
+    Fault::of(status).is_some_and(|fault| fault.kind == FaultKind::Uninitialised)
 }

@@ -12,6 +12,8 @@ use crate::link::Link;
 /// How long a call waits for a successful probe if all its endpoints are silent, and how often it looks.
 const PROBE_WAIT: Duration = Duration::from_secs(1);
 const LOOK: Duration = Duration::from_millis(25);
+/// The least age of a connection that is replaced on request.
+const RECONNECT: Duration = Duration::from_millis(250);
 
 impl Channels {
     /// Asks the endpoint's link; false if there is none.
@@ -36,6 +38,14 @@ impl Channels {
     /// Whether the endpoint is skipped, and a probe has just failed.
     pub(crate) fn has_failed_probe(&self, endpoint: &str, role: Role) -> bool {
         self.link_says(endpoint, role, Link::has_failed_probe)
+    }
+
+    /// Replaces the endpoint's connection. If its name stands for several pods, the new one may lead to another.
+    pub(crate) fn reconnect(&self, endpoint: &str, role: Role) {
+        let now = Instant::now();
+        if let Ok(Way::Network(link)) = self.way(endpoint, role, now) {
+            link.renew_after(RECONNECT, now);
+        }
     }
 
     /// Returns after a probe has failed. Only one task of a process may wait here.

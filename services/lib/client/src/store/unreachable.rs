@@ -41,6 +41,20 @@ impl StoreClient {
         endpoints.iter().any(|endpoint| !self.is_skipped(endpoint))
     }
 
+    /// Returns once the probes of all known stores have failed.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn cut_off(&self) {
+        loop {
+            sleep(LEADER_CHECK).await;
+            let endpoints = self.lock_view().endpoints();
+            let has_failed = |it: &String| self.0.channels.has_failed_probe(it, Role::Store);
+            if !endpoints.is_empty() && endpoints.iter().all(has_failed) {
+                return;
+            }
+        }
+    }
+
     /// Whether some stores answer and others do not, so that a shard may have lost its quorum for long. If all
     /// answer, a disk is only slow; if none does, they are probably restarting.
     #[doc(hidden)]
