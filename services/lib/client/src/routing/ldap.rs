@@ -35,7 +35,7 @@ impl RoutingClient {
     pub async fn run_sync(&self, request: SyncDirectoryRequest) -> Result<SyncReport, CallError> {
         let mut left = self.config.endpoints.len();
         loop {
-            let mut stub = LdapClient::new(self.channel().await?);
+            let mut stub = LdapClient::new(self.channel().await?.1);
             let status = match stub.run_sync(request.clone()).await {
                 Ok(report) => return Ok(report.into_inner()),
                 Err(status) => status,
