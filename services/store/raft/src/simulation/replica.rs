@@ -100,6 +100,19 @@ pub(super) enum End {
     PowerCut,
 }
 
+fn settings(mutant: Option<Mutant>) -> openraft::Config {
+    let settings = RaftSettings::default().openraft("simulation".to_owned());
+    let forgets = matches!(
+        mutant,
+        Some(Mutant::UnsyncedLog | Mutant::OldIdentity | Mutant::ForgottenPlace)
+    );
+    openraft::Config {
+        // Otherwise openraft sees that something is wrong before anything comes of it.
+        allow_log_reversion: Some(forgets),
+        ..settings.unwrap()
+    }
+}
+
 /// A clock that runs up to 5 % fast or slow.
 fn drifting(missed: Arc<AtomicU64>) -> Clock {
     let rate = 950 + u32::try_from(below(101)).unwrap();
@@ -187,8 +200,7 @@ impl Replica {
             mutant: around.mutant,
         };
         around.recorder.record(Event::Started { node });
-        let settings = RaftSettings::default().openraft("simulation".to_owned());
-        let settings = Arc::new(settings.unwrap());
+        let settings = Arc::new(settings(around.mutant));
         let raft = Raft::new(node, settings, factory, log, state).await;
         let raft = raft.unwrap();
         let purger = Purger {
