@@ -58,9 +58,13 @@ impl Outage {
             true => "all known stores answer, but none as the leader of shard 0".to_owned(),
             false => format!("unreachable stores: {}", stores.join(", ")),
         };
-        let what = [std::slice::from_ref(&what), &self.causes]
-            .concat()
-            .join("; ");
+        let what = match self.causes.is_empty() {
+            true => what,
+            false => format!(
+                "{what}. Running, but not healthy: {}",
+                self.causes.join("; ")
+            ),
+        };
         let next = self.next().to_owned();
         Problem { what, next }
     }
@@ -242,7 +246,7 @@ mod tests {
         };
         let what = outage.problem().what;
         assert!(
-            what.ends_with("shard 0; node 2 (store-2): it waits for store-3"),
+            what.ends_with("not healthy: node 2 (store-2): it waits for store-3"),
             "{what}"
         );
     }

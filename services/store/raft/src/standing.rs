@@ -1,12 +1,14 @@
 //! What a replica may do at present, and when its callers stop waiting for it.
 
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::error::ReadError;
 use super::group::Group;
+use super::lease::is_quorum;
 use super::logging::read_state;
 use super::runtime::{self, sleep};
 
@@ -19,6 +21,30 @@ impl Group {
     /// Whether this replica may confirm its leader's beats and probes.
     pub(crate) fn can_confirm(&self) -> bool {
         self.halted().why().is_none() && !self.is_mute() && !self.gate().is_closed()
+    }
+
+    /// Whether a quorum with this replica cannot reach a node. They then ignore it, and elect another leader.
+    pub(crate) fn shuns(&self, node: u64) -> bool {
+        #[cfg(test)]
+        if crate::simulation::lacks(crate::simulation::Fix::Demotion) {
+            return false;
+        }
+        let deserters = self.monitor().deserters(node);
+        if deserters.len() < 2 {
+            return false;
+        }
+        let members = Arc::clone(
+            &self
+                .raft()
+                .server_metrics()
+                .borrow_watched()
+                .membership_config,
+        );
+        let shuns = is_quorum(members.membership().get_joint_config(), &deserters);
+        if shuns {
+            self.lease().lose(node);
+        }
+        shuns
     }
 
     /// Whether this replica has all that it may have acknowledged, so that it may campaign.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -20,10 +21,10 @@ use crate::node::RaftNode;
 use crate::recall::{Inquiry, marker};
 use crate::runtime::{self, sleep};
 
-/// How often reads are probed.
+/// How often reads are probed, and the acquaintances saved.
 const PROBE: Duration = Duration::from_secs(1);
-/// After how many probes the acquaintances are saved. The sync that follows shows a hung disk on an idle node.
-const SAVE: u32 = 4;
+/// After how many probes the log is synced, which shows a hung disk on an idle node.
+const SYNC: u32 = 4;
 
 /// What a node knows of its own health and that of its peers.
 pub(crate) struct Wellbeing {
@@ -36,6 +37,8 @@ pub(crate) struct Wellbeing {
     listed: Mutex<BTreeMap<u64, String>>,
     /// Held while the marker of an old volume is read or changed.
     marking: tokio::sync::Mutex<()>,
+    /// The volume was proven old only after its replicas had taken part. Only an operator ends that state.
+    is_late: AtomicBool,
 }
 
 impl Wellbeing {
@@ -66,6 +69,7 @@ impl Wellbeing {
             directory: directory.unwrap_or_default().to_string_lossy().into_owned(),
             listed: Mutex::default(),
             marking: tokio::sync::Mutex::default(),
+            is_late: AtomicBool::new(false),
         })
     }
 
@@ -207,7 +211,12 @@ impl RaftNode {
         let (wellbeing, pace) = (self.wellbeing(), self.sync_queue().pace());
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let old_volume = wellbeing.inquiry.is_old();
-        let awaited = old_volume.then(|| wellbeing.inquiry.awaited(self.identity().node.get()));
+        let me = self.identity().node.get();
+        let awaited = old_volume.then(|| match wellbeing.is_late.load(Ordering::Relaxed) {
+            // No peer can help it.
+            true => vec![me],
+            false => wellbeing.inquiry.awaited(me),
+        });
         Vitals {
             host: wellbeing.host.clone(),
             directory: wellbeing.directory.clone(),
@@ -217,6 +226,21 @@ impl RaftNode {
             old_volume,
             awaited: awaited.unwrap_or_default(),
             ..Vitals::default()
+        }
+    }
+
+    /// Raises the alarm if replicas have taken part before `witness` proved the volume old.
+    pub(crate) fn check_late_proof(&self, witness: u64) {
+        let groups = self.groups().into_iter();
+        let ahead = groups.filter(|it| it.gate().has_gone_ahead(it.raft()));
+        let shards: Vec<u32> = ahead.map(|group| group.shard().get()).collect();
+        if !shards.is_empty() {
+            self.wellbeing().is_late.store(true, Ordering::Relaxed);
+            tracing::error!(
+                witness,
+                ?shards,
+                "this node has voted on an old volume: the witness may hold accepted mail that the others lack"
+            );
         }
     }
 
@@ -235,7 +259,7 @@ impl RaftNode {
             !gate.is_closed() && (gate.is_passed(raft) || !group.is_member())
         });
         let db = self.db().clone();
-        if has_recovered {
+        if has_recovered && !wellbeing.is_late.load(Ordering::Relaxed) {
             blocking(move || marker::remove(&db)).await??;
             tracing::info!("this node has recovered from its old volume");
         } else if blocking(move || marker::exists(&db)).await?? {
@@ -252,7 +276,7 @@ impl RaftNode {
 
 /// Does what may wait for the disk, until it is cancelled.
 pub(crate) async fn run(node: RaftNode) {
-    for round in (0..SAVE).cycle() {
+    for round in (0..SYNC).cycle() {
         sleep(PROBE).await;
         let (db, probed) = (node.db().clone(), node.db().clone());
         // A panic is logged where it happens.
@@ -267,11 +291,13 @@ pub(crate) async fn run(node: RaftNode) {
         }
         let is_due = round == 0 || node.sync_queue().pace().slow.is_some();
         let has_peers = !node.wellbeing().acquaintances.ids().is_empty();
-        if is_due && has_peers && db.room().borrow().is_ample() {
+        if has_peers && db.room().borrow().is_ample() {
             let saver = node.clone();
             // A failed write or sync ends the process.
             let _ = blocking(move || saver.wellbeing().acquaintances.save(&db)).await;
-            node.sync_queue().after_sync(drop);
+            if is_due {
+                node.sync_queue().after_sync(drop);
+            }
         }
     }
 }

@@ -16,6 +16,12 @@ use crate::lease::Clock;
 
 /// How long a link is down before it is reported.
 const BROKEN: Duration = Duration::from_secs(1);
+/// A later response to a beat gives no lease.
+const TIMELY: Duration = Duration::from_millis(800);
+/// How long a link gives no timely response before it is reported.
+const TOO_SLOW: Duration = Duration::from_millis(2500);
+/// How long a node that its peers cannot reach has to step down, before they ignore it.
+const SHUNNED: Duration = Duration::from_millis(1500);
 /// A peer that has been silent for this long is not running.
 const SILENCE: Duration = Duration::from_secs(3);
 /// How long a link is up before a client's complaint about its peer counts. Clients reconnect later than peers.
@@ -58,6 +64,8 @@ struct State {
     /// This node's health, and since when.
     health: (NodeHealth, Duration),
     announced: NodeHealth,
+    /// When the last observation was made.
+    observed: Duration,
 }
 
 #[derive(Default)]
@@ -68,6 +76,10 @@ struct Peer {
     is_up: bool,
     /// When `is_up` last changed; `None` until the link is observed.
     since: Option<Duration>,
+    /// When it last answered a beat in time; `None` if it is an older build, or has not answered yet.
+    timely: Option<Duration>,
+    /// Since when it is reported as unreachable.
+    lost: Option<Duration>,
     /// When each client last complained about it.
     complaints: BTreeMap<String, Duration>,
 }
@@ -97,6 +109,10 @@ impl Monitor {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(crate) fn now(&self) -> Duration {
+        (self.clock)()
+    }
+
     /// This node's vitals at the last observation.
     pub(crate) fn vitals(&self) -> Vitals {
         self.state().own.clone()
@@ -120,6 +136,46 @@ impl Monitor {
             state.own.unreachable.retain(|other| *other != id);
         }
         (peer.vitals, peer.heard) = (vitals, Some(now));
+    }
+
+    /// Records how long a peer took to answer a beat.
+    pub(crate) fn answered(&self, id: u64, took: Duration) {
+        let now = (self.clock)();
+        let state = &mut *self.state();
+        let peer = state.peers.entry(id).or_default();
+        peer.timely.get_or_insert(now);
+        if took < TIMELY {
+            (peer.timely, peer.lost) = (Some(now), None);
+            state.own.unreachable.retain(|other| *other != id);
+        }
+    }
+
+    /// Records that a peer has just started. How its last process answered no longer counts.
+    pub(crate) fn restarted(&self, id: u64) {
+        if let Some(peer) = self.state().peers.get_mut(&id) {
+            (peer.timely, peer.lost) = (None, None);
+        }
+    }
+
+    /// The nodes that have a quorum without `leader` if they are enough voters: this one and the healthy peers
+    /// that cannot reach it either. Empty if this node reaches it. Such a leader may not know that it is cut off,
+    /// while its late messages keep its followers from an election.
+    pub(crate) fn deserters(&self, leader: u64) -> BTreeSet<u64> {
+        let now = (self.clock)();
+        let state = self.state();
+        let lost = state.peers.get(&leader).and_then(|peer| peer.lost);
+        if lost.is_none_or(|since| now < since + SHUNNED) {
+            return BTreeSet::new();
+        }
+        let agrees = |peer: &Peer| {
+            peer.lost.is_none()
+                && peer.silent(now).is_some()
+                && peer.vitals.unreachable.contains(&leader)
+        };
+        let others = state.peers.iter().filter(|(_, peer)| agrees(peer));
+        let all = others.map(|(id, _)| *id).chain([self.me]);
+        all.filter(|id| state.demotions.fitness(*id) != Fitness::Sick)
+            .collect()
     }
 
     /// Records that a client cannot reach the peer at `endpoint`, if this node can.
@@ -216,6 +272,8 @@ impl State {
             (peer.endpoint, peer.is_up) = (endpoint, is_up);
         }
         self.own = seen.own;
+        // Responses are late for every peer if this process was not running.
+        let was_paused = now >= std::mem::replace(&mut self.observed, now) + TOO_SLOW / 2;
         for (id, peer) in &mut self.peers {
             let is_up = peer.is_up;
             peer.complaints
@@ -226,9 +284,11 @@ impl State {
             });
             self.own.complaints.extend(complaints);
             // A node that is heard but not in the list yet has no link.
-            if !peer.endpoint.is_empty() && peer.has_been(false, BROKEN, now) {
-                self.own.unreachable.push(*id);
-            }
+            let is_broken = !peer.endpoint.is_empty() && peer.has_been(false, BROKEN, now);
+            peer.timely = peer.timely.map(|at| if was_paused { now } else { at });
+            let is_slow = peer.timely.is_some_and(|at| now >= at + TOO_SLOW);
+            peer.lost = (is_broken || is_slow).then(|| peer.lost.unwrap_or(now));
+            self.own.unreachable.extend(peer.lost.map(|_| *id));
         }
         let is_reached = |id: u64| id == me || self.peers.get(&id).is_some_and(|peer| peer.is_up);
         let marks = seen.marks.into_iter().filter(|mark| is_reached(mark.node));

@@ -152,6 +152,9 @@ impl Cluster<'_> {
         if own.old_volume {
             let state = match own.awaited.as_slice() {
                 [] => "is catching up".to_owned(),
+                [awaited] if *awaited == id => {
+                    "has voted before it knew: replicas may differ, so repair none".to_owned()
+                }
                 awaited => format!("waits for {}", self.list(awaited)),
             };
             let cause = format!("it has started on an old copy of its volume, and {state}");
@@ -180,10 +183,10 @@ impl Cluster<'_> {
         let name = self.name(id);
         let (from, to) = (self.list(inbound), self.list(outbound));
         match (inbound, outbound) {
-            (_, []) => format!("{from} cannot connect to {name}"),
-            ([], _) => format!("{name} cannot connect to {to}"),
+            (_, []) => format!("{from} cannot reach {name}"),
+            ([], _) => format!("{name} cannot reach {to}"),
             ([one], [other]) if one == other => format!("{name} and {to} cannot reach each other"),
-            _ => format!("{from} cannot connect to {name}; {name} cannot connect to {to}"),
+            _ => format!("{from} cannot reach {name}; {name} cannot reach {to}"),
         }
     }
 

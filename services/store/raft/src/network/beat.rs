@@ -11,7 +11,6 @@ use postino_types::{NodeId, ShardId};
 
 use super::link::Link;
 use crate::beat;
-use crate::group::Group;
 use crate::lease::{Lease, Promise};
 use crate::node::RaftNode;
 use crate::recall::recollect;
@@ -46,12 +45,19 @@ impl Beat {
         let (network, wellbeing) = (self.node.network(), self.node.wellbeing());
         let peer = self.link.peer();
         let recall = wellbeing.inquiry.asks(peer.get());
+        let (sent, is_loaded) = (wellbeing.monitor.now(), self.link.is_loaded());
+        if is_loaded && !self.link.is_down() {
+            // Its response says nothing of the network. A peer that takes no entries shows as stalled.
+            wellbeing.monitor.answered(peer.get(), Duration::ZERO);
+        }
         let exchange = timeout(network.settings.patience(), self.exchange(recall));
         let answer = network.closed.run_until_cancelled(exchange).await;
         let Some(Ok(Some(Kind::BeatResponse(response)))) = answer else {
             return;
         };
         self.link.note_beats();
+        let took = wellbeing.monitor.now().saturating_sub(sent);
+        wellbeing.monitor.answered(peer.get(), took);
         network.heard_of_disk(peer, response.disk_full);
         for followed in response.followed {
             let Some((term, lease, sent)) = self.leads.get(&followed.shard) else {
@@ -95,13 +101,18 @@ impl Beat {
 
     async fn recall(&self, reply: Option<proto::Recollection>, unreachable: Vec<u64>) {
         let (peer, wellbeing) = (self.link.peer().get(), self.node.wellbeing());
-        if let Some(proof) = reply
+        let proof = reply
             .as_ref()
-            .filter(|it| wellbeing.inquiry.is_proof(peer, it))
+            .filter(|it| wellbeing.inquiry.is_proof(peer, it));
+        let is_proof = proof.is_some() && !wellbeing.inquiry.is_old();
+        if let Some(proof) = proof
             && let Err(error) = wellbeing.mark_old(self.node.db(), proof.syncs).await
         {
             // The next beat asks again.
             return tracing::error!(%error, "the old-volume marker cannot be written");
+        }
+        if is_proof {
+            self.node.check_late_proof(peer);
         }
         wellbeing.inquiry.take(peer, reply.as_ref(), unreachable);
         self.node.review_gates().await;
@@ -111,6 +122,14 @@ impl Beat {
 /// This node's response to a beat.
 pub(super) async fn answer(node: RaftNode, request: proto::Beat) -> Kind {
     let (peer, wellbeing) = (request.leader, node.wellbeing());
+    if request.recall
+        && request
+            .vitals
+            .as_ref()
+            .is_some_and(|it| !it.old_volume && it.unreachable.is_empty())
+    {
+        wellbeing.monitor.restarted(peer);
+    }
     wellbeing.hear(peer, request.vitals.clone());
     let mut response = proto::BeatResponse {
         disk_full: !node.db().room().borrow().is_ample(),
@@ -118,7 +137,8 @@ pub(super) async fn answer(node: RaftNode, request: proto::Beat) -> Kind {
         ..proto::BeatResponse::default()
     };
     for &proto::beat::Lead { shard, term } in &request.leads {
-        let group = node.group(ShardId::new(shard)).filter(Group::can_confirm);
+        let group = node.group(ShardId::new(shard));
+        let group = group.filter(|group| group.can_confirm() && !group.shuns(peer));
         let confirmed =
             group.and_then(|group| beat::confirm(group.raft(), group.lease(), peer, term));
         if let Some((length, committed)) = confirmed {
@@ -138,10 +158,11 @@ async fn recollection(node: &RaftNode, request: &proto::Beat) -> proto::Recollec
     let known = node.wellbeing().acquaintances.get(request.leader);
     let is_first = request.vitals.as_ref().is_some_and(|it| it.syncs == 0);
     if is_first && known.syncs > request.started_syncs {
-        let (peer, host) = (known.node, &known.host);
+        let (peer, host, directory) = (known.node, &known.host, &known.directory);
         tracing::warn!(
             peer,
             host,
+            directory,
             "a peer has started on an old volume, and gets its lost log entries again"
         );
     }

@@ -19,6 +19,9 @@ use crate::settings::RaftSettings;
 /// Messages that may wait for the transport.
 const QUEUE: usize = 1024;
 
+/// Bytes of entries on their way that can delay a beat.
+const LOADED: usize = 1 << 20;
+
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_millis(1000);
 
@@ -96,6 +99,11 @@ impl Link {
     pub(super) fn answers_beats(&self) -> bool {
         let connection = self.connection.borrow();
         (connection.as_ref()).is_some_and(|one| one.answers_beats.load(Ordering::Relaxed))
+    }
+
+    /// Whether so many entries are on their way that a beat may wait behind them.
+    pub(super) fn is_loaded(&self) -> bool {
+        (self.budget_bytes as usize).saturating_sub(self.budget.available_permits()) > LOADED
     }
 
     /// Whether there is no connection.

@@ -195,6 +195,16 @@ async fn handle(node: &RaftNode, message: proto::Message, answers: &mpsc::Sender
 
 /// What this node answers a request about a shard.
 pub(crate) async fn answer(group: Option<Group>, room: Room, kind: Kind) -> Kind {
+    let claim = match &kind {
+        Kind::Append(append) => append.vote,
+        Kind::Vote(request) | Kind::PreVote(request) => request.vote,
+        _ => None,
+    };
+    if let (Some(group), Some(claim)) = (&group, claim)
+        && group.shuns(claim.node_id)
+    {
+        return refused("a quorum cannot reach the sender".to_owned());
+    }
     if let (Some(group), Kind::Append(append)) = (&group, &kind)
         && let Some(vote) = append.vote
     {

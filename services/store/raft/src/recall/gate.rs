@@ -36,6 +36,8 @@ struct State {
     /// The version of the inquiry, if only a later one can change the floor.
     settled: Option<u64>,
     is_reviewed: bool,
+    /// The end of the log when the gate opened, if no leader had replied.
+    unconfirmed: Option<Place>,
 }
 
 impl Gate {
@@ -65,6 +67,12 @@ impl Gate {
     /// Whether this replica has all that it may have acknowledged.
     pub(crate) fn is_passed(&self, raft: &Raft) -> bool {
         self.admits(log_end(raft))
+    }
+
+    /// Whether this replica has taken entries on the word of peers that did not lead.
+    pub(crate) fn has_gone_ahead(&self, raft: &Raft) -> bool {
+        let unconfirmed = self.state().unconfirmed;
+        unconfirmed.is_some_and(|end| log_end(raft) > end)
     }
 
     /// Whether [`Self::review`] has anything to do.
@@ -98,6 +106,12 @@ impl Gate {
             floor: terms.map(|terms| terms.floor),
             settled: settled.then_some(version),
             is_reviewed: false,
+            unconfirmed: match part {
+                Part::Active => self.state().unconfirmed,
+                _ => terms
+                    .filter(|_| !self.inquiry.has_leader(self.shard))
+                    .map(|_| log_end(raft)),
+            },
         };
         let before = std::mem::replace(&mut *self.state(), now);
         before.floor.is_none() && now.floor.is_some()

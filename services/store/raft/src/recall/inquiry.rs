@@ -152,6 +152,16 @@ impl Inquiry {
         }
     }
 
+    /// Whether a shard's leader has replied under its lease.
+    pub(crate) fn has_leader(&self, shard: ShardId) -> bool {
+        let state = self.state();
+        let mut told = state
+            .replies
+            .values()
+            .filter_map(|it| it.shards.as_ref()?.get(&shard.get()));
+        told.any(|told| !told.is_tentative)
+    }
+
     /// The peers whose reply is missing.
     pub(crate) fn awaited(&self, me: u64) -> Vec<u64> {
         self.state().awaited(me).into_iter().collect()

@@ -211,3 +211,26 @@ async fn an_operator_can_give_up_the_awaited_node() {
     .await;
     stop(nodes).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proof_that_comes_after_an_election_is_not_passed_over() {
+    let (volumes, mut nodes) = three(1).await;
+    assert_eq!(leader(&nodes).await, 0);
+    // Node 3 hears nothing after the snapshot, so only node 1 can prove it old.
+    nodes.remove(2).stop().await;
+    let snapshot = nodes[1].db.image_of_kill();
+    write(&nodes[0], 0, 10).await;
+    witnessed(&nodes[1], &nodes[0]).await;
+    stop(nodes).await;
+    restore(&volumes[1], &snapshot);
+    let nodes = vec![volumes[1].restart().await, volumes[2].restart().await];
+    nodes[leader(&nodes).await].propose(proposal("new")).await;
+    let witness = volumes[0].restart().await;
+    let cause = || judge(&nodes[1].raft.sightings())[&2].cause.clone();
+    eventually("its peers know", || {
+        cause().contains("has voted before it knew")
+    })
+    .await;
+    assert!(marker(&volumes[1]).exists());
+    stop(nodes.into_iter().chain([witness])).await;
+}

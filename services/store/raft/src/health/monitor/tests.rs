@@ -97,3 +97,21 @@ fn a_complaint_counts_only_about_a_peer_that_is_reached() {
     node.run(5, &[3], &[(2, &[3])]);
     assert_eq!(node.monitor.vitals().complaints, []);
 }
+
+#[test]
+fn a_leader_whose_responses_are_late_for_both_followers_is_deserted() {
+    let mut node = Watching::new();
+    let mut run = |beats, took, third: &[u64]| {
+        for _ in 0..beats {
+            node.monitor.answered(2, Duration::from_millis(took));
+            node.monitor.answered(3, Duration::ZERO);
+            node.run(1, &[], &[(2, &[]), (3, third)]);
+        }
+        (node.monitor.vitals().unreachable, node.monitor.deserters(2))
+    };
+    assert_eq!(run(20, 700, &[]), (vec![], [].into()));
+    assert_eq!(run(7, 1200, &[]), (vec![2], [].into()));
+    assert_eq!(run(5, 1200, &[]), (vec![2], [1].into()));
+    assert_eq!(run(1, 1200, &[2]), (vec![2], [1, 3].into()));
+    assert_eq!(run(1, 10, &[2]), (vec![], [].into()));
+}

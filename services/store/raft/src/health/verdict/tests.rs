@@ -58,11 +58,11 @@ fn a_blocked_port_is_the_fault_of_its_node_alone() {
     };
     assert_eq!(
         sick(block),
-        ["store-1 unreachable: store-2 and store-3 cannot connect to store-1"]
+        ["store-1 unreachable: store-2 and store-3 cannot reach store-1"]
     );
     assert_eq!(
         sick(|nodes| nodes[0].vitals.unreachable = vec![2, 3]),
-        ["store-1 unreachable: store-1 cannot connect to store-2 and store-3"]
+        ["store-1 unreachable: store-1 cannot reach store-2 and store-3"]
     );
     let killed = sick(|nodes| {
         block(nodes);
