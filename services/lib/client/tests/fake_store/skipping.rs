@@ -76,7 +76,10 @@ impl Process {
 /// A scripted node has no routing service, and says so.
 async fn is_answered(routing: &RoutingClient) {
     let error = soon(routing.plan(PlanRequest::default())).await;
-    assert_eq!(error.unwrap_err().code(), Some(Code::Unimplemented));
+    assert_eq!(
+        error.expect_err("no such call").code(),
+        Some(Code::Unimplemented)
+    );
 }
 
 /// One node leads both mail shards.
