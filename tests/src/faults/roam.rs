@@ -12,7 +12,9 @@ use crate::status::{is_settled, list, until_status};
 /// Replicas of each shard, if there are so many stores; otherwise one.
 pub(super) const REPLICAS: usize = 3;
 /// Quiet time between two commands, milliseconds.
-const PAUSE: std::ops::Range<u64> = 500..3_000;
+const PAUSE: std::ops::Range<u64> = 100..1_000;
+/// How long `cluster status` may take to show what a command has done.
+const REPORTED: Duration = Duration::from_millis(2500);
 /// What a store says once it has taken a snapshot in.
 const INSTALLED: &str = "a snapshot is installed";
 
@@ -27,6 +29,8 @@ impl Arena {
                 sleep(Duration::from_millis(random.u64(PAUSE))).await;
                 let _allowed = self.replicas_stay.lock().await;
                 taken += usize::from(self.rearrange(&mut random).await.unwrap_or(false));
+                // A fault that waits for a whole cluster must not go by reports from before the command.
+                sleep(REPORTED).await;
             }
         };
         // A command that a fault holds up is given up then, too.
