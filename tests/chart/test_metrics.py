@@ -14,6 +14,7 @@ import urllib.parse
 import urllib.request
 
 import binary
+import ports
 import processes
 import prometheus
 import test_monitoring
@@ -40,10 +41,10 @@ def letter(to):
 
 
 class Postino(contextlib.ExitStack):
-    """`postino dev`, with a Prometheus that scrapes it as a pod of the chart."""
+    """`postino dev` and a routing process, with a Prometheus that scrapes them as pods of the chart."""
 
     def begin(self):
-        """Starts both; whatever happens, leaving the context ends them."""
+        """Starts them; whatever happens, leaving the context ends them."""
         self.scratch = self.enter_context(tempfile.TemporaryDirectory())
         data = f"{self.scratch}/data"
         log = self.enter_context(open(f"{self.scratch}/postino.log", "w"))
@@ -59,7 +60,15 @@ class Postino(contextlib.ExitStack):
         with open(f"{data}/ports.json") as file:
             self.ports = {name: int(address.rsplit(":", 1)[1]) for name, address in json.load(file).items()}
         self.data = data
-        self.api = prometheus.start(self, PROMETHEUS, {"mail-postino-store-0": f"127.0.0.1:{self.ports['http']}"}, 1)
+        # Only a process of its own has connections to a store.
+        http, = ports.reserve(1)
+        self.callback(processes.end, subprocess.Popen(
+            [binary.PATH, "serve", "--roles", "routing", "--data", f"{self.scratch}/routing", "--dns", DEAD,
+             "--set", f'store_client.endpoints=["http://127.0.0.1:{self.ports["admin"]}"]',
+             "--admin", "127.0.0.1:0", "--http", f"127.0.0.1:{http}"],
+            env={}, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+        pods = {"mail-postino-store-0": self.ports["http"], "mail-postino-routing-0": http}
+        self.api = prometheus.start(self, PROMETHEUS, {pod: f"127.0.0.1:{port}" for pod, port in pods.items()}, 1)
 
     def page(self):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.ports['http']}/metrics", timeout=10) as page:
