@@ -4,6 +4,7 @@
 //! skips tests by name, so **every test that starts an [`S3`] must have `bucket` in its path**: in its own
 //! name, or in the name of a module.
 
+mod answer;
 mod proxy;
 
 use std::fs;
@@ -25,6 +26,7 @@ use crate::process::{Process, tail};
 use crate::program::{Output, run_with};
 use crate::wait::{seconds, until};
 
+pub use answer::Answer;
 pub use proxy::{Fault, Proxy, Request, Share};
 
 /// The name of the bucket.

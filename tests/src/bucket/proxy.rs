@@ -9,9 +9,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::{JoinHandle, JoinSet};
 
+use super::answer::Answer;
 use crate::port::Port;
-
-const SLOW_DOWN: &str = "<Error><Code>SlowDown</Code><Message>Injected</Message></Error>";
 
 /// What happens to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +49,17 @@ pub struct Request {
     pub range: Option<String>,
     /// The fault that hit it.
     pub fault: Option<Fault>,
+    head: Head,
 }
+
+impl Request {
+    /// The value of a header field.
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.head.field(name)
+    }
+}
+
+type Policy = Box<dyn FnMut(&Request) -> Option<Answer> + Send>;
 
 struct Rule {
     fault: Fault,
@@ -77,6 +86,7 @@ impl Rule {
 #[derive(Default)]
 struct State {
     rule: Option<Rule>,
+    policies: Vec<Policy>,
     requests: Vec<Request>,
 }
 
@@ -137,6 +147,27 @@ impl Proxy {
         });
     }
 
+    /// Gives a provider's answer to some requests, beside the fault and the earlier policies. The first
+    /// policy with an answer wins.
+    pub fn answer(&self, policy: impl FnMut(&Request) -> Option<Answer> + Send + 'static) {
+        lock(&self.state).policies.push(Box::new(policy));
+    }
+
+    /// Answers each DELETE with 403 `AccessDenied`.
+    pub fn deny_deletes(&self) {
+        self.answer(|request| (request.method == "DELETE").then_some(Answer::ACCESS_DENIED));
+    }
+
+    /// Answers each GET of a key that starts with `prefix` with 403 `InvalidObjectState`. Listings and
+    /// HEAD requests succeed, as on Amazon S3.
+    pub fn archive(&self, prefix: &str) {
+        let prefix = prefix.to_owned();
+        self.answer(move |request| {
+            let is_read = request.method == "GET" && !request.key.is_empty();
+            (is_read && request.key.starts_with(&prefix)).then_some(Answer::ARCHIVED)
+        });
+    }
+
     /// Closes all connections, and refuses new ones until [`Self::heal`].
     pub async fn refuse(&self) {
         let listening = lock(&self.listening).take();
@@ -146,9 +177,10 @@ impl Proxy {
         }
     }
 
-    /// Ends all faults for new requests.
+    /// Ends all faults and policies for new requests.
     pub fn heal(&self) -> Result<()> {
         lock(&self.state).rule = None;
+        lock(&self.state).policies.clear();
         let mut listening = lock(&self.listening);
         if listening.is_none() {
             let listener = std::net::TcpListener::bind(self.address())?;
@@ -194,13 +226,13 @@ async fn accept(listener: TcpListener, server: SocketAddr, state: Shared) {
 async fn serve(mut client: BufReader<TcpStream>, server: SocketAddr, state: Shared) -> Result<()> {
     client.get_ref().set_nodelay(true)?;
     let head = Head::read(&mut client).await?;
-    let fault = record(&state, head.request().context("a request line")?);
+    let (fault, answer) = record(&state, head.request().context("a request line")?);
     let mut body = (&mut client).take(head.content_length());
-    if let Some(Fault::Unavailable | Fault::Silent) = fault {
+    if answer.is_some() || fault == Some(Fault::Silent) {
         io::copy_buf(&mut body, &mut io::sink()).await?;
-        return match fault {
-            Some(Fault::Silent) => until_closed(client).await,
-            _ => Ok(client.write_all(unavailable().as_bytes()).await?),
+        return match answer {
+            Some(answer) => Ok(client.write_all(answer.response().as_bytes()).await?),
+            None => until_closed(client).await,
         };
     }
     let mut server = BufReader::with_capacity(1 << 16, TcpStream::connect(server).await?);
@@ -222,17 +254,17 @@ async fn serve(mut client: BufReader<TcpStream>, server: SocketAddr, state: Shar
     }
 }
 
-fn record(state: &Shared, mut request: Request) -> Option<Fault> {
+fn record(state: &Shared, mut request: Request) -> (Option<Fault>, Option<Answer>) {
     let mut state = lock(state);
     let fault = state.rule.as_mut().and_then(|rule| rule.apply(&request));
     request.fault = fault;
+    let answer = match fault {
+        Some(Fault::Unavailable) => Some(Answer::SLOW_DOWN),
+        Some(Fault::Silent) => None,
+        _ => state.policies.iter_mut().find_map(|it| it(&request)),
+    };
     state.requests.push(request);
-    fault
-}
-
-fn unavailable() -> String {
-    let head = "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length";
-    format!("{head}: {}\r\n\r\n{SLOW_DOWN}", SLOW_DOWN.len())
+    (fault, answer)
 }
 
 async fn until_closed(mut client: BufReader<TcpStream>) -> Result<()> {
@@ -241,6 +273,7 @@ async fn until_closed(mut client: BufReader<TcpStream>) -> Result<()> {
 }
 
 /// The first line and the header fields of a request or response, without the empty line.
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct Head(String);
 
 impl Head {
@@ -272,6 +305,7 @@ impl Head {
             key: path.splitn(3, '/').nth(2).unwrap_or_default().to_owned(),
             range: self.field("range").map(str::to_owned),
             fault: None,
+            head: self.clone(),
         })
     }
 }

@@ -39,6 +39,9 @@ pub enum BucketError {
     /// The server rejected the credentials, or they do not permit the request.
     #[error("access to {0} is denied; check the credentials, the region and the bucket's policy")]
     Denied(String),
+    /// The object is in a storage class that cannot be read until the provider restores it.
+    #[error("{0} is archived (InvalidObjectState); restore it from its storage class first")]
+    Archived(String),
     /// The requested range starts beyond the end of the object.
     #[error("{0} ends before the requested range")]
     OutOfRange(String),
@@ -50,6 +53,18 @@ pub enum BucketError {
         /// What the server or the connection reported.
         reason: String,
     },
+}
+
+impl BucketError {
+    /// Whether this one object is archived. The bucket itself is available.
+    pub fn is_archived(&self) -> bool {
+        matches!(self, Self::Archived(_))
+    }
+
+    /// Whether the credentials, the bucket's policy or a lock on the object forbid the request.
+    pub fn is_denied(&self) -> bool {
+        matches!(self, Self::Denied(_))
+    }
 }
 
 /// An object in a listing.
@@ -220,6 +235,7 @@ impl Bucket {
             error => match Refusal::of(&error) {
                 Some(Refusal::NoSuchBucket) => BucketError::NotFound(object),
                 Some(Refusal::Denied) => BucketError::Denied(object),
+                Some(Refusal::Archived) => BucketError::Archived(object),
                 Some(Refusal::OutOfRange) => BucketError::OutOfRange(object),
                 None => {
                     let reason = match error {

@@ -101,9 +101,12 @@ impl HttpService for Transport {
             waiting: None,
         });
         // object_store retries a listing only if this call fails.
-        if is_listing {
+        if is_listing || head.status == StatusCode::FORBIDDEN {
             let content = body.bytes().await?;
             match head.status {
+                StatusCode::FORBIDDEN if has_code(&content, "InvalidObjectState") => {
+                    return Err(Refusal::Archived.into());
+                }
                 StatusCode::FORBIDDEN => return Err(Refusal::Denied.into()),
                 StatusCode::NOT_FOUND if has_code(&content, "NoSuchBucket") => {
                     return Err(Refusal::NoSuchBucket.into());
@@ -121,8 +124,10 @@ impl HttpService for Transport {
 /// A response that object_store would report as a generic error, with its status only as text.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("the listing is denied")]
+    #[error("the request is denied")]
     Denied,
+    #[error("the object is archived")]
+    Archived,
     #[error("the bucket does not exist")]
     NoSuchBucket,
     #[error("the range starts beyond the end of the object")]

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use postino_bucket::BucketError;
 use tonic::Status;
 
 /// Why a backup cannot be taken, trusted or restored.
@@ -37,6 +38,25 @@ pub enum BackupError {
 }
 
 impl BackupError {
+    /// Whether a file is in a storage class of a bucket that cannot be read at once.
+    #[doc(hidden)]
+    pub fn is_archived(&self) -> bool {
+        self.of_bucket().is_some_and(BucketError::is_archived)
+    }
+
+    /// Whether a bucket's credentials, policy or locks forbid the request.
+    #[doc(hidden)]
+    pub fn is_denied(&self) -> bool {
+        self.of_bucket().is_some_and(BucketError::is_denied)
+    }
+
+    fn of_bucket(&self) -> Option<&BucketError> {
+        match self {
+            Self::Io { source, .. } => source.get_ref()?.downcast_ref(),
+            _ => None,
+        }
+    }
+
     pub(super) fn io(path: &Path) -> impl FnOnce(std::io::Error) -> Self {
         |source| Self::Io {
             path: path.to_owned(),
