@@ -261,6 +261,7 @@ pub fn group_out(status: GroupStatus) -> proto::Group {
         changing: status.changing,
         level: 0,
         remote_held: false,
+        erasure_paused: false,
     }
 }
 

@@ -43,7 +43,7 @@ pub(in crate::admin) fn page(
     Ok(ListRetentionResponse {
         domains: found.into_iter().map(decode).collect::<Result<_, _>>()?,
         next,
-        clock_ms: 0,
+        ..ListRetentionResponse::default()
     })
 }
 

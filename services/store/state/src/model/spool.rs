@@ -174,6 +174,12 @@ pub struct ShardExtension {
     /// No body of a later log entry is in a pack.
     #[prost(uint64, tag = "12")]
     pub packed_upto: u64,
+    /// `remote_held` covers only the recipients with `restored_ms`. Before feature level 10 it covers all.
+    #[prost(bool, tag = "17")]
+    pub marks_restored: bool,
+    /// When `remote_held` ended, Unix milliseconds; feature level 10.
+    #[prost(uint64, tag = "18")]
+    pub released_ms: u64,
 }
 
 /// Encodes both parts of the shard's row.

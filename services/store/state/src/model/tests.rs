@@ -235,6 +235,7 @@ fn rows_of_the_spool_are_golden() {
     let extension = spool::ShardExtension {
         last_pack: 9,
         packed_upto: 10,
+        ..spool::ShardExtension::default()
     };
     let row = spool::encode_shard(&shard, &extension);
     assert_eq!(
