@@ -175,6 +175,12 @@ impl Store {
         let channels = channels.of_one_cluster();
         let others = cluster::others(&config.join, &endpoint);
         let db = open(&config, directory, &channels, &endpoint, &others, &options).await?;
+        // A copy may be older than what this node has acknowledged.
+        let on_copy = || {
+            tracing::warn!("this node has started on a copy of its volume");
+            postino_store_raft::mark_old_volume(&db)
+        };
+        db.identify_volume(&on_copy).map_err(DbError::from)?;
         let notifier = Arc::new(Notifier::default());
         let rate = config.raft.snapshot_rate.get();
         let applier = Applier::new(db.clone(), Arc::clone(&notifier), levels, rate);

@@ -41,8 +41,18 @@ impl Snapshot {
         Ok(Self { store, copy })
     }
 
-    /// Replaces the store's directory with the copy. The store must have ended.
+    /// Rolls the store's directory back as a disk snapshot does, so that the store cannot tell by itself. The store
+    /// must have ended.
     pub async fn restore(&self, cluster: &Cluster) -> Result<()> {
+        let fingerprinted = directory(cluster, &self.store).join("db/volume");
+        let kept = self.copy.path().join("volume");
+        fs::hard_link(&fingerprinted, &kept)?;
+        self.copy_back(cluster).await?;
+        Ok(fs::rename(kept, fingerprinted)?)
+    }
+
+    /// Replaces the store's directory with new files. The store must have ended.
+    pub async fn copy_back(&self, cluster: &Cluster) -> Result<()> {
         let store = &self.store;
         ensure!(!is_alive(cluster.node(store)?.pid), "{store} still runs");
         tokio::fs::remove_dir_all(directory(cluster, store)).await?;

@@ -52,6 +52,7 @@ mod room;
 mod settings;
 mod space;
 mod synced;
+mod volume;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -84,6 +85,8 @@ pub use room::{Disk, Room, RoomSettings, RoomWatch};
 pub use settings::DbSettings;
 pub use space::{Key, Space};
 use synced::Synced;
+#[doc(hidden)]
+pub use volume::Volume;
 
 /// The node's database. Clones share it; the last one closes it.
 #[derive(Clone)]
@@ -100,6 +103,7 @@ struct Inner {
     generations: Generations,
     deleted: Deleted,
     remote: std::sync::OnceLock<Arc<dyn RemoteBodies>>,
+    volume: std::sync::OnceLock<Volume>,
     /// How much room the disk has, as the last look found it.
     room: watch::Sender<Room>,
     /// What was found to be damaged, once something was.
@@ -153,6 +157,7 @@ impl Db {
                 generations: Generations::default(),
                 deleted: Deleted::default(),
                 remote: std::sync::OnceLock::new(),
+                volume: std::sync::OnceLock::new(),
                 room: watch::Sender::new(Room::Ample),
                 damage: watch::Sender::new(None),
                 synced,

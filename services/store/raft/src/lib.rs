@@ -80,6 +80,8 @@ pub use membership::CAUGHT_UP;
 pub use network::Pacer;
 pub use network::RaftService;
 pub use node::RaftNode;
+#[doc(hidden)]
+pub use recall::marker::mark_old_volume;
 pub use release::Place;
 pub use rows::body_key;
 pub use settings::RaftSettings;
