@@ -101,6 +101,9 @@ pub const ORGANISATIONS: u32 = 9;
 pub const CALENDARS: u32 = 9;
 /// The level at which operators can rename groups.
 const GROUP_RENAMES: u32 = 10;
+/// The level that brings the rows of a restore, and lost bodies.
+#[doc(hidden)]
+pub const RESTORES: u32 = 10;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
