@@ -218,10 +218,10 @@ impl Group {
             let handed_over = leadership.wait_for(|now| !now.is_leader);
             let wait = async {
                 tokio::select! {
-                biased;
-                                    now = handed_over => now.map(drop).map_err(|_| MembershipError::Stopped),
-                                    () = again => Ok(()),
-                                }
+                    biased;
+                    now = handed_over => now.map(drop).map_err(|_| MembershipError::Stopped),
+                    () = again => Ok(()),
+                }
             };
             timeout_at(deadline, wait)
                 .await

@@ -83,10 +83,10 @@ pub(crate) async fn run(node: RaftNode) {
             runtime::spawn(beat.send());
         }
         tokio::select! {
-        biased;
-                    () = sleep_until(wake) => {}
-                    () = node.network().peer_lost() => {}
-                }
+            biased;
+            () = sleep_until(wake) => {}
+            () = node.network().peer_lost() => {}
+        }
     }
 }
 

@@ -69,7 +69,7 @@ impl Wellbeing {
             directory: directory.unwrap_or_default().to_string_lossy().into_owned(),
             listed: Mutex::default(),
             marking: tokio::sync::Mutex::default(),
-            is_late: AtomicBool::new(false),
+            is_late: AtomicBool::new(marker::is_late(db)?),
         })
     }
 
@@ -90,23 +90,6 @@ impl Wellbeing {
             syncs: syncs.unwrap_or(0),
             ..self.monitor.vitals()
         }
-    }
-
-    /// Records that the volume is old. A peer has `heard` of this sync.
-    pub(crate) async fn mark_old(&self, db: &Db, heard: u64) -> std::io::Result<()> {
-        let _alone = self.marking.lock().await;
-        let written = db.clone();
-        blocking(move || marker::write(&written, heard)).await??;
-        if !self.inquiry.is_old() {
-            let on_volume = self.inquiry.started_syncs();
-            tracing::warn!(
-                on_volume,
-                heard,
-                "this node has started on an old copy of its volume"
-            );
-        }
-        self.inquiry.set_old(true);
-        Ok(())
     }
 }
 
@@ -229,19 +212,43 @@ impl RaftNode {
         }
     }
 
-    /// Raises the alarm if replicas have taken part before `witness` proved the volume old.
-    pub(crate) fn check_late_proof(&self, witness: u64) {
+    /// Records that the volume is old, because `witness` has `heard` of a later sync. Raises the alarm if replicas
+    /// have taken part already.
+    pub(crate) async fn mark_old(&self, witness: u64, heard: u64) -> std::io::Result<()> {
+        let (wellbeing, db) = (self.wellbeing(), self.db().clone());
+        let _alone = wellbeing.marking.lock().await;
+        let is_news = !wellbeing.inquiry.is_old();
         let groups = self.groups().into_iter();
-        let ahead = groups.filter(|it| it.gate().has_gone_ahead(it.raft()));
+        let ahead = groups.filter(|it| is_news && it.gate().has_gone_ahead(it.raft()));
         let shards: Vec<u32> = ahead.map(|group| group.shard().get()).collect();
-        if !shards.is_empty() {
-            self.wellbeing().is_late.store(true, Ordering::Relaxed);
+        let is_late = !shards.is_empty();
+        let write = move || {
+            if is_late {
+                marker::write_late(&db)?;
+            }
+            marker::write(&db, heard)?;
+            marker::is_late(&db)
+        };
+        // An operator may have deleted the file since an earlier alarm.
+        let has_alarm = blocking(write).await??;
+        wellbeing.is_late.store(has_alarm, Ordering::Relaxed);
+        if is_news {
+            let on_volume = wellbeing.inquiry.started_syncs();
+            tracing::warn!(
+                on_volume,
+                heard,
+                "this node has started on an old copy of its volume"
+            );
+        }
+        if is_late {
             tracing::error!(
                 witness,
                 ?shards,
                 "this node has voted on an old volume: the witness may hold accepted mail that the others lack"
             );
         }
+        wellbeing.inquiry.set_old(true);
+        Ok(())
     }
 
     /// Lets every replica follow the inquiry.
@@ -269,6 +276,7 @@ impl RaftNode {
                 "the old-volume marker was deleted: this node no longer waits for its peers"
             );
         }
+        wellbeing.is_late.store(false, Ordering::Relaxed);
         wellbeing.inquiry.set_old(false);
         Ok(())
     }

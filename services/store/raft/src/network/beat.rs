@@ -104,15 +104,11 @@ impl Beat {
         let proof = reply
             .as_ref()
             .filter(|it| wellbeing.inquiry.is_proof(peer, it));
-        let is_proof = proof.is_some() && !wellbeing.inquiry.is_old();
         if let Some(proof) = proof
-            && let Err(error) = wellbeing.mark_old(self.node.db(), proof.syncs).await
+            && let Err(error) = self.node.mark_old(peer, proof.syncs).await
         {
             // The next beat asks again.
             return tracing::error!(%error, "the old-volume marker cannot be written");
-        }
-        if is_proof {
-            self.node.check_late_proof(peer);
         }
         wellbeing.inquiry.take(peer, reply.as_ref(), unreachable);
         self.node.review_gates().await;

@@ -20,6 +20,7 @@ use crate::beat::hear_append;
 use crate::election;
 use crate::group::Group;
 use crate::node::RaftNode;
+use crate::recall::contradiction;
 use crate::release::Place;
 use crate::runtime::{self, timeout};
 use crate::types::Config;
@@ -88,10 +89,10 @@ impl RaftApi for RaftService {
         let node = self.node()?;
         let closed = node.network().closed();
         tokio::select! {
-        biased;
-                    () = closed.cancelled() => Err(Status::unavailable("the node is stopping")),
-                    received = snapshot::receive(node, Box::pin(request.into_inner())) => received.map(Response::new),
-                }
+            biased;
+            () = closed.cancelled() => Err(Status::unavailable("the node is stopping")),
+            received = snapshot::receive(node, Box::pin(request.into_inner())) => received.map(Response::new),
+        }
     }
 }
 
@@ -142,10 +143,10 @@ async fn read(
     let closed = node.network().closed.clone();
     loop {
         let frame = tokio::select! {
-        biased;
-                    () = closed.cancelled() => return,
-                    frame = incoming.try_next() => frame,
-                };
+            biased;
+            () = closed.cancelled() => return,
+            frame = incoming.try_next() => frame,
+        };
         // A peer that went away opens another stream when it is back.
         let Ok(Some(frame)) = frame else { break };
         let kinds = frame.messages.iter().filter_map(|one| one.kind.as_ref());
@@ -265,6 +266,9 @@ async fn ask(group: &Group, room: Room, kind: Kind) -> Result<Kind, String> {
         }
         Kind::Append(request) => {
             let request = message::append_in(request).map_err(invalid)?;
+            let entries = request.entries.iter().map(|entry| entry.log_id);
+            let ids = request.prev_log_id.into_iter().chain(entries);
+            contradiction::check(group, &request.vote, ids)?;
             let response = raft.append_entries(request).await.map_err(stopped)?;
             Kind::Appended(proto::AppendResponse {
                 disk_full: !room.is_ample(),

@@ -5,8 +5,10 @@
 //! is as long as theirs, it votes only for candidates whose log is (`gate`). Its leader sends it the missing entries.
 //!
 //! Peers also remember the number of the node's last sync. A higher one than the volume has proves the volume old.
-//! The node then waits for all peers, also after another restart (`marker`).
+//! The node then waits for all peers, also after another restart (`marker`). If the proof comes too late, the
+//! replicas that have what the others lack halt (`contradiction`).
 
+pub(crate) mod contradiction;
 mod gate;
 mod inquiry;
 pub(crate) mod marker;

@@ -223,7 +223,7 @@ async fn a_proof_that_comes_after_an_election_is_not_passed_over() {
     witnessed(&nodes[1], &nodes[0]).await;
     stop(nodes).await;
     restore(&volumes[1], &snapshot);
-    let nodes = vec![volumes[1].restart().await, volumes[2].restart().await];
+    let mut nodes = vec![volumes[1].restart().await, volumes[2].restart().await];
     nodes[leader(&nodes).await].propose(proposal("new")).await;
     let witness = volumes[0].restart().await;
     let cause = || judge(&nodes[1].raft.sightings())[&2].cause.clone();
@@ -231,6 +231,17 @@ async fn a_proof_that_comes_after_an_election_is_not_passed_over() {
         cause().contains("has voted before it knew")
     })
     .await;
-    assert!(marker(&volumes[1]).exists());
-    stop(nodes.into_iter().chain([witness])).await;
+    eventually("the witness has halted", || {
+        witness.group().halted().why().is_some()
+    })
+    .await;
+    assert!(!witness.group().wants_rows());
+    assert_eq!(witness.applied().len(), 10);
+
+    nodes.remove(0).stop().await;
+    let late = volumes[1].restart().await;
+    eventually("the alarm is back", || late.raft.vitals().awaited == [2]).await;
+    std::fs::remove_file(marker(&volumes[1])).unwrap();
+    eventually("the alarm has ended", || !late.raft.vitals().old_volume).await;
+    stop(nodes.into_iter().chain([witness, late])).await;
 }

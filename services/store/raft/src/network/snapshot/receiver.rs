@@ -19,6 +19,7 @@ use crate::codec::vote_out;
 use crate::network::service::{ASKING, HELLO, check};
 use crate::network::{Inbound, guard, message};
 use crate::node::RaftNode;
+use crate::recall::contradiction;
 use crate::runtime::{self, Blocking, timeout};
 use crate::snapshot::{self, Incoming, Meta, ShardSnapshot, SnapshotError};
 use crate::types::Vote;
@@ -76,6 +77,8 @@ pub(crate) async fn receive(node: &RaftNode, mut parts: Inbound<proto::SnapshotP
             // A leader of the past: its snapshot would only be thrown away.
             return Ok(response(&known));
         }
+        contradiction::check(&group, &vote, meta.last_log_id.into_iter())
+            .map_err(Status::unavailable)?;
         let (calls, queue) = mpsc::channel(1);
         // An earlier one of the shard can no longer be resumed.
         arrivals.lock().insert(shard, (head.clone(), calls));
@@ -131,14 +134,14 @@ async fn arrive(
             .take()
             .unwrap_or_else(|| Writer::start(&node, &group));
         let forwarded = tokio::select! {
-        biased;
-                    forwarded = writing.forward(&group, &mut call.parts) => forwarded,
-                    // The sender may notice a broken connection first.
-                    Some(newer) = calls.recv() => {
-                        next = Some(newer);
-                        Ok(Forwarded::Interrupted)
-                    }
-                };
+            biased;
+            forwarded = writing.forward(&group, &mut call.parts) => forwarded,
+            // The sender may notice a broken connection first.
+            Some(newer) = calls.recv() => {
+                next = Some(newer);
+                Ok(Forwarded::Interrupted)
+            }
+        };
         let answer = match forwarded {
             Ok(Forwarded::Interrupted) => {
                 let _ = call.answer.send(Err(Status::unavailable(
