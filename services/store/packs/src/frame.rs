@@ -16,6 +16,7 @@ use bytes::Bytes;
 use postino_proto::store::v1::{Pack, PackedBody};
 use postino_seal::{Cipher, DataKey, TAG};
 use postino_store_db::BodyId;
+pub(crate) use postino_store_state::model::packs::{directory, fingerprint, object_name as name};
 
 const CONTEXT: &[u8] = b"pack 1";
 const HEADER: usize = 16;
@@ -28,30 +29,12 @@ const LEVEL: i32 = 1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Damaged;
 
-/// The name of a pack's object. The checksum keeps it unique even if a disk is rolled back.
-pub(crate) fn name(pack: &Pack) -> String {
-    let (directory, id) = (directory(&pack.cluster, pack.shard), pack.id);
-    format!("{directory}/{id:010}-{:016x}", fingerprint(pack))
-}
-
-/// The directory with the objects that a cluster wrote for a shard.
-pub(crate) fn directory(cluster: &str, shard: u32) -> String {
-    format!("{cluster}/{shard:04}")
-}
-
 /// The id of the pack that an object is named after.
 pub(crate) fn id_in(name: &str) -> Option<u64> {
     let (id, fingerprint) = name.rsplit('/').next()?.split_once('-')?;
     let is_ours = id.len() >= 10 && fingerprint.len() == 16;
     u64::from_str_radix(fingerprint, 16).ok()?;
     id.parse().ok().filter(|_| is_ours)
-}
-
-/// The start of a pack's checksum.
-pub(crate) fn fingerprint(pack: &Pack) -> u64 {
-    pack.checksum
-        .first_chunk()
-        .map_or(0, |start| u64::from_be_bytes(*start))
 }
 
 /// A pack that is being written.

@@ -2,7 +2,8 @@
 //!
 //! The leader of each mail shard runs one job (`job`). It finds old bodies (`walk`), writes them to packs
 //! (`writer`, `frame`), and rewrites and deletes packs (`policy`, `cleaner`). Every node reads packs (`reader`,
-//! `cache`) through one connection to the bucket (`link`). `service` and `verify` serve operators and backups.
+//! `cache`) through one connection to the bucket (`link`). `service`, `verify` and `objects` serve operators
+//! and backups.
 
 mod cache;
 mod cleaner;
@@ -11,6 +12,7 @@ mod frame;
 mod job;
 mod link;
 mod metrics;
+mod objects;
 mod policy;
 mod reader;
 mod service;

@@ -128,7 +128,7 @@ impl AdminServices {
             dkim: DkimAdmin {
                 shards: shards.clone(),
             },
-            packs: parts.packs,
+            packs: parts.packs.clone(),
             reports: ReportAdmin {
                 shards: shards.clone(),
             },
@@ -143,7 +143,7 @@ impl AdminServices {
                 placer: parts.placer.clone(),
                 comparer: parts.comparer,
             },
-            backups: Backups::new(config, shards.clone(), parts.placer),
+            backups: Backups::new(config, shards.clone(), parts.placer, parts.packs),
             identity: parts.identity,
             filter: parts.filter,
             shards,

@@ -46,7 +46,7 @@ handlers! {
     tracking: crate::admin::TrackingAdmin = tracking;
     nodes: crate::admin::NodeAdmin = nodes;
     nodes.placer: postino_store_placement::Context = growth placement;
-    backups: crate::admin::Backups = backup backup_reader;
+    backups: crate::admin::Backups = backup backup_objects backup_reader;
     restores: crate::admin::RestoreAdmin = restores;
     packs: crate::admin::Packs = bucket;
     audit: crate::admin::AuditLog = audit;

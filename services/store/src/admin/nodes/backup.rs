@@ -1,5 +1,6 @@
 //! `Backup`: what a backup asks of the nodes, and what a restore puts into one.
 
+mod objects;
 mod reading;
 
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use postino_proto::store::v1::{EndHoldCommand, HoldCommand, RecordBackupCommand}
 use postino_store_cluster::RestoreError;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, internal};
+use postino_store_packs::Packs;
 use postino_store_placement as placement;
 use postino_store_raft::Pacer;
 use postino_store_request::pages::Pages;
@@ -39,6 +41,7 @@ pub(in crate::admin) struct Backups {
     config: Arc<StoreConfig>,
     shards: Shards,
     placer: placement::Context,
+    packs: Packs,
     pacer: Arc<Pacer>,
 }
 
@@ -47,12 +50,14 @@ impl Backups {
         config: Arc<StoreConfig>,
         shards: Shards,
         placer: placement::Context,
+        packs: Packs,
     ) -> Self {
         Self {
             pacer: Arc::new(Pacer::new(config.backup.rate.get())),
             config,
             shards,
             placer,
+            packs,
         }
     }
 }

@@ -33,6 +33,24 @@ pub(crate) fn adopted(space: Space, cluster: &str) -> Key {
     space.key().u8(ADOPTED).bytes(cluster.as_bytes())
 }
 
+/// The name of a pack's object. The checksum keeps it unique even if a disk is rolled back.
+pub fn object_name(pack: &Pack) -> String {
+    let (directory, id) = (directory(&pack.cluster, pack.shard), pack.id);
+    format!("{directory}/{id:010}-{:016x}", fingerprint(pack))
+}
+
+/// The directory with the objects that a cluster wrote for a shard.
+pub fn directory(cluster: &str, shard: u32) -> String {
+    format!("{cluster}/{shard:04}")
+}
+
+/// The start of a pack's checksum.
+pub fn fingerprint(pack: &Pack) -> u64 {
+    pack.checksum
+        .first_chunk()
+        .map_or(0, |start| u64::from_be_bytes(*start))
+}
+
 /// Where a body is; `None` if it is local, or deleted.
 pub fn find_packed(
     rows: &impl Rows,
