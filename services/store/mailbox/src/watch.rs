@@ -98,6 +98,7 @@ pub(crate) fn event(
         mailboxes: waiting.mailboxes.into_iter().collect(),
         // Another version's trace is no reason to break the stream.
         filed: filed.flat_map(TraceContext::decode).collect(),
+        ..WatchEvent::default()
     }
 }
 

@@ -218,6 +218,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::SetCredential(set) if set.rehash || imported(&set.credential) => IMPORTED_HASHES,
         Kind::Checksum(mark) if mark.bodies_upto > 0 => PARTIAL_MARKS,
         Kind::Checksum(_) | Kind::RaiseLevel(_) => MARKS,
+        Kind::SetEpoch(_) => RESTORES,
         Kind::Hold(_) | Kind::EndHold(_) | Kind::ReleaseRemote(_) => BACKUPS,
         Kind::CloseForMove(close) if close.for_good => EARLY_REOPENING,
         Kind::ReopenAccount(reopen) if reopen.unless_for_good => EARLY_REOPENING,

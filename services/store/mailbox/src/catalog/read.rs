@@ -15,7 +15,7 @@ use postino_store_state::model::catalog::{self, EntryRow, Location, RemovalSourc
 use postino_store_state::model::keywords::KeywordSet;
 use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::message::{self, DELETED, MessageRow};
-use postino_store_state::model::{Flow, Rows, decode, last_u32, last_u64};
+use postino_store_state::model::{Flow, Rows, decode, epoch, last_u32, last_u64};
 use prost::Message;
 
 /// A page ends once it has this many octets.
@@ -38,6 +38,7 @@ pub(super) fn pages(
         mod_seq: account.highest_mod_seq,
         whole: false,
         floor: state.removals_floor.max(state.history_floor),
+        epoch: epoch::of(snapshot, space)?,
     };
     let mut book = Book::default();
     if since != Some(end.mod_seq) {

@@ -27,6 +27,7 @@ mod documents;
 mod domain_rename;
 mod edited;
 mod emails;
+mod epoch;
 mod expunge;
 mod external;
 mod filing;
@@ -306,6 +307,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::AdoptPacks(_) => packs::adopt(commit),
         Kind::Checksum(_) => level::mark(commit),
         Kind::RaiseLevel(command) => level::raise(commit, &command),
+        Kind::SetEpoch(command) => Ok(epoch::set(commit, &command)),
         Kind::AppendEvents(command) => tracking::append(commit, command),
         Kind::AddSamples(command) => samples::add(commit, command),
         Kind::ForgetSamples(command) => samples::forget(commit, &command),

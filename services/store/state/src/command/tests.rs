@@ -647,6 +647,10 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "018204020805",
         ),
         (
+            Kind::SetEpoch(proto::SetEpochCommand { epoch: 7 }),
+            "01d214020807",
+        ),
+        (
             Kind::RaiseLevel(proto::RaiseLevelCommand { level: 2 }),
             "018a04020802",
         ),

@@ -46,6 +46,8 @@ pub mod collections;
 pub mod directory;
 pub mod documents;
 pub mod email;
+#[doc(hidden)]
+pub mod epoch;
 pub mod external;
 pub mod grants;
 pub mod groups;

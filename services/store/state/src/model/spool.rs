@@ -174,6 +174,9 @@ pub struct ShardExtension {
     /// No body of a later log entry is in a pack.
     #[prost(uint64, tag = "12")]
     pub packed_upto: u64,
+    /// See `model::epoch`; feature level 10.
+    #[prost(uint64, tag = "13")]
+    pub epoch: u64,
     /// `remote_held` covers only the recipients with `restored_ms`. Before feature level 10 it covers all.
     #[prost(bool, tag = "17")]
     pub marks_restored: bool,
