@@ -116,7 +116,7 @@ impl Job<'_> {
     /// be lost to the other nodes.
     async fn check_bucket(&self, survey: &Survey) -> Result<(), Status> {
         let used = survey.packs.iter().rev().filter(|it| it.live_bodies > 0);
-        let sample: Vec<_> = used.take(SAMPLE).collect();
+        let sample: Vec<_> = used.filter(|it| !it.lost).take(SAMPLE).collect();
         for pack in &sample {
             if self.link.size(pack).await.map_err(refused)?.is_some() {
                 return Ok(());

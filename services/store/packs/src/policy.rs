@@ -70,7 +70,7 @@ impl Claims {
     /// may be of a backup that the original has pruned since, with its objects.
     pub(crate) fn needs(&self, pack: &Pack) -> bool {
         let mut own = self.pins.iter().filter(|pin| pin.cluster == self.cluster);
-        pack.live_bodies > 0 || own.any(|pin| self.covers(pin, pack))
+        !pack.lost && (pack.live_bodies > 0 || own.any(|pin| self.covers(pin, pack)))
     }
 }
 
@@ -105,11 +105,15 @@ impl Policy {
         if pack.open {
             return Fate::Open;
         }
+        if pack.lost {
+            return Fate::Keep;
+        }
         if !claims.owns(pack) {
             return Fate::Foreign;
         }
         if pack.dead_index > 0 {
-            return match (claims.pins(pack), has_passed(pack.dead_ms, self.grace)) {
+            let is_pinned = pack.lent || claims.pins(pack);
+            return match (is_pinned, has_passed(pack.dead_ms, self.grace)) {
                 (true, _) => Fate::Pinned,
                 (false, true) => Fate::Delete,
                 (false, false) => Fate::Lingering,

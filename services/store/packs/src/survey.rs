@@ -94,7 +94,7 @@ impl Survey {
             pins: self.claims.pins.clone(),
             ..ShardPacks::default()
         };
-        for pack in &self.packs {
+        for pack in self.packs.iter().filter(|pack| !pack.lost) {
             if pack.dead_index == 0 {
                 sums.packs += 1;
                 sums.bytes += pack.size;

@@ -67,6 +67,7 @@ impl Packs {
                 true => link.check_size(pack).await,
                 false => link.check_content(pack).await,
             };
+            checked.url = link.url("");
             checked.packs += 1;
             checked.bytes += pack.size;
             if let Some(defect) = defect.map_err(refused)?
@@ -77,6 +78,7 @@ impl Packs {
                     object: link.url(&frame::name(pack)),
                     state: defect.name().to_owned(),
                     bodies: pack.live_bodies,
+                    pack: pack.id,
                 });
             }
         }

@@ -6,6 +6,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::lost_body_command::Step as LostStep;
 use postino_proto::store::v1::{Command, CommandAnswer, DeliverTarget};
 use prost::Message;
 
@@ -105,6 +106,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         }
         Kind::PutRecord(command) => command.value.is_empty(),
         Kind::Delegated(command) => command.urgent,
+        Kind::LostBody(command) => matches!(command.step, Some(LostStep::Discard(_))),
         Kind::SetAcl(_) | Kind::SetShareHints(_) | Kind::SetSendGrant(_) => true,
         Kind::Settle(_)
         | Kind::Retry(_)
@@ -281,6 +283,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::ForgetPacks(_)
         | Kind::PinPacks(_)
         | Kind::AdoptPacks(_)
+        | Kind::LostBody(_)
         | Kind::AddSamples(_)
         | Kind::ForgetSamples(_)
         | Kind::PurgeKept(_)

@@ -91,6 +91,8 @@ pub const BULK_AUDIT: u32 = 9;
 pub const GROWTH: u32 = 9;
 /// The level at which bodies can move to object storage.
 pub const PACKS: u32 = 9;
+/// The level at which a body can be recorded as lost, repaired and discarded.
+const LOST_BODIES: u32 = 10;
 /// The level that brings recoverable mail and accounts, retention rules and legal holds.
 pub const RECOVERY: u32 = 9;
 /// The level that brings the spam filter's samples, and personal sender lists.
@@ -291,6 +293,7 @@ pub fn needed(kind: &Kind) -> u32 {
         | Kind::ForgetPacks(_)
         | Kind::PinPacks(_)
         | Kind::AdoptPacks(_) => PACKS,
+        Kind::LostBody(_) => LOST_BODIES,
         Kind::SetDisabled(_) => DISABLED_ACCOUNTS,
         Kind::AppendAll(_) => ATOMIC_APPENDS,
         Kind::ImportMailbox(_) | Kind::AppendImported(_) => IMPORTS,

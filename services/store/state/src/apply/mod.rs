@@ -41,6 +41,7 @@ mod import;
 mod lease;
 mod leave;
 mod level;
+mod lost;
 mod mailbox;
 mod mailbox_edit;
 mod metadata;
@@ -305,6 +306,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::ForgetPacks(command) => packs::forget(commit, &command),
         Kind::PinPacks(command) => packs::pin(commit, command),
         Kind::AdoptPacks(_) => packs::adopt(commit),
+        Kind::LostBody(command) => lost::change(commit, command),
         Kind::Checksum(_) => level::mark(commit),
         Kind::RaiseLevel(command) => level::raise(commit, &command),
         Kind::SetEpoch(command) => Ok(epoch::set(commit, &command)),

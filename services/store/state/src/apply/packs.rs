@@ -188,6 +188,10 @@ impl Commit<'_> {
 
     /// Writes a pack, with the times of its first garbage and its tombstone.
     fn put_pack(&mut self, mut pack: Pack) {
+        if pack.lost && pack.live_bodies == 0 {
+            let key = packs::pack(self.space(), pack.id);
+            return self.rows.delete(Family::Email, key);
+        }
         if !pack.open && pack.live_bytes < pack.size && pack.garbage_since_ms == 0 {
             pack.garbage_since_ms = self.now_ms().max(1);
         }
