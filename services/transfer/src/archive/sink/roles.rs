@@ -91,6 +91,7 @@ impl Sink {
             account: Some(self.account.account),
             if_mod_seq: None,
             edit: Some(edit),
+            importing: true,
         };
         let answer = patiently(ANSWER, request, async |request| {
             self.imports.clone().edit_mailbox(request).await

@@ -254,6 +254,7 @@ async fn submit(
         account: Some(call.account()),
         if_mod_seq: transition.if_mod_seq(),
         edit: Some(edit),
+        importing: false,
     };
     let answer = match call.store().edit_mailbox(request).await {
         Ok(answer) => answer,
@@ -287,6 +288,10 @@ async fn submit(
         MailboxOutcome::HasChild => SetError::new("mailboxHasChild"),
         MailboxOutcome::HasEmail => SetError::new("mailboxHasEmail"),
         MailboxOutcome::Inbox => inbox(),
+        MailboxOutcome::RetentionRule => SetError::described(
+            "forbidden",
+            "a retention rule covers this mailbox, so it keeps its role and cannot be destroyed",
+        ),
         MailboxOutcome::StateMismatch | MailboxOutcome::Unspecified => SetError::new("serverFail"),
     }))
 }
