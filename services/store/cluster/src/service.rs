@@ -134,6 +134,7 @@ impl Cluster {
         let mut answer = proto::StatusResponse {
             lowest_level: levels.lowest,
             highest_level: levels.highest,
+            volume: self.inner.parts.db.volume().id,
             ..proto::StatusResponse::default()
         };
         let Some(node) = self.node() else {

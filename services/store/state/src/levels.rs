@@ -294,6 +294,7 @@ pub fn needed(kind: &Kind) -> u32 {
         | Kind::PinPacks(_)
         | Kind::AdoptPacks(_) => PACKS,
         Kind::LostBody(_) => LOST_BODIES,
+        Kind::ClaimBucket(_) | Kind::MarkHistory(_) => RESTORES,
         Kind::SetDisabled(_) => DISABLED_ACCOUNTS,
         Kind::AppendAll(_) => ATOMIC_APPENDS,
         Kind::ImportMailbox(_) | Kind::AppendImported(_) => IMPORTS,

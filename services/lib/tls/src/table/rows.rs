@@ -79,6 +79,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.Bucket/VerifyPacks", &[ADMIN, STORE]),
     ("/postino.admin.v1.Bucket/Pin", &[ADMIN]),
     ("/postino.admin.v1.Bucket/Unpin", &[ADMIN]),
+    ("/postino.admin.v1.Bucket/MarkHistory", &[ADMIN, STORE]),
     ("/postino.admin.v1.Bucket/Adopt", &[ADMIN]),
     ("/postino.admin.v1.Bucket/ReadPacked", &[ADMIN]),
     ("/postino.admin.v1.Bulk/AddAccounts", &[ADMIN, STORE]),

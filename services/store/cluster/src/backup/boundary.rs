@@ -18,7 +18,7 @@ pub(super) fn is_volatile(family: Family, key: &[u8]) -> bool {
         Family::Directory => key == [directory::CONTROL],
         Family::Spool | Family::Email => matches!(
             RowType::of(family, key),
-            Some(RowType::Shard | RowType::Lease | RowType::PackPin)
+            Some(RowType::Shard | RowType::Lease | RowType::PackPin | RowType::ShardHistory)
         ),
         _ => false,
     }

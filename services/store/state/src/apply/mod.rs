@@ -41,6 +41,7 @@ mod import;
 mod lease;
 mod leave;
 mod level;
+mod lineage;
 mod lost;
 mod mailbox;
 mod mailbox_edit;
@@ -307,6 +308,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::PinPacks(command) => packs::pin(commit, command),
         Kind::AdoptPacks(_) => packs::adopt(commit),
         Kind::LostBody(command) => lost::change(commit, command),
+        Kind::ClaimBucket(command) => lineage::claim(commit, command),
+        Kind::MarkHistory(command) => lineage::mark(commit, &command),
         Kind::Checksum(_) => level::mark(commit),
         Kind::RaiseLevel(command) => level::raise(commit, &command),
         Kind::SetEpoch(command) => Ok(epoch::set(commit, &command)),

@@ -1072,6 +1072,29 @@ fn golden() -> Vec<(Kind, &'static str)> {
         ),
         (Kind::AdoptPacks(proto::AdoptPacksCommand {}), "01 f20f00"),
         (
+            Kind::ClaimBucket(proto::ClaimBucketCommand {
+                claim: Some(proto::BucketClaim {
+                    cluster: "c".into(),
+                    generation: 2,
+                    token: 3,
+                    volumes: vec![proto::NodeVolume {
+                        node: 4,
+                        volume: "v".into(),
+                    }],
+                }),
+                previous: 5,
+                confirmed: true,
+            }),
+            "01 9a1622 0a15 0a0163 1002 190300000000000000 2205 0804 120176 110500000000000000 1801",
+        ),
+        (
+            Kind::MarkHistory(proto::MarkHistoryCommand {
+                token: 1,
+                again: true,
+            }),
+            "01 a2160b 090100000000000000 1001",
+        ),
+        (
             Kind::RestoreKept(proto::RestoreKeptCommand {
                 account: 1,
                 ids: vec![2],

@@ -120,6 +120,7 @@ row_kinds! {
     PendingItip: Mailbox, super::scheduling::PENDING, Catalog;
     ItipState: Mailbox, super::scheduling::STATE, Catalog;
     ItipByAge: Spool, super::scheduling::BY_AGE, Shard;
+    ShardHistory: Email, super::lineage::HISTORY, Shard;
 }
 
 impl RowType {

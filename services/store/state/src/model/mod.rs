@@ -54,6 +54,8 @@ pub mod groups;
 pub mod keywords;
 mod kinds;
 pub mod layout;
+#[doc(hidden)]
+pub mod lineage;
 pub mod mailbox;
 pub mod message;
 pub mod metadata;

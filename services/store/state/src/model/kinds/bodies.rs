@@ -55,6 +55,7 @@ impl RowType {
             | Self::Pack
             | Self::PackPin
             | Self::AdoptedPacks
+            | Self::ShardHistory
             | Self::Kept
             | Self::KeptState
             | Self::KeptByAge
