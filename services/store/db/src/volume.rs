@@ -18,9 +18,14 @@ const NAME: &str = "volume";
 const UNFINISHED: &str = "volume.new";
 /// The kernel's block devices, by their numbers.
 const DEVICES: &str = "/sys/dev/block";
-/// Where a virtio disk, an NVMe disk and their partitions have the serial number. It names the volume, whereas the ids
-/// of a SCSI disk can change when it is attached to another machine.
-const SERIALS: [&str; 4] = ["serial", "device/serial", "../serial", "../device/serial"];
+/// Where a disk or a partition has its serial number, and how one starts that names the volume: any of a virtio disk,
+/// and that of an EBS volume. Other ids can change when the volume is attached to another machine.
+const SERIALS: [(&str, &str); 4] = [
+    ("serial", ""),
+    ("../serial", ""),
+    ("device/serial", "vol"),
+    ("../device/serial", "vol"),
+];
 
 /// The place where a database is stored.
 #[doc(hidden)]
@@ -55,7 +60,10 @@ impl Record {
             rustix::fs::minor(metadata.dev()),
         );
         let device = devices.join(format!("{major}:{minor}"));
-        let read = |name: &&str| fs::read_to_string(device.join(name)).ok();
+        let read = |(name, start): &(&str, &str)| {
+            let serial = fs::read_to_string(device.join(name)).ok()?;
+            serial.starts_with(start).then_some(serial)
+        };
         let serial = SERIALS.iter().find_map(read).unwrap_or_default();
         Ok(Self {
             id,
@@ -177,7 +185,7 @@ mod tests {
             fs::write(device.join("serial"), serial).unwrap();
             started(directory.path(), devices.path()).is_copy
         };
-        let found = ["vol1\n", "vol1", "", "vol2\n", "vol2\n"].map(is_copy_on);
+        let found = ["vol1\n", "vol1", "controller", "vol2\n", "vol2\n"].map(is_copy_on);
         assert_eq!(found, [false, false, false, true, false]);
     }
 }
