@@ -19,6 +19,9 @@ use crate::types::{CommittedLeaderId, Config, LogId, Raft, Vote};
 
 /// No node has this id.
 const NOBODY: u64 = 0;
+/// Terms that a voter skips when it goes on without a peer. That peer may know terms that this one has forgotten.
+/// Its log must then neither win an election, nor have other entries under the same ids.
+const SKIPPED: u64 = 1000;
 /// How long a reply waits for a replica to publish its state.
 const FLUSH: Duration = Duration::from_millis(300);
 
@@ -95,10 +98,17 @@ impl Gate {
             (true, false) => Part::Waiting,
         };
         let mut terms = self.inquiry.terms(me, self.shard, part);
-        if let Some(told) = terms
-            && raft.server_metrics().borrow_watched().vote.leader_id.term < told.term
-            && !vote_for_nobody(raft, told.term).await
-        {
+        let own = raft.server_metrics().borrow_watched().vote.leader_id.term;
+        let is_unconfirmed = part == Part::Waiting
+            && members.voter_ids().any(|id| id == me)
+            && !self.inquiry.has_leader(self.shard)
+            && (self.inquiry.awaited(me).iter())
+                .any(|peer| members.voter_ids().any(|id| id == *peer));
+        let term = match terms.map_or(0, |told| told.term) {
+            told if told > 0 && is_unconfirmed => told.max(own).saturating_add(SKIPPED),
+            told => told,
+        };
+        if own < term && !vote_for_nobody(raft, term).await {
             terms = None;
         }
         let settled = terms.is_some_and(|terms| !terms.is_tentative);
