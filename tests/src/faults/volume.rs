@@ -54,7 +54,9 @@ impl Snapshot {
     /// Replaces the store's directory with new files. The store must have ended.
     pub async fn copy_back(&self, cluster: &Cluster) -> Result<()> {
         let store = &self.store;
-        ensure!(!is_alive(cluster.node(store)?.pid), "{store} still runs");
+        let pid = cluster.node(store)?.pid;
+        let ended = async || (!is_alive(pid)).then_some(());
+        until(&format!("{store} has ended"), seconds(60), ended).await?;
         tokio::fs::remove_dir_all(directory(cluster, store)).await?;
         copy_all(self.copy.path().join("store"), directory(cluster, store)).await
     }

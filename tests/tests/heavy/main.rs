@@ -13,6 +13,7 @@ mod half_failed;
 mod large;
 mod mail_path;
 mod moves;
+mod old_volume;
 mod recovery;
 mod restore;
 mod restore_account;
