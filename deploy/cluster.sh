@@ -3,7 +3,7 @@
 # role.
 #
 # usage: cluster.sh up DIR [--stores 3] [--routings 1] [--queues 1] [--ingresses 1] [--accesses 1]
-#                          [--hosts FILE] [--restore BACKUP] [--tls]
+#                          [--hosts FILE] [--restore BACKUP [--skip-damaged]] [--tls]
 #                          [-- flags of "postino serve" for every process]
 #        cluster.sh down DIR          ends all processes; the data stays
 #        cluster.sh kill DIR NODE     kill -9
@@ -212,7 +212,7 @@ show() {
 postino() { "$POSTINO_BIN" "$@" --endpoint "http://$(address store-1 admin)" >/dev/null; }
 
 up() {
-    local stores=3 routings=1 queues=1 ingresses=1 accesses=1 hosts= backup= tls= n name address
+    local stores=3 routings=1 queues=1 ingresses=1 accesses=1 hosts= backup= damaged= tls= n name address
     local others=()
     if [ -e "$dir/nodes.down" ]; then
         resume "$@"
@@ -227,6 +227,7 @@ up() {
             --accesses) accesses=$2; shift 2 ;;
             --hosts) hosts=$2; shift 2 ;;
             --restore) backup=$2; shift 2 ;;
+            --skip-damaged) damaged=yes; shift ;;
             --tls) tls=yes; shift ;;
             --) shift; break ;;
             *) usage ;;
@@ -249,7 +250,11 @@ up() {
     for n in $(seq 2 "$stores"); do
         others+=("http://$(address "store-$n" admin)")
     done
-    if [ -n "$backup" ]; then
+    if [ -n "$backup" ] && [ -n "$damaged" ]; then
+        # It exits with 1 if it has restored the rest, too.
+        postino restore "$backup" "${others[@]}" --skip-damaged ||
+            until_true "$patience" "the rest of the backup is restored" any_store_ready
+    elif [ -n "$backup" ]; then
         postino restore "$backup" "${others[@]}"
     else
         postino cluster init "${others[@]}"

@@ -54,6 +54,7 @@ pub struct Builder {
     hosts: String,
     directory: Option<TempDir>,
     restore: Option<PathBuf>,
+    skips_damage: bool,
     tls: bool,
 }
 
@@ -124,6 +125,12 @@ impl Builder {
         self
     }
 
+    /// Restores what is intact of a damaged backup.
+    pub fn skipping_damage(mut self) -> Self {
+        self.skips_damage = true;
+        self
+    }
+
     /// Sets an environment variable for every process. Commands get the `AWS_*` variables too.
     pub fn environment(mut self, name: &str, value: &str) -> Self {
         self.environment.push(format!("{name}={value}"));
@@ -163,6 +170,9 @@ impl Builder {
                 backup.to_string_lossy().into_owned(),
             ]);
         }
+        if self.skips_damage {
+            arguments.push("--skip-damaged".to_owned());
+        }
         if self.tls {
             arguments.push("--tls".to_owned());
         }
@@ -201,6 +211,7 @@ impl Cluster {
             hosts: String::new(),
             directory: None,
             restore: None,
+            skips_damage: false,
             tls: false,
         }
     }

@@ -3,6 +3,7 @@
 mod backups;
 mod client;
 mod deletion;
+mod drill;
 mod outages;
 mod reading;
 mod site;
