@@ -4,23 +4,30 @@
 //! parts. Requests are retried after a 5xx response, a timeout or a broken connection.
 
 mod access;
+mod listing;
+mod refusal;
+mod route;
 mod transport;
+mod trust;
+mod upload;
 mod url;
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
-use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;
 use object_store::{
     BackoffConfig, GetOptions, ObjectStore, ObjectStoreExt as _, PutMode, RetryConfig,
 };
 
 pub use access::{Access, Keys};
-use transport::Refusal;
+use refusal::Refusal;
+pub use upload::UploadOptions;
+use upload::Uploads;
 pub use url::BucketUrl;
 
 /// Why a request to the bucket failed.
@@ -36,7 +43,8 @@ pub enum BucketError {
     /// [`Bucket::create`] found an object of that name.
     #[error("{0} exists already")]
     Exists(String),
-    /// The server rejected the credentials, or they do not permit the request.
+    /// The server rejected the credentials, or they do not permit the request. The text is the
+    /// object's URL, followed by the server's response in parentheses.
     #[error("access to {0} is denied; check the credentials, the region and the bucket's policy")]
     Denied(String),
     /// The object is in a storage class that cannot be read until the provider restores it.
@@ -85,6 +93,9 @@ pub type Download = BoxStream<'static, Result<Bytes, BucketError>>;
 pub struct Bucket {
     url: BucketUrl,
     store: Arc<dyn ObjectStore>,
+    uploads: Arc<Uploads>,
+    /// True until the server refuses one.
+    has_conditional_writes: Arc<AtomicBool>,
 }
 
 impl Bucket {
@@ -99,17 +110,20 @@ impl Bucket {
             max_retries: 100,
             retry_timeout: access.retry_for,
         };
-        let builder = AmazonS3Builder::new()
-            .with_bucket_name(url.bucket())
+        let builder = access
+            .locate(url.bucket())?
             .with_http_connector(transport::Transport::new(access)?)
             // Not every server has DeleteObjects.
             .with_disable_bulk_delete(true)
             .with_retry(retry);
-        let store = access.configure(builder)?.build();
+        let store = access.configure(builder.clone())?.build();
         let store = store.map_err(|error| BucketError::Settings(format!("{url}: {error}")))?;
+        let builder = builder.with_credentials(Arc::clone(store.credentials()));
         Ok(Self {
             url: url.clone(),
             store: Arc::new(store),
+            uploads: Arc::new(Uploads::new(builder, &access.upload)?),
+            has_conditional_writes: Arc::new(AtomicBool::new(true)),
         })
     }
 
@@ -121,16 +135,44 @@ impl Bucket {
     /// Writes an object, all of it or nothing. Replaces one of that name.
     #[postino_boxed::boxed]
     pub async fn put(&self, name: &str, content: Bytes) -> Result<(), BucketError> {
-        let put = self.store.put(&self.path(name)?, content.into()).await;
-        put.map(drop).map_err(|error| self.failed(name, error))
+        let path = self.path(name)?;
+        let put = self.uploads.send(&path, content, PutMode::Overwrite).await;
+        put.map_err(|error| self.failed(name, error))
     }
 
-    /// As [`Self::put`], but fails if the object exists. Servers without conditional writes replace it.
+    /// As [`Self::put`], but fails if the object exists. If the server refuses conditional writes, the check
+    /// is a request of its own, and two writers can both succeed. A server that ignores them replaces the
+    /// object.
     #[postino_boxed::boxed]
     pub async fn create(&self, name: &str, content: Bytes) -> Result<(), BucketError> {
-        let (path, mode) = (self.path(name)?, PutMode::Create.into());
-        let put = self.store.put_opts(&path, content.into(), mode).await;
-        put.map(drop).map_err(|error| self.failed(name, error))
+        if self.has_conditional_writes() {
+            let (path, content) = (self.path(name)?, content.clone());
+            match self.uploads.send(&path, content, PutMode::Create).await {
+                Err(error) if Refusal::of(&error).is_some_and(Refusal::is_unsupported) => {}
+                put => return put.map_err(|error| self.failed(name, error)),
+            }
+        }
+        let created = match self.size(name).await? {
+            Some(_) => Err(BucketError::Exists(self.url.join(name).to_string())),
+            // If this fails too, the server may have refused another header.
+            None => self.put(name, content).await.map(Ok)?,
+        };
+        self.has_conditional_writes.store(false, Ordering::Relaxed);
+        created
+    }
+
+    /// False once the server has refused the condition of a [`Self::create`].
+    pub fn has_conditional_writes(&self) -> bool {
+        self.has_conditional_writes.load(Ordering::Relaxed)
+    }
+
+    /// Succeeds if the bucket exists and answers a read of this object, which need not exist.
+    #[postino_boxed::boxed]
+    pub async fn ping(&self, name: &str) -> Result<(), BucketError> {
+        match self.store.get(&self.path(name)?).await {
+            Ok(_) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(error) => Err(self.failed(name, error)),
+        }
     }
 
     /// Reads an object into memory.
@@ -226,27 +268,19 @@ impl Bucket {
     fn failed(&self, name: &str, error: object_store::Error) -> BucketError {
         use object_store::Error;
         let object = self.url.join(name).to_string();
-        match error {
-            Error::NotFound { .. } => BucketError::NotFound(object),
-            Error::AlreadyExists { .. } | Error::Precondition { .. } => BucketError::Exists(object),
-            Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
-                BucketError::Denied(object)
-            }
-            error => match Refusal::of(&error) {
-                Some(Refusal::NoSuchBucket) => BucketError::NotFound(object),
-                Some(Refusal::Denied) => BucketError::Denied(object),
-                Some(Refusal::Archived) => BucketError::Archived(object),
-                Some(Refusal::OutOfRange) => BucketError::OutOfRange(object),
-                None => {
-                    let reason = match error {
-                        Error::Generic { source, .. } => source.to_string(),
-                        error => error.to_string(),
-                    };
-                    let reason = reason.split_whitespace().collect::<Vec<_>>().join(" ");
-                    BucketError::Failed { object, reason }
-                }
-            },
+        if let Some(refusal) = Refusal::of(&error) {
+            return refusal.error(object);
         }
+        let reason = match error {
+            Error::NotFound { .. } => return BucketError::NotFound(object),
+            Error::AlreadyExists { .. } | Error::Precondition { .. } => {
+                return BucketError::Exists(object);
+            }
+            Error::Generic { source, .. } => source.to_string(),
+            error => error.to_string(),
+        };
+        let reason = reason.split_whitespace().collect::<Vec<_>>().join(" ");
+        BucketError::Failed { object, reason }
     }
 }
 

@@ -3,26 +3,27 @@
 use std::error::Error;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::StatusCode;
+use http::header::IF_NONE_MATCH;
 use http_body::{Body, Frame};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::{Client, connect};
+use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
     HttpResponse, HttpResponseBody, HttpService,
 };
-use postino_tls::files;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::CertificateError;
 use tokio::time::Sleep;
 
-use crate::{Access, BucketError};
+use crate::refusal::Refusal;
+use crate::route::Route;
+use crate::{Access, BucketError, listing, trust};
 
 /// An upload times out below this many bytes per second.
 const SLOWEST_UPLOAD: u64 = 256 << 10;
@@ -31,22 +32,20 @@ const IDLE: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Transport {
-    client: Client<HttpsConnector<connect::HttpConnector>, HttpRequestBody>,
+    client: Client<HttpsConnector<Route>, HttpRequestBody>,
     timeout: Duration,
+    listing_timeout: Duration,
 }
 
 impl Transport {
     pub(crate) fn new(access: &Access) -> Result<Self, BucketError> {
-        let tls = tls(access).map_err(|error| BucketError::Settings(error.to_string()))?;
-        let mut tcp = connect::HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(Some(access.timeout));
+        let tls = trust::client_config(access.ca_file.as_deref());
+        let tls = tls.map_err(|error| BucketError::Settings(error.to_string()))?;
         let connector = HttpsConnectorBuilder::new()
             .with_tls_config(tls)
             .https_or_http()
             .enable_http1()
-            .wrap_connector(tcp);
+            .wrap_connector(Route::new(access)?);
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE)
@@ -54,24 +53,9 @@ impl Transport {
         Ok(Self {
             client,
             timeout: access.timeout,
+            listing_timeout: access.listing_timeout.unwrap_or(access.timeout),
         })
     }
-}
-
-fn tls(access: &Access) -> Result<ClientConfig, Box<dyn Error>> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    if let Some(path) = &access.ca_file {
-        for certificate in files::certificates(path, &files::read(path)?)? {
-            let added = roots.add(certificate);
-            added.map_err(|error| files::content(path, error))?;
-        }
-    }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    Ok(ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_no_client_auth())
 }
 
 impl HttpConnector for Transport {
@@ -87,71 +71,39 @@ impl HttpService for Transport {
             .uri()
             .query()
             .is_some_and(|it| it.contains("list-type=2"));
+        let timeout = match is_listing {
+            true => self.listing_timeout,
+            false => self.timeout,
+        };
+        let host = request.uri().host().unwrap_or_default().to_owned();
+        let is_conditional = request.headers().contains_key(IF_NONE_MATCH);
         let upload = Duration::from_secs(request.body().content_length() as u64 / SLOWEST_UPLOAD);
-        let response = tokio::time::timeout(self.timeout + upload, self.client.request(request));
+        let response = tokio::time::timeout(timeout + upload, self.client.request(request));
         let response = response.await.map_err(|_| silent())?;
         let response = response.map_err(|error| match error.is_connect() {
-            true => failure(HttpErrorKind::Connect, &error),
+            true => unconnected(&error),
             false => failure(HttpErrorKind::Request, &error),
         })?;
         let (head, body) = response.into_parts();
         let mut body = HttpResponseBody::new(Watched {
             body,
-            timeout: self.timeout,
+            timeout,
             waiting: None,
         });
-        // object_store retries a listing only if this call fails.
-        if is_listing || head.status == StatusCode::FORBIDDEN {
-            let content = body.bytes().await?;
-            match head.status {
-                StatusCode::FORBIDDEN if has_code(&content, "InvalidObjectState") => {
-                    return Err(Refusal::Archived.into());
-                }
-                StatusCode::FORBIDDEN => return Err(Refusal::Denied.into()),
-                StatusCode::NOT_FOUND if has_code(&content, "NoSuchBucket") => {
-                    return Err(Refusal::NoSuchBucket.into());
-                }
-                _ => body = content.into(),
+        if head.status >= StatusCode::BAD_REQUEST {
+            let document = body.bytes().await?;
+            let refusal = Refusal::new(&host, head.status, &document);
+            let is_taken = is_conditional && matches!(head.status.as_u16(), 409 | 412);
+            if !is_taken && !refusal.is_missing_object() {
+                return Err(refusal.into());
             }
-        }
-        if head.status == StatusCode::RANGE_NOT_SATISFIABLE {
-            return Err(Refusal::OutOfRange.into());
+            body = document.into();
+        } else if is_listing {
+            // object_store retries a listing only if this call fails.
+            body = listing::without_odd_keys(body.bytes().await?).into();
         }
         Ok(HttpResponse::from_parts(head, body))
     }
-}
-
-/// A response that object_store would report as a generic error, with its status only as text.
-#[derive(Debug, Clone, Copy, thiserror::Error)]
-pub(crate) enum Refusal {
-    #[error("the request is denied")]
-    Denied,
-    #[error("the object is archived")]
-    Archived,
-    #[error("the bucket does not exist")]
-    NoSuchBucket,
-    #[error("the range starts beyond the end of the object")]
-    OutOfRange,
-}
-
-impl Refusal {
-    /// The refusal that caused `error`, if one did.
-    pub(crate) fn of(error: &(dyn Error + 'static)) -> Option<Self> {
-        let mut causes = std::iter::successors(Some(error), |error| (*error).source());
-        causes.find_map(|cause| cause.downcast_ref().copied())
-    }
-}
-
-impl From<Refusal> for HttpError {
-    fn from(refusal: Refusal) -> Self {
-        // object_store does not retry this kind.
-        Self::new(HttpErrorKind::Unknown, refusal)
-    }
-}
-
-/// Whether an S3 error document has this error code.
-fn has_code(document: &[u8], code: &str) -> bool {
-    String::from_utf8_lossy(document).contains(&format!("<Code>{code}</Code>"))
 }
 
 fn silent() -> HttpError {
@@ -159,10 +111,38 @@ fn silent() -> HttpError {
     HttpError::new(HttpErrorKind::Timeout, error)
 }
 
-/// hyper's errors name the cause only in their last source.
 fn failure(kind: HttpErrorKind, error: &(dyn Error + 'static)) -> HttpError {
-    let cause = std::iter::successors(Some(error), |error| (*error).source()).last();
-    HttpError::new(kind, io::Error::other(cause.unwrap_or(error).to_string()))
+    HttpError::new(kind, io::Error::other(cause(error).to_string()))
+}
+
+/// A refused certificate is not retried.
+fn unconnected(error: &(dyn Error + 'static)) -> HttpError {
+    use CertificateError::{BadSignature, Other, UnknownIssuer};
+    let cause = cause(error);
+    match cause.downcast_ref() {
+        Some(rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature | Other(_))) => {
+            let advice = "put the server's CA, or its self-signed certificate, in the file that \
+                          AWS_CA_BUNDLE or object_storage.ca_file names";
+            let error = io::Error::other(format!("{cause}; {advice}"));
+            HttpError::new(HttpErrorKind::Unknown, error)
+        }
+        Some(rustls::Error::InvalidCertificate(_)) => failure(HttpErrorKind::Unknown, cause),
+        _ => failure(HttpErrorKind::Connect, cause),
+    }
+}
+
+/// hyper's errors name the cause only in their last source.
+pub(crate) fn cause<'a>(mut error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
+    loop {
+        // The source of an `io::Error` skips the error that it wraps.
+        error = match error.downcast_ref().and_then(io::Error::get_ref) {
+            Some(wrapped) => wrapped,
+            None => match error.source() {
+                Some(source) => source,
+                None => return error,
+            },
+        };
+    }
 }
 
 /// A response body that fails if the server is silent while the reader waits.

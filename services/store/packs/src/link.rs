@@ -18,6 +18,10 @@ use crate::{frame, lock};
 /// The interval between probes while the bucket is up, and while it is down.
 const PROBE_WHEN_UP: Duration = Duration::from_secs(60);
 const PROBE_WHEN_DOWN: Duration = Duration::from_secs(1);
+/// While a probe waits for its listing, it tries a read at this interval.
+const SLOW_LISTING: Duration = Duration::from_secs(2);
+/// The directory and the object that a probe asks for. Neither exists.
+const PROBE: &str = "probe";
 
 pub(crate) const OPERATIONS: [&str; 5] = ["get", "put", "delete", "list", "head"];
 pub(crate) const OUTCOMES: [&str; 3] = ["ok", "missing", "failed"];
@@ -83,9 +87,8 @@ impl Link {
     pub(crate) async fn watch(&self) {
         let mut outage = self.outage.subscribe();
         loop {
-            // Unlike a HEAD request, a listing fails if the bucket does not exist.
-            match self.list("probe").await {
-                Ok(_) => {
+            match self.probe().await {
+                Ok(()) => {
                     if self.outage.send_replace(None).is_some() {
                         tracing::info!("the bucket is available again");
                     }
@@ -98,6 +101,26 @@ impl Link {
                 Err(error) => self.begin_outage(&error),
             }
             sleep(PROBE_WHEN_DOWN).await;
+        }
+    }
+
+    /// A listing comes first, because some policies deny the read of a missing object. A bucket whose
+    /// listings are slow is up as long as it answers reads.
+    async fn probe(&self) -> Result<(), BucketError> {
+        let is_readable = || async {
+            let read = self.bucket.ping(PROBE).await;
+            self.count(Operation::Get, &read);
+            read.is_ok()
+        };
+        let until_readable = async {
+            sleep(SLOW_LISTING).await;
+            while !is_readable().await {
+                sleep(SLOW_LISTING).await;
+            }
+        };
+        tokio::select! {
+            listed = self.list(PROBE) => listed.map(drop),
+            () = until_readable => Ok(()),
         }
     }
 

@@ -224,14 +224,24 @@ impl Destination {
         self.storage.sync("")
     }
 
-    /// Deletes the files that only the unfinished backup needed.
+    /// Deletes the files that only the unfinished backup needed. With a key that cannot delete, they stay
+    /// until the backup is pruned.
     pub(super) fn tidy(&self, taken_ms: u64, shards: &[Written]) -> Result<(), BackupError> {
+        match self.delete_left_overs(taken_ms, shards) {
+            Err(error) if error.is_denied() => Ok(()),
+            deleted => deleted,
+        }
+    }
+
+    fn delete_left_overs(&self, taken_ms: u64, shards: &[Written]) -> Result<(), BackupError> {
+        // Otherwise a stalled earlier run can still replace the manifest, and then needs its files.
+        let is_final = self.storage.is_create_exclusive();
         let index = Index::file_name(taken_ms);
         let garbage: HashSet<&String> = shards.iter().flat_map(|shard| &shard.garbage).collect();
         for (name, _) in self.storage.list("")? {
-            let is_left_over = garbage.contains(&name)
+            let is_left_over = is_final && garbage.contains(&name)
                 || name.starts_with(PROGRESS)
-                || name.starts_with(INDEX) && name != index
+                || is_final && name.starts_with(INDEX) && name != index
                 || name.starts_with(CHUNKS) && name.ends_with(PARTIAL);
             if is_left_over {
                 self.storage.delete(&name)?;

@@ -61,6 +61,14 @@ impl Storage {
         matches!(self, Self::Bucket { .. })
     }
 
+    /// Whether only one of two runs can succeed in [`Self::create`]. A bucket knows it after its first one.
+    pub(super) fn is_create_exclusive(&self) -> bool {
+        match self {
+            Self::Directory(_) => true,
+            Self::Bucket { bucket, .. } => bucket.has_conditional_writes(),
+        }
+    }
+
     /// The path or URL of a file, for messages.
     pub(super) fn path(&self, name: &str) -> PathBuf {
         match self {
