@@ -5,6 +5,7 @@
 //! name, or in the name of a module.
 
 mod answer;
+mod listing;
 mod proxy;
 
 use std::fs;
@@ -39,7 +40,7 @@ pub const SECRET: &str = "postino/test+secret";
 const ADMIN: &str = "POSTINOTESTADMIN:postino-admin-secret";
 /// The parts of the server. Each has an HTTP port and a gRPC port.
 const PARTS: [&str; 4] = ["s3", "master", "volume", "filer"];
-const FLAGS: [&str; 12] = [
+const FLAGS: [&str; 13] = [
     "-ip=127.0.0.1",
     "-ip.bind=127.0.0.1",
     "-master.telemetry=false",
@@ -50,6 +51,8 @@ const FLAGS: [&str; 12] = [
     "-filer",
     "-s3",
     "-s3.iam=false",
+    // For virtual-hosted URLs.
+    "-s3.domainName=s3.test",
     "-s3.port.iceberg=0",
     "-s3.config=s3.json",
 ];

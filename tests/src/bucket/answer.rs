@@ -22,6 +22,38 @@ impl Answer {
         "InvalidObjectState",
         "The operation is not valid for the object's storage class",
     );
+    /// Amazon S3, to a PUT without a checksum if the bucket has a default retention.
+    pub const NO_CHECKSUM: Self = Self::new(
+        400,
+        "InvalidRequest",
+        "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object \
+         Lock parameters",
+    );
+    /// Backblaze B2, to a PUT with `If-None-Match`.
+    pub const NOT_IMPLEMENTED: Self = Self::new(
+        501,
+        "NotImplemented",
+        "A header you provided implies functionality that is not implemented",
+    );
+    /// MinIO, to a DELETE of a locked object.
+    pub const LOCKED: Self = Self::new(
+        400,
+        "InvalidRequest",
+        "Object is WORM protected and cannot be overwritten",
+    );
+    /// Amazon S3, if the client's clock is more than 15 minutes off.
+    pub const SKEWED: Self = Self::new(
+        403,
+        "RequestTimeTooSkewed",
+        "The difference between the request time and the current time is too large.",
+    );
+    /// Amazon S3, if an upload stalls.
+    pub const STALLED: Self = Self::new(
+        400,
+        "RequestTimeout",
+        "Your socket connection to the server was not read from or written to within the timeout \
+         period.",
+    );
 
     /// Any other response.
     pub const fn new(status: u16, code: &'static str, message: &'static str) -> Self {

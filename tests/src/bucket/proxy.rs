@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tokio::io::{self, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -10,6 +11,7 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::answer::Answer;
+use super::{BUCKET, listing};
 use crate::port::Port;
 
 /// What happens to a request.
@@ -87,6 +89,8 @@ impl Rule {
 struct State {
     rule: Option<Rule>,
     policies: Vec<Policy>,
+    latency: Duration,
+    odd_keys: Vec<String>,
     requests: Vec<Request>,
 }
 
@@ -168,6 +172,16 @@ impl Proxy {
         });
     }
 
+    /// Delays each request, until [`Self::heal`].
+    pub fn delay(&self, latency: Duration) {
+        lock(&self.state).latency = latency;
+    }
+
+    /// Shows empty objects with these keys in listings, until [`Self::heal`].
+    pub fn list_also(&self, keys: &[&str]) {
+        lock(&self.state).odd_keys = keys.iter().map(|key| (*key).to_owned()).collect();
+    }
+
     /// Closes all connections, and refuses new ones until [`Self::heal`].
     pub async fn refuse(&self) {
         let listening = lock(&self.listening).take();
@@ -181,6 +195,8 @@ impl Proxy {
     pub fn heal(&self) -> Result<()> {
         lock(&self.state).rule = None;
         lock(&self.state).policies.clear();
+        self.delay(Duration::ZERO);
+        self.list_also(&[]);
         let mut listening = lock(&self.listening);
         if listening.is_none() {
             let listener = std::net::TcpListener::bind(self.address())?;
@@ -227,6 +243,13 @@ async fn serve(mut client: BufReader<TcpStream>, server: SocketAddr, state: Shar
     client.get_ref().set_nodelay(true)?;
     let head = Head::read(&mut client).await?;
     let (fault, answer) = record(&state, head.request().context("a request line")?);
+    let (latency, odd_keys) = {
+        let state = lock(&state);
+        (state.latency, state.odd_keys.clone())
+    };
+    if !latency.is_zero() {
+        tokio::time::sleep(latency).await;
+    }
     let mut body = (&mut client).take(head.content_length());
     if answer.is_some() || fault == Some(Fault::Silent) {
         io::copy_buf(&mut body, &mut io::sink()).await?;
@@ -241,6 +264,14 @@ async fn serve(mut client: BufReader<TcpStream>, server: SocketAddr, state: Shar
     server.write_all(forwarded.as_bytes()).await?;
     io::copy_buf(&mut body, &mut server).await?;
     let response = Head::read(&mut server).await?;
+    let target = head.0.split(' ').nth(1).unwrap_or_default();
+    if !odd_keys.is_empty() && target.contains("list-type=2") {
+        let mut page = String::new();
+        server.read_to_string(&mut page).await?;
+        let page = listing::with_keys(&page, target, &odd_keys)?;
+        let response = format!("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{page}");
+        return Ok(client.write_all(response.as_bytes()).await?);
+    }
     let length = match fault {
         Some(Fault::LostResponse) => return Ok(()),
         Some(_) => response.content_length() / 2,
@@ -300,9 +331,12 @@ impl Head {
     fn request(&self) -> Option<Request> {
         let mut words = self.0.split(' ');
         let (method, path) = (words.next()?, words.next()?.split('?').next()?);
+        let is_virtual_hosted = self.field("host")?.starts_with(&format!("{BUCKET}."));
+        let skipped = if is_virtual_hosted { 1 } else { 2 };
+        let key = path.splitn(skipped + 1, '/').nth(skipped);
         Some(Request {
             method: method.to_owned(),
-            key: path.splitn(3, '/').nth(2).unwrap_or_default().to_owned(),
+            key: key.unwrap_or_default().to_owned(),
             range: self.field("range").map(str::to_owned),
             fault: None,
             head: self.clone(),

@@ -5,5 +5,6 @@ mod client;
 mod deletion;
 mod drill;
 mod outages;
+mod providers;
 mod reading;
 mod site;

@@ -32,8 +32,17 @@ impl<'a> Site<'a> {
         shards: usize,
         age: &str,
     ) -> Result<Self> {
-        let builder = s3
-            .with_settings(builder, PREFIX)
+        Self::start_as_set(s3, s3.with_settings(builder, PREFIX), shards, age).await
+    }
+
+    /// The same for a builder that has the bucket's settings.
+    pub(super) async fn start_as_set(
+        s3: &'a S3,
+        builder: Builder,
+        shards: usize,
+        age: &str,
+    ) -> Result<Self> {
+        let builder = builder
             .set("object_storage.age", age)
             .set("object_storage.delete_within", "4s")
             .set("recovery.period", "1s")
