@@ -396,11 +396,25 @@ objectStorage:
     # An existing one. With `create`, the default is NAME-store.
     name: ""
     annotations: {}
-  # A ConfigMap with the PEM certificate of the server's private CA, and its key there.
+  # A ConfigMap with the PEM certificate of the server's private CA, or its self-signed certificate, and its key there.
   ca: {existingConfigMap: "", key: ca.crt}
-  # NetworkPolicy egress rules for the server. Empty: the endpoint's address, or its port anywhere if it has a host
-  # name; with serviceAccount also port 443 anywhere.
+  # Use URLs like https://BUCKET.HOST/, and not https://HOST/BUCKET/.
+  virtualHosted: false
+  # An HTTP proxy that allows CONNECT: http://HOST[:PORT].
+  proxy: ""
+  # The server that exchanges the ServiceAccount's token for credentials. Empty: AWS STS.
+  stsEndpoint: ""
+  # AES256, aws:kms or aws:kms:dsse. Empty: the bucket's default.
+  serverSideEncryption: ""
+  # The KMS key for new objects; it implies aws:kms.
+  kmsKeyId: ""
+  # The S3 storage class of new objects, such as STANDARD_IA. Empty: the bucket's default.
+  storageClass: ""
+  # NetworkPolicy egress rules for the server. Empty: the address of the proxy, or else of the endpoint, or its port
+  # anywhere if it has a host name. With serviceAccount and no proxy, the same for stsEndpoint, or port 443 anywhere.
   egress: []
+  # How long the server may be silent before a request is repeated. Empty: 4s.
+  timeout: ""
   # A body moves once its message was received this long ago.
   age: 30d
   # A deleted body leaves the bucket within this time, unless a backup needs it.
@@ -452,6 +466,12 @@ backup:
     # With `create`, the default name is NAME-backup.
     serviceAccount: {create: false, name: "", annotations: {}}
     ca: {existingConfigMap: "", key: ca.crt}
+    virtualHosted: false
+    proxy: ""
+    stsEndpoint: ""
+    serverSideEncryption: ""
+    kmsKeyId: ""
+    storageClass: ""
     egress: []
   persistence:
     # Empty: the chart creates a claim, which `helm uninstall` leaves.

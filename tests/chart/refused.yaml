@@ -95,6 +95,11 @@
 - {values: {objectStorage: {url: "s3://mail/../other"}}, says: "at '/objectStorage/url'"}
 - {values: {objectStorage: {endpoint: "s3.example.org"}}, says: "at '/objectStorage/endpoint'"}
 - {values: {objectStorage: {endpoint: "https://id:secret@s3.example.org"}}, says: "at '/objectStorage/endpoint'"}
+- {values: {objectStorage: {proxy: "http://id:secret@proxy.example.org"}}, says: "at '/objectStorage/proxy'"}
+- {values: {objectStorage: {storageClass: GLACIER}}, says: "at '/objectStorage/storageClass'"}
+- {values: {backup: {bucket: {serverSideEncryption: kms}}}, says: "at '/backup/bucket/serverSideEncryption'"}
+- {values: {backup: {bucket: {storageClass: STANDARD_IA}}}, says: backup.bucket.url is not set}
+- {values: {objectStorage: {url: "s3://mail", existingSecret: s3, serverSideEncryption: AES256, kmsKeyId: a}}, says: kmsKeyId needs}
 - {values: {objectStorage: {age: 1 month}}, says: "at '/objectStorage/age'"}
 - {values: {objectStorage: {cacheSize: 128Mi}}, says: "at '/objectStorage/cacheSize'"}
 - {values: {backup: {bucket: {url: "s3://mail", existingSecret: s3}, persistence: {existingClaim: old}}}, says: set only one of them}

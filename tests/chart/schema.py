@@ -78,10 +78,15 @@ ADDRESS = {"type": "string", "pattern": r"^[^@\s]*@[^@\s]+$"}
 OBJECT_NAME = {"type": "string", "pattern": r"^$|^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"}
 # A key of a Secret that is also a file name.
 FILE = {"type": "string", "pattern": r"^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$"}
+SERVER = {"type": "string", "pattern": r"^$|^https?://([-._A-Za-z0-9]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[^\s@#?]*)?$"}
 # The values that objectStorage and backup.bucket share.
 BUCKET = {
     "url": {"type": "string", "pattern": r"^$|^s3://[A-Za-z0-9][-._A-Za-z0-9]*(/\.*[^/.\s][^/\s]*)*/?$"},
-    "endpoint": {"type": "string", "pattern": r"^$|^https?://([-._A-Za-z0-9]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[^\s@#?]*)?$"},
+    "endpoint": SERVER, "stsEndpoint": SERVER,
+    "proxy": {"type": "string", "pattern": r"^$|^http://([-._A-Za-z0-9]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?/?$"},
+    "serverSideEncryption": {"enum": ["", "AES256", "aws:kms", "aws:kms:dsse"]},
+    "kmsKeyId": {"type": "string", "pattern": r"^[!-~]*$"},
+    "storageClass": {"type": "string", "pattern": r"^[-_A-Za-z0-9]*$", "not": {"enum": ["GLACIER", "DEEP_ARCHIVE"]}},
     "region": {"type": "string", "pattern": r"^[-._A-Za-z0-9]*$"},
     "existingSecret": OBJECT_NAME, "accessKeyIdKey": KEY, "secretAccessKeyKey": KEY,
     "serviceAccount.name": OBJECT_NAME, "serviceAccount.annotations": TEXTS,
@@ -196,6 +201,7 @@ RULES = {
     **{f"{bucket}.{key}": what for bucket in ("objectStorage", "backup.bucket") for key, what in BUCKET.items()},
     "objectStorage.age": DURATION,
     "objectStorage.deleteWithin": DURATION,
+    "objectStorage.timeout": {"anyOf": [{"const": ""}, DURATION]},
     "objectStorage.cacheSize": {"type": "string", "pattern": r"^$|^[0-9]+ ?[KMGT]iB$"},
     "encryption.existingSecret": OBJECT_NAME,
     "encryption.key": FILE,

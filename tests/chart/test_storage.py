@@ -118,6 +118,30 @@ class Rendered(unittest.TestCase):
         self.assertFalse("claimName" in json.dumps(self.objects))
         self.assertNotIn("PersistentVolumeClaim", {one["kind"] for one in self.objects})
 
+    def test_provider_values_reach_the_stores_and_the_jobs(self):
+        table = (
+            ("virtualHosted", "virtual_hosted", "AWS_VIRTUAL_HOSTED_STYLE_REQUEST", True),
+            ("proxy", "proxy", "AWS_PROXY_URL", "http://proxy.example.org:3128"),
+            ("stsEndpoint", "sts_endpoint", "AWS_ENDPOINT_URL_STS", "https://sts.example.org"),
+            ("serverSideEncryption", "server_side_encryption", "AWS_SERVER_SIDE_ENCRYPTION", "aws:kms"),
+            ("kmsKeyId", "kms_key_id", "AWS_SSE_KMS_KEY_ID", "alias/mail"),
+            ("storageClass", "storage_class", "AWS_STORAGE_CLASS", "STANDARD_IA"),
+        )
+        values = {name: value for name, _, _, value in table}
+        objects = chart.rendered(
+            {
+                "objectStorage": BODIES | values | {"timeout": "8s"},
+                "backup": {"enabled": True, "bucket": BACKUPS | values},
+                "cluster": RESTORE,
+            }
+        )
+        settings = tomllib.loads(chart.settings(objects, "store"))["object_storage"]
+        self.assertEqual(settings["timeout"], "8s")
+        for _, setting, variable, value in table:
+            self.assertEqual(settings[setting], value)
+            for job in ("backup", "cluster-init"):
+                self.assertEqual(environment(pods(objects)[job])[variable], "true" if value is True else value)
+
     def test_an_encrypted_backup_keeps_its_volume(self):
         objects = chart.rendered({"encryption": KEYS, "backup": {"enabled": True}})
         job = chart.named(objects, "CronJob", "-backup")["spec"]["jobTemplate"]["spec"]["template"]["spec"]
@@ -135,6 +159,8 @@ class Rendered(unittest.TestCase):
             ({"endpoint": "https://[2001:db8::9]/"}, [rule(443, "2001:db8::9/128")]),
             (identity, [rule(443)]),
             (identity | {"endpoint": "http://192.0.2.9:8333"}, [rule(8333, "192.0.2.9/32"), rule(443)]),
+            (identity | {"stsEndpoint": "https://192.0.2.7:9000"}, [rule(443), rule(9000, "192.0.2.7/32")]),
+            (identity | {"proxy": "http://192.0.2.8:3128"}, [rule(3128, "192.0.2.8/32")]),
             ({"egress": own}, own),
         ):
             objects = chart.rendered({"objectStorage": BODIES | values})

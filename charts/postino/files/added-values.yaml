@@ -16,13 +16,19 @@ values:
       egress: []
       endpoint: ''
       existingSecret: ''
+      kmsKeyId: ''
+      proxy: ''
       region: ''
       secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+      serverSideEncryption: ''
       serviceAccount:
         annotations: {}
         create: false
         name: ''
+      storageClass: ''
+      stsEndpoint: ''
       url: ''
+      virtualHosted: false
   console:
     enabled: false
     from: []
@@ -58,13 +64,20 @@ values:
     egress: []
     endpoint: ''
     existingSecret: ''
+    kmsKeyId: ''
+    proxy: ''
     region: ''
     secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+    serverSideEncryption: ''
     serviceAccount:
       annotations: {}
       create: false
       name: ''
+    storageClass: ''
+    stsEndpoint: ''
+    timeout: ''
     url: ''
+    virtualHosted: false
   outboundCa:
     existingConfigMap: ''
     key: ca.crt

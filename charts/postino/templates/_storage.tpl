@@ -11,7 +11,8 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 {{- $_ := set $account "name" (printf "%s-%s" (include "postino.fullname" $) (ternary "store" "backup" $bodies)) -}}
 {{- end -}}
 {{- if not $bucket.url -}}
-{{- if or $bucket.endpoint $bucket.region $bucket.existingSecret $bucket.ca.existingConfigMap $account.name $account.annotations $bucket.egress -}}
+{{- if or $bucket.endpoint $bucket.region $bucket.existingSecret $bucket.ca.existingConfigMap $account.name $account.annotations $bucket.egress
+      $bucket.virtualHosted $bucket.proxy $bucket.stsEndpoint $bucket.serverSideEncryption $bucket.kmsKeyId $bucket.storageClass -}}
 {{- fail (printf "\n\n%s.url is not set, so the other values of %s would have no effect:\n  helm … --set %s.url=s3://BUCKET/PREFIX" $path $path $path) -}}
 {{- end -}}
 {{- $bucket = dict -}}
@@ -21,6 +22,8 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 {{- fail (printf "\n\n%s.serviceAccount.annotations needs %s.serviceAccount.create: the chart does not change an existing ServiceAccount" $path $path) -}}
 {{- else if eq $bucket.accessKeyIdKey $bucket.secretAccessKeyKey -}}
 {{- fail (printf "\n\n%s.accessKeyIdKey and %s.secretAccessKeyKey must differ" $path $path) -}}
+{{- else if and $bucket.kmsKeyId (eq $bucket.serverSideEncryption "AES256") -}}
+{{- fail (printf "\n\n%s.kmsKeyId needs %s.serverSideEncryption=aws:kms" $path $path) -}}
 {{- end -}}
 {{- toJson $bucket -}}
 {{- end -}}
@@ -47,14 +50,19 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 {{- define "postino.bucketEgress" -}}
 {{- $rules := list -}}
 {{- if . -}}
-{{- $https := dict "ports" (list (dict "protocol" "TCP" "port" 443)) -}}
-{{- $url := urlParse (.endpoint | default "https://amazonaws.com") -}}
+{{- $servers := list (.endpoint | default "https://amazonaws.com") -}}
+{{- /* A service account's token is exchanged at STS. */ -}}
+{{- if .serviceAccount.name }}{{- $servers = append $servers (.stsEndpoint | default "https://amazonaws.com") }}{{- end -}}
+{{- with .proxy }}{{- $servers = list . }}{{- end -}}
+{{- range $servers -}}
+{{- $url := urlParse . -}}
 {{- $host := ternary $url.host (printf "%s:%d" $url.host (ternary 443 80 (eq $url.scheme "https"))) (regexMatch ":[0-9]+$" $url.host) -}}
 {{- $at := include "postino.address" $host | fromJson -}}
 {{- $server := dict "ports" (list (dict "protocol" "TCP" "port" (int $at.port))) -}}
 {{- with $at.cidr }}{{- $server = set $server "to" (list (dict "ipBlock" (dict "cidr" .))) }}{{- end -}}
-{{- /* A service account's token is exchanged at AWS STS. */ -}}
-{{- $rules = .egress | default (ternary (list $server) (list $server $https) (empty .serviceAccount.name) | uniq) -}}
+{{- $rules = append $rules $server -}}
+{{- end -}}
+{{- $rules = .egress | default (uniq $rules) -}}
 {{- end -}}
 {{- toJson $rules -}}
 {{- end -}}
@@ -86,9 +94,11 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 {{- with include "postino.bucketOf" (list . "store") | fromJson -}}
 {{- $folder := "/etc/postino/object-storage/%s" -}}
 {{- $section := dict "url" .url "age" .age "delete_within" .deleteWithin -}}
-{{- with .cacheSize }}{{- $section = set $section "cache_size" . }}{{- end -}}
-{{- with .endpoint }}{{- $section = set $section "endpoint" . }}{{- end -}}
-{{- with .region }}{{- $section = set $section "region" . }}{{- end -}}
+{{- range $name, $value := dict "cache_size" .cacheSize "endpoint" .endpoint "region" .region "timeout" .timeout
+      "virtual_hosted" .virtualHosted "proxy" .proxy "sts_endpoint" .stsEndpoint
+      "server_side_encryption" .serverSideEncryption "kms_key_id" .kmsKeyId "storage_class" .storageClass -}}
+{{- if $value }}{{- $section = set $section $name $value }}{{- end -}}
+{{- end -}}
 {{- if .existingSecret -}}
 {{- $section = set $section "access_key_id_file" (printf $folder "access-key-id") -}}
 {{- $section = set $section "secret_access_key_file" (printf $folder "secret-access-key") -}}
@@ -136,8 +146,10 @@ The volumes with a pod's master keys and bucket files, as a JSON list: (list $ "
 {{- $env := list -}}
 {{- with include "postino.bucket" (list . "backup.bucket") | fromJson -}}
 {{- $ca := ternary "" "/etc/postino/backup-bucket/ca.crt" (empty .ca.existingConfigMap) -}}
-{{- range $name, $value := dict "BACKUPS" (trimAll "/" .url) "AWS_ENDPOINT_URL" .endpoint "AWS_REGION" .region "AWS_CA_BUNDLE" $ca -}}
-{{- if $value }}{{- $env = append $env (dict "name" $name "value" $value) }}{{- end -}}
+{{- range $name, $value := dict "BACKUPS" (trimAll "/" .url) "AWS_ENDPOINT_URL" .endpoint "AWS_REGION" .region "AWS_CA_BUNDLE" $ca
+      "AWS_VIRTUAL_HOSTED_STYLE_REQUEST" .virtualHosted "AWS_PROXY_URL" .proxy "AWS_ENDPOINT_URL_STS" .stsEndpoint
+      "AWS_SERVER_SIDE_ENCRYPTION" .serverSideEncryption "AWS_SSE_KMS_KEY_ID" .kmsKeyId "AWS_STORAGE_CLASS" .storageClass -}}
+{{- if $value }}{{- $env = append $env (dict "name" $name "value" (toString $value)) }}{{- end -}}
 {{- end -}}
 {{- $secret := .existingSecret -}}
 {{- range $name, $key := ternary dict (dict "AWS_ACCESS_KEY_ID" .accessKeyIdKey "AWS_SECRET_ACCESS_KEY" .secretAccessKeyKey) (empty $secret) -}}
