@@ -584,6 +584,10 @@ pub fn refusal(refused: Refused) -> Status {
 
 /// An error of the database or of a row in it. The caller learns only that.
 pub fn broken(error: DbError) -> Status {
+    if let Some(state) = error.as_lost() {
+        let why = format!("the message's body is {state}; see postino cluster verify");
+        return Status::data_loss(why);
+    }
     if let Some(why) = error.as_remote() {
         // Clients treat this fault as temporary, and do not take the node for down.
         return Fault::new(FaultKind::Overloaded, why).into();

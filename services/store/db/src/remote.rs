@@ -36,13 +36,41 @@ pub trait RemoteBodies: Send + Sync {
         space: Space,
         ids: &mut dyn Iterator<Item = BodyId>,
     ) -> Result<Option<BodyStream>, DbError>;
+
+    /// Whether one of the bodies is lost, or in an object that has been found to be bad.
+    #[doc(hidden)]
+    fn is_suspect(
+        &self,
+        _view: &Snapshot<'_>,
+        _space: Space,
+        _ids: &mut dyn Iterator<Item = BodyId>,
+    ) -> Result<bool, DbError> {
+        Ok(false)
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 struct Unreadable(String);
 
+#[derive(Debug, thiserror::Error)]
+#[error("a body is {0}")]
+struct Lost(&'static str);
+
 impl DbError {
+    /// A body stays unreadable until an operator acts. Other bodies are not affected.
+    #[doc(hidden)]
+    pub fn lost(state: &'static str) -> Self {
+        Self::Io(io::Error::other(Lost(state)))
+    }
+
+    /// The state that [`Self::lost`] was given; `None` for other errors.
+    #[doc(hidden)]
+    pub fn as_lost(&self) -> Option<&'static str> {
+        let Self::Io(error) = self else { return None };
+        Some(error.get_ref()?.downcast_ref::<Lost>()?.0)
+    }
+
     /// A remote body cannot be read now. The disk is not at fault.
     pub fn remote(why: impl std::fmt::Display) -> Self {
         Self::Io(io::Error::other(Unreadable(why.to_string())))

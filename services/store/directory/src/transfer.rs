@@ -6,6 +6,7 @@
 //! goes on where the last one stopped: the new shard says which emails it lacks, and who asks knows
 //! how far the rows were. Rows that come twice are the same.
 
+mod lost;
 mod rows;
 
 use std::collections::VecDeque;
@@ -93,6 +94,7 @@ impl Transfer for Accounts {
                     .get(Family::Email, ahead)
                     .map_err(broken)?
                     .is_none()
+                    || lost::has_arrived_lost(snapshot, space, id).map_err(broken)?
                 {
                     missing.push(id);
                 }
@@ -338,19 +340,25 @@ async fn send_email(
     let Some(row) = row.await? else { return Ok(0) };
     let octets = row.body.iter().map(|part| part.length).sum::<u64>();
     let to = ShardId::new(request.to);
-    let (body, source) = match send_body(&context, from, to, &request, id, &row, octets).await {
-        // Expunged for good since its row was read.
-        Err(status) if status.code() == Code::NotFound => return Ok(0),
-        sent => sent?,
-    };
-    let command = ImportEmailCommand {
+    let sent = send_body(&context, from, to, &request, id, &row, octets).await;
+    let mut command = ImportEmailCommand {
         account: request.account,
         r#move: request.r#move,
         email: id,
         content: row.content,
         size: row.size,
-        body: Some(source),
+        body: None,
     };
+    let (body, source) = match sent {
+        // Expunged for good since its row was read.
+        Err(status) if status.code() == Code::NotFound => return Ok(0),
+        Err(status) if status.code() == Code::DataLoss => {
+            lost::send(&context.shards, (from, to), command, row.body).await?;
+            return Ok(0);
+        }
+        sent => sent?,
+    };
+    command.body = Some(source);
     let patience = context.config.forward_patience.get();
     let kind = Kind::ImportEmail(command);
     context

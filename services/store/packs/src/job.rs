@@ -107,9 +107,10 @@ impl Job<'_> {
         let survey = self.packs.survey(self.group).await?;
         self.close(&survey.with(Fate::Open, &self.policy)).await?;
         self.check_bucket(&survey).await?;
+        let repaired = self.repair_moved(&survey).await;
         // A bucket that forbids deleting must not stop mail from moving.
         let cleaned = self.clean(&survey).await;
-        self.move_old(survey.index).await.and(cleaned)
+        self.move_old(survey.index).await.and(cleaned).and(repaired)
     }
 
     /// Fails if the settings name another bucket than the shard's packs are in. Objects written there would
@@ -155,6 +156,7 @@ impl Job<'_> {
         );
         old.retain(|pack| !bad.contains(&pack.id));
         self.rewrite(&old).await?;
+        self.rewrite_damaged(survey).await?;
         let interval = Duration::from_millis(self.policy.sweep_interval);
         if survey.last_pack > 0 && self.swept_at.is_none_or(|at| at.elapsed() >= interval) {
             self.sweep(survey).await?;

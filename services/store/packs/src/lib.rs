@@ -4,17 +4,22 @@
 //! (`writer`, `frame`), and rewrites and deletes packs (`policy`, `cleaner`). Every node reads packs (`reader`,
 //! `cache`) through one connection to the bucket (`link`). `service`, `verify` and `objects` serve operators
 //! and backups.
+//!
+//! `lost` and `rescue` deal with bodies that cannot be read.
 
+mod absences;
 mod cache;
 mod cleaner;
 mod config;
 mod frame;
 mod job;
 mod link;
+mod lost;
 mod metrics;
 mod objects;
 mod policy;
 mod reader;
+mod rescue;
 mod service;
 mod survey;
 mod verify;

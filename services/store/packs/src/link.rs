@@ -41,6 +41,8 @@ enum Operation {
 pub(crate) enum Defect {
     Missing,
     Damaged,
+    /// In a storage class that needs a restore.
+    Archived,
 }
 
 impl Defect {
@@ -48,6 +50,17 @@ impl Defect {
         match self {
             Self::Missing => "missing",
             Self::Damaged => "damaged",
+            Self::Archived => "archived",
+        }
+    }
+
+    /// The defect that a failed read proves; `None` if the bucket is at fault.
+    pub(crate) fn of(error: &BucketError) -> Option<Self> {
+        match error {
+            BucketError::NotFound(_) => Some(Self::Missing),
+            // The server refuses a range beyond the end of a truncated object.
+            BucketError::OutOfRange(_) => Some(Self::Damaged),
+            error => error.is_archived().then_some(Self::Archived),
         }
     }
 }
@@ -147,12 +160,11 @@ impl Link {
     /// Finds out whether a failed read is the object's fault or the bucket's.
     fn judged<T>(&self, pack: &Pack, read: Result<T, BucketError>) -> Result<T, BucketError> {
         self.count(Operation::Get, &read);
-        match &read {
-            Ok(_) => {}
-            Err(BucketError::NotFound(_)) => self.report(pack, Defect::Missing),
-            // The server refuses a range beyond the end of a truncated object.
-            Err(BucketError::OutOfRange(_)) => self.report(pack, Defect::Damaged),
-            Err(error) => self.begin_outage(error),
+        if let Err(error) = &read {
+            match Defect::of(error) {
+                Some(defect) => self.report(pack, defect),
+                None => self.begin_outage(error),
+            }
         }
         read
     }

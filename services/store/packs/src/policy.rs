@@ -49,7 +49,7 @@ pub(crate) enum Fate {
 }
 
 impl Claims {
-    fn owns(&self, pack: &Pack) -> bool {
+    pub(crate) fn owns(&self, pack: &Pack) -> bool {
         pack.cluster == self.cluster || self.adopted.contains(&pack.cluster)
     }
 

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, OnceLock, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt as _, Shared};
@@ -15,6 +15,7 @@ use postino_store_state::model::packs;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
+use crate::absences::Absences;
 use crate::cache::{self, Cache, Object};
 use crate::link::{Defect, Link};
 use crate::{frame, lock};
@@ -30,10 +31,12 @@ const GAP: u64 = 128 << 10;
 const UNCONFIGURED: &str =
     "the message is in object storage, but this store has no object_storage.url";
 const UNAVAILABLE: &str = "object storage is unavailable";
-const UNREADABLE: &str = "the message's object is missing or damaged; see postino cluster verify";
 
-/// A range that is downloaded, or on its way. `None` if the request failed.
-type Promise = Shared<BoxFuture<'static, Option<Bytes>>>;
+/// A range that is downloaded, or on its way.
+type Promise = Shared<BoxFuture<'static, Result<Bytes, Failure>>>;
+
+/// The object's defect, or `None` if the request failed for another reason.
+type Failure = Option<Defect>;
 
 /// Bodies that ascend in one pack, with small gaps.
 pub(crate) struct Run {
@@ -66,6 +69,7 @@ pub(crate) struct Reader {
 struct Source {
     link: Arc<Link>,
     cache: Mutex<Cache<Promise>>,
+    absences: Mutex<Absences>,
     waiting: Semaphore,
     runtime: Handle,
 }
@@ -82,6 +86,7 @@ impl Reader {
             Arc::new(Source {
                 link,
                 cache: Mutex::new(Cache::new(cache_size)),
+                absences: Mutex::default(),
                 waiting: Semaphore::new(WAITING),
                 runtime: Handle::current(),
             })
@@ -101,6 +106,7 @@ impl Reader {
 
     /// Streams the bodies of a run. A large one bypasses the cache, so that it is never in memory whole.
     pub(crate) fn read(&self, run: Run) -> Result<BodyStream, DbError> {
+        check_not_lost(&run)?;
         let source = Arc::clone(self.source()?);
         let cipher = source.cipher(&run.pack)?;
         let range = run.range();
@@ -135,16 +141,24 @@ impl Reader {
 impl Source {
     fn cover(self: &Arc<Self>, pack: &Arc<Pack>, range: Range<u64>) -> Vec<(u64, Promise)> {
         let key = frame::fingerprint(pack);
+        if let Some(defect) = lock(&self.absences).get(key, Instant::now()) {
+            let failed = futures::future::ready(Err(Some(defect)));
+            return vec![(range.start, failed.boxed().shared())];
+        }
         let mut request = |range| {
             let (source, pack) = (Arc::clone(self), Arc::clone(pack));
             let task = self.runtime.spawn(async move {
-                let read = source.link.get(&pack, range).await.ok();
-                if read.is_none() {
+                let read = source.link.get(&pack, range).await;
+                let read = read.map_err(|error| Defect::of(&error));
+                if let Err(failure) = read {
                     lock(&source.cache).forget(key);
+                    if let Some(defect @ (Defect::Missing | Defect::Archived)) = failure {
+                        lock(&source.absences).note(key, defect, Instant::now());
+                    }
                 }
                 read
             });
-            task.map(|read| read.ok().flatten()).boxed().shared()
+            task.map(|read| read.unwrap_or(Err(None))).boxed().shared()
         };
         let size = pack.size;
         lock(&self.cache).cover(Object { key, size }, range, &mut request)
@@ -154,26 +168,22 @@ impl Source {
         frame::cipher(pack).map_err(|_| DbError::corrupt("the key of a pack"))
     }
 
-    /// The body in a frame; `frame` is `None` if its request failed.
+    /// The body in a frame.
     fn open(
         &self,
         pack: &Pack,
         cipher: &Cipher,
         (id, place): (BodyId, PackedBody),
-        frame: Option<Vec<u8>>,
+        frame: Result<Vec<u8>, Failure>,
     ) -> Result<Bytes, DbError> {
-        let Some(frame) = frame else {
-            let is_bad = self.link.bad(pack.shard).contains(&pack.id);
-            return Err(DbError::remote(if is_bad {
-                UNREADABLE
-            } else {
-                UNAVAILABLE
-            }));
-        };
+        let frame = frame.map_err(|failure| match failure {
+            Some(defect) => DbError::lost(defect.name()),
+            None => DbError::remote(UNAVAILABLE),
+        })?;
         frame::open(cipher, id, place, frame).map_err(|_| {
             lock(&self.cache).forget(frame::fingerprint(pack));
             self.link.report(pack, Defect::Damaged);
-            DbError::remote(UNREADABLE)
+            DbError::lost(Defect::Damaged.name())
         })
     }
 
@@ -212,9 +222,9 @@ enum Pieces {
 }
 
 impl Pieces {
-    /// A range after the previous one. It is short if the object is; `None` if a request failed.
-    async fn take(&mut self, wanted: Range<u64>) -> Option<Vec<u8>> {
-        let mut frame = Vec::with_capacity(usize::try_from(wanted.end - wanted.start).ok()?);
+    /// A range after the previous one. It is short if the object is.
+    async fn take(&mut self, wanted: Range<u64>) -> Result<Vec<u8>, Failure> {
+        let mut frame = Vec::with_capacity(usize::try_from(wanted.end - wanted.start).unwrap_or(0));
         match self {
             Self::Cached(promises) => {
                 let first = promises.partition_point(|(start, _)| *start <= wanted.start);
@@ -229,13 +239,13 @@ impl Pieces {
                     break;
                 }
                 *at += std::mem::take(held).len() as u64;
-                match download.try_next().await.ok()? {
+                match download.try_next().await.map_err(|it| Defect::of(&it))? {
                     Some(next) => *held = next,
                     None => break,
                 }
             },
         }
-        Some(frame)
+        Ok(frame)
     }
 }
 
@@ -245,8 +255,16 @@ fn overlap<'a>(data: &'a [u8], start: u64, wanted: &Range<u64>) -> &'a [u8] {
     &data[within(wanted.start)..within(wanted.end)]
 }
 
+fn check_not_lost(run: &Run) -> Result<(), DbError> {
+    match (run.pack.lost, run.pack.former.is_empty()) {
+        (false, _) => Ok(()),
+        (true, true) => Err(DbError::lost("lost")),
+        (true, false) => Err(DbError::lost("moved")),
+    }
+}
+
 /// Adds a body to the last run, or starts one. Returns false if the body is in no pack.
-fn locate(
+pub(crate) fn locate(
     view: &Snapshot<'_>,
     space: Space,
     id: BodyId,
@@ -284,6 +302,7 @@ impl RemoteBodies for Reader {
         if runs.is_empty() {
             return Ok(vec![None; ids.len()]);
         }
+        runs.iter().try_for_each(check_not_lost)?;
         let source = self.source()?;
         let cover = |run: &Run| source.cover(&run.pack, run.range());
         let covers: Vec<_> = runs.iter().map(cover).collect();
@@ -293,7 +312,8 @@ impl RemoteBodies for Reader {
             let (cipher, mut pieces) = (source.cipher(&run.pack)?, Pieces::Cached(cover));
             for (id, place) in run.bodies {
                 let frame = pieces.take(place.offset..end_of(&place)).now_or_never();
-                bodies.push(source.open(&run.pack, &cipher, (id, place), frame.flatten())?);
+                let frame = frame.unwrap_or(Err(None));
+                bodies.push(source.open(&run.pack, &cipher, (id, place), frame)?);
             }
         }
         let mut bodies = bodies.into_iter();
@@ -314,7 +334,7 @@ impl RemoteBodies for Reader {
         for id in ids {
             locate(view, space, id, &mut runs)?;
         }
-        for run in runs {
+        for run in runs.iter().filter(|run| !run.pack.lost) {
             source.cover(&run.pack, run.range());
         }
         Ok(())
@@ -336,5 +356,21 @@ impl RemoteBodies for Reader {
             .next()
             .map(|run| self.read(run))
             .transpose()
+    }
+
+    fn is_suspect(
+        &self,
+        view: &Snapshot<'_>,
+        space: Space,
+        ids: &mut dyn Iterator<Item = BodyId>,
+    ) -> Result<bool, DbError> {
+        let mut runs = Vec::new();
+        for id in ids {
+            locate(view, space, id, &mut runs)?;
+        }
+        let bad = self.source.get().map(|it| it.link.bad(space.shard().get()));
+        let bad = bad.unwrap_or_default();
+        let mut packs = runs.iter().map(|run| &run.pack);
+        Ok(packs.any(|pack| pack.lost || bad.contains(&pack.id)))
     }
 }

@@ -105,6 +105,9 @@ impl Bucket for Packs {
         &self,
         request: Request<ReadPackedRequest>,
     ) -> Result<Response<ReadPackedResponse>, Status> {
+        if request.get_ref().pack.as_ref().is_some_and(|it| it.lost) {
+            return Err(Status::data_loss("the body was lost before the backup"));
+        }
         let link = self.configured()?.link;
         let runs = runs(request.into_inner(), self.shards().max_message() as u64)?;
         let mut bodies = Vec::new();
@@ -113,14 +116,47 @@ impl Bucket for Packs {
             let read = async { self.inner.reader.read(run)?.try_collect::<Vec<_>>().await };
             match read.await {
                 Ok(read) => bodies.extend(read.into_iter().map(|(_, body)| body)),
-                Err(_) if link.outage().is_none() && link.bad(pack.shard).contains(&pack.id) => {
+                Err(error) => {
                     let object = link.url(&frame::name(&pack));
-                    return Err(Status::data_loss(format!("{object} is missing or damaged")));
+                    return Err(match error.as_lost().filter(|_| link.outage().is_none()) {
+                        Some("archived") => Status::data_loss(format!("{object} is archived")),
+                        Some(_) => Status::data_loss(format!("{object} is missing or damaged")),
+                        None => broken(error),
+                    });
                 }
-                Err(error) => return Err(broken(error)),
             }
         }
         Ok(Response::new(ReadPackedResponse { bodies }))
+    }
+
+    async fn list_lost(
+        &self,
+        request: Request<ListLostRequest>,
+    ) -> Result<Response<ListLostResponse>, Status> {
+        let group = self.mail_group(request.get_ref().shard)?;
+        if !group.is_leader() {
+            let mut request = self.shards().forwarded(&group, request)?;
+            request.set_timeout(VERIFYING);
+            return self.leader(&group)?.list_lost(request).await;
+        }
+        let page = self.list_lost_page(&group, request.into_inner());
+        page.await.map(Response::new)
+    }
+
+    async fn repair_lost(
+        &self,
+        request: Request<RepairLostRequest>,
+    ) -> Result<Response<RepairLostResponse>, Status> {
+        self.repair_chunk(request.into_inner()).await?;
+        Ok(Response::new(RepairLostResponse {}))
+    }
+
+    async fn discard_lost(
+        &self,
+        request: Request<DiscardLostRequest>,
+    ) -> Result<Response<DiscardLostResponse>, Status> {
+        self.discard(request.into_inner()).await?;
+        Ok(Response::new(DiscardLostResponse {}))
     }
 }
 
@@ -157,7 +193,7 @@ impl Packs {
         storage.ok_or_else(|| Status::failed_precondition(UNCONFIGURED))
     }
 
-    fn mail_group(&self, shard: u32) -> Result<Group, Status> {
+    pub(crate) fn mail_group(&self, shard: u32) -> Result<Group, Status> {
         match ShardId::new(shard) {
             shard if shard.is_control() => Err(Status::invalid_argument("shard 0 holds no mail")),
             shard => self.shards().group(shard),

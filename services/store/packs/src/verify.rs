@@ -30,8 +30,8 @@ impl Link {
     /// Downloads the object. An intact one no longer counts as bad.
     pub(crate) async fn check_content(&self, pack: &Pack) -> Result<Option<Defect>, BucketError> {
         let mut download = match self.download(pack, None).await {
-            Err(BucketError::NotFound(_)) => return Ok(Some(Defect::Missing)),
-            download => download?,
+            Err(error) => return Defect::of(&error).map(Some).ok_or(error),
+            Ok(download) => download,
         };
         let mut hasher = blake3::Hasher::new();
         while let Some(chunk) = download.try_next().await? {

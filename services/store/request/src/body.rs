@@ -99,6 +99,7 @@ pub async fn read(
     octets: Vec<Octets>,
 ) -> Result<Pages<BodyChunk>, Status> {
     let mut parts = Parts::new(shards, shard, stored(&octets).copied().collect());
+    parts.check().await?;
     let mut first = parts.next().await?;
     Ok(pages::stream(move |pages| async move {
         for piece in octets {
@@ -172,6 +173,22 @@ pub fn copy_all(
     space: Space,
     messages: &[Vec<Octets>],
 ) -> Result<Vec<Option<Bytes>>, DbError> {
+    match copy_batch(snapshot, space, messages) {
+        Err(error) if error.as_lost().is_none() => Err(error),
+        Err(_) if messages.len() == 1 => Ok(vec![None]),
+        Err(_) => {
+            let each = messages.chunks(1).map(|one| copy_all(snapshot, space, one));
+            Ok(each.collect::<Result<Vec<_>, _>>()?.concat())
+        }
+        copies => copies,
+    }
+}
+
+fn copy_batch(
+    snapshot: &Snapshot<'_>,
+    space: Space,
+    messages: &[Vec<Octets>],
+) -> Result<Vec<Option<Bytes>>, DbError> {
     let ids = || messages.iter().flat_map(|octets| stored(octets)).map(id_of);
     let bodies = Bodies::of(space).get_batch(snapshot, &mut ids())?;
     let bodies = bodies.with_remote(snapshot, &mut ids())?;
@@ -198,7 +215,8 @@ pub fn copy_all(
     messages.iter().map(join).collect()
 }
 
-/// Few octets, copied together: a slice would hold on to the whole body. `None` as for a part.
+/// Few octets, copied together: a slice would hold on to the whole body. `None` if the message was
+/// removed or is lost; [`read`] tells which.
 pub fn copy(
     snapshot: &Snapshot<'_>,
     space: Space,

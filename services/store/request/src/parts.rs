@@ -40,6 +40,28 @@ impl Parts {
         }
     }
 
+    /// Reads all parts once if one of them may be lost. A front end that has begun to send a message can
+    /// report a failure only by closing its connection.
+    #[postino_boxed::boxed]
+    pub(crate) async fn check(&self) -> Result<(), Status> {
+        let parts = Arc::clone(&self.parts);
+        if parts.windows(2).all(|it| id_of(&it[0]) == id_of(&it[1])) {
+            return Ok(());
+        }
+        let is_suspect = self.shards.look(self.shard, move |snapshot, space| {
+            let Some(remote) = snapshot.remote().map_err(broken)? else {
+                return Ok(false);
+            };
+            let is_suspect = remote.is_suspect(snapshot, space, &mut parts.iter().map(id_of));
+            is_suspect.map_err(broken)
+        });
+        if is_suspect.await? {
+            let mut all = Self::new(&self.shards, self.shard, Arc::clone(&self.parts));
+            while all.next().await?.is_some() {}
+        }
+        Ok(())
+    }
+
     /// The octets of the next part; `None` after the last.
     #[postino_boxed::boxed]
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, Status> {

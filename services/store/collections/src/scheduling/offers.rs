@@ -72,7 +72,10 @@ impl Scheduler {
             return Ok(ItipOffer::default());
         };
         let mut offer = match email.filter(|_| job.offers < MAX_OFFERS) {
-            Some(email) => self.calendar_part(shard, email).await?,
+            Some(email) => match self.calendar_part(shard, email).await {
+                Err(status) if status.code() == tonic::Code::DataLoss => ItipOffer::default(),
+                offer => offer?,
+            },
             None => ItipOffer::default(),
         };
         offer.trace = TraceContext::decode(row.trace).ok();

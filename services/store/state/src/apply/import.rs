@@ -82,9 +82,10 @@ pub(super) fn open(commit: &mut Commit<'_>, command: &OpenImportCommand) -> Outc
 }
 
 /// Keeps an email under its id. One that is here already gets one more reference.
-pub(super) fn email(commit: &mut Commit<'_>, command: ImportEmailCommand) -> Outcome {
+pub(super) fn email(commit: &mut Commit<'_>, mut command: ImportEmailCommand) -> Outcome {
     coming(commit, command.account, command.r#move)?;
     let (space, id) = (commit.space(), command.email);
+    super::lost::take_arriving(commit, id, &mut command.body)?;
     let ahead = email::ahead(space, command.account, id);
     if commit.rows.get(Family::Email, ahead)?.is_some() {
         commit.drop_source(command.body.as_ref())?;

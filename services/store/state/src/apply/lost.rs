@@ -3,8 +3,8 @@
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::lost_body_command::{Discard, Lend, Repair, Step};
 use postino_proto::store::v1::{
-    DiscardedEmail, Done, ImportLostEmail, LostBodyCommand, LostEmail, Pack, PackedBody,
-    RefusalKind,
+    BodySource, DiscardedEmail, Done, ImportLostEmail, LostBodyCommand, LostEmail, Pack,
+    PackedBody, RefusalKind,
 };
 use postino_store_db::{BodyId, DbError, Family};
 
@@ -36,17 +36,41 @@ fn unchanged(commit: &Commit<'_>, lost: LostEmail) -> Result<Option<EmailRow>, D
 
 fn repair(commit: &mut Commit<'_>, command: Repair) -> Outcome<()> {
     let lost = command.email.unwrap_or_default();
-    let Some(mut row) = unchanged(commit, lost)? else {
+    let Some(row) = unchanged(commit, lost)? else {
         let why = "the message was repaired or erased meanwhile";
         return Err(refuse(RefusalKind::FailedPrecondition, why));
     };
-    let body = commit.take_source(command.body)?;
+    replace_body(commit, lost.email, row, command.body)
+}
+
+/// Takes the body of an arriving email if this shard's copy is lost. It may be the last one.
+pub(super) fn take_arriving(
+    commit: &mut Commit<'_>,
+    id: u64,
+    body: &mut Option<BodySource>,
+) -> Outcome<()> {
+    let space = commit.space();
+    if let Some(row) = email::find(&commit.rows, space, id)?.filter(|_| body.is_some())
+        && packs::is_lost(&commit.rows, space, &row.body)?
+    {
+        replace_body(commit, id, row, body.take())?;
+    }
+    Ok(())
+}
+
+fn replace_body(
+    commit: &mut Commit<'_>,
+    id: u64,
+    mut row: EmailRow,
+    source: Option<BodySource>,
+) -> Outcome<()> {
+    let body = commit.take_source(source)?;
     let length = |body: &[BodyPart]| body.iter().map(|part| part.length).sum::<u64>();
     if length(&body) != length(&row.body) {
         return Err(refuse(RefusalKind::Invalid, "the body has another length"));
     }
     commit.drop_old_body(&std::mem::replace(&mut row.body, body))?;
-    let key = email::email(commit.space(), lost.email);
+    let key = email::email(commit.space(), id);
     commit.put(Family::Email, key, &row);
     Ok(())
 }

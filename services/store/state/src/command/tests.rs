@@ -1072,6 +1072,22 @@ fn golden() -> Vec<(Kind, &'static str)> {
         ),
         (Kind::AdoptPacks(proto::AdoptPacksCommand {}), "01 f20f00"),
         (
+            Kind::LostBody(proto::LostBodyCommand {
+                step: Some(LostStep::Repair(proto::lost_body_command::Repair {
+                    email: Some(proto::LostEmail {
+                        email: 1,
+                        index: 2,
+                        number: 3,
+                    }),
+                    body: Some(proto::BodySource {
+                        length: 4,
+                        ..proto::BodySource::default()
+                    }),
+                })),
+            }),
+            "01 ca150e 0a0c 0a06 0801 1002 1803 1202 1004",
+        ),
+        (
             Kind::ClaimBucket(proto::ClaimBucketCommand {
                 claim: Some(proto::BucketClaim {
                     cluster: "c".into(),

@@ -37,6 +37,17 @@ pub struct EmailRow {
     pub size: u64,
 }
 
+impl EmailRow {
+    /// A hash of the envelope, the structure and the sizes. It does not depend on where the body is.
+    #[doc(hidden)]
+    pub fn digest(&self) -> [u8; 32] {
+        let length: u64 = self.body.iter().map(|part| part.length).sum();
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(&length.to_be_bytes()).update(&self.content);
+        hasher.finalize().into()
+    }
+}
+
 /// A range of one row of the bodies: `length` octets from `offset` of the body that came with
 /// command `number` of the entry at `index`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Message)]

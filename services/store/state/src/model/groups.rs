@@ -17,9 +17,11 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Range, Rows, decode, last_u64};
 
-pub(crate) const GROUP: u8 = 88;
+#[doc(hidden)]
+pub const GROUP: u8 = 88;
 pub(super) const MEMBER: u8 = 89;
-pub(super) const MEMBERSHIP: u8 = 90;
+#[doc(hidden)]
+pub const MEMBERSHIP: u8 = 90;
 
 pub(crate) fn key(space: Space, group: u64) -> Key {
     space.key().u8(GROUP).u64(group)

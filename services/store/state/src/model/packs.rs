@@ -10,6 +10,7 @@
 use postino_proto::store::v1::{Pack, PackPin, PackedBody};
 use postino_store_db::{BodyId, DbError, Family, Key, Space};
 
+use super::email::BodyPart;
 use super::{Range, Rows, decode};
 
 pub const PACKED: u8 = 7;
@@ -87,4 +88,17 @@ pub fn is_adopted(rows: &impl Rows, space: Space, cluster: &str) -> Result<bool,
 /// Whether the shard has any pack.
 pub fn any(rows: &impl Rows, space: Space) -> Result<bool, DbError> {
     Ok(!page(rows, space, 0, 1)?.is_empty())
+}
+
+/// Whether one of these parts is in a pack without an object.
+#[doc(hidden)]
+pub fn is_lost(rows: &impl Rows, space: Space, body: &[BodyPart]) -> Result<bool, DbError> {
+    for part in body {
+        if let Some(place) = find_packed(rows, space, BodyId::new(part.index, part.number))?
+            && find(rows, space, place.pack)?.is_some_and(|pack| pack.lost)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

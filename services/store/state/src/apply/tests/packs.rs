@@ -200,3 +200,123 @@ fn rows_are_golden() {
     ];
     assert_eq!(rows, golden);
 }
+
+/// As [`filled`], at the level of lost bodies, with all bodies in one pack.
+fn packed(count: u64) -> (Bench, Vec<LostEmail>, u64) {
+    let (mut bench, bodies) = filled(count);
+    let level = crate::levels::RESTORES;
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level }));
+    let id = begin(&mut bench, 50 * count);
+    bench.done(commit(id, &bodies));
+    let lost = |(body, (_, row)): (&Body, (u32, Row))| LostEmail {
+        email: row.email,
+        index: body.index,
+        number: body.number,
+    };
+    let emails = bodies.iter().zip(bench.messages(1, INBOX)).map(lost);
+    let emails = emails.collect();
+    (bench, emails, id)
+}
+
+fn lost_body(step: lost_body_command::Step) -> Kind {
+    Kind::LostBody(LostBodyCommand { step: Some(step) })
+}
+
+fn discard(email: LostEmail, uid: u32, kept: &[u64]) -> Kind {
+    let mailbox = INBOX;
+    let emails = vec![DiscardedEmail {
+        email: Some(email),
+        messages: vec![discarded_email::Message { mailbox, uid }],
+        kept: kept.to_vec(),
+    }];
+    let discard = lost_body_command::Discard { account: 1, emails };
+    lost_body(lost_body_command::Step::Discard(discard))
+}
+
+#[test]
+fn a_repaired_email_is_neither_repaired_again_nor_discarded() {
+    let (mut bench, emails, id) = packed(2);
+    let repair = |length| {
+        let body = Some(BodySource {
+            length,
+            ..BodySource::default()
+        });
+        let email = Some(emails[0]);
+        lost_body(lost_body_command::Step::Repair(lost_body_command::Repair {
+            email,
+            body,
+        }))
+    };
+    let mut outcome = |length| match bench.apply_with_body(repair(length), length) {
+        Answer::Refused(refused) => Some(refused.kind()),
+        _ => None,
+    };
+    assert_eq!(outcome(99), Some(RefusalKind::Invalid));
+    assert_eq!(outcome(100), None);
+    assert_eq!(outcome(100), Some(RefusalKind::FailedPrecondition));
+    assert_eq!(pack(&bench, id).unwrap().live_bodies, 1);
+    bench.done(discard(emails[0], 1, &[]));
+    // UID 1 shows another email.
+    bench.done(discard(emails[1], 1, &[]));
+    assert_eq!(bench.messages(1, INBOX).len(), 2);
+}
+
+#[test]
+fn discarded_messages_are_not_recoverable() {
+    let (mut bench, emails, id) = packed(2);
+    bench.done(Kind::Expunge(ExpungeCommand {
+        account: 1,
+        mailbox: INBOX,
+        uids: vec![range(2, 2)],
+        ignore_deleted_flag: true,
+        limit: 10,
+    }));
+    for _ in 0..2 {
+        bench.done(discard(emails[0], 1, &[]));
+        bench.done(discard(emails[1], 2, &[1]));
+    }
+    assert!(bench.messages(1, INBOX).is_empty());
+    assert_ne!(pack(&bench, id).unwrap().dead_index, 0);
+    assert_eq!(bench.count(Family::Email, bench.space.key()), 1);
+}
+
+#[test]
+fn a_lost_email_takes_the_body_that_arrives_later() {
+    let (mut bench, ..) = packed(1);
+    let before = bench.count(Family::Email, bench.space.key());
+    let (account, r#move) = (9, 5);
+    bench.done(Kind::OpenImport(OpenImportCommand { account, r#move }));
+    let import = ImportLostEmail {
+        email: Some(ImportEmailCommand {
+            account,
+            r#move,
+            email: 77,
+            ..ImportEmailCommand::default()
+        }),
+        length: 100,
+        former: Bytes::new(),
+    };
+    for _ in 0..2 {
+        bench.done(lost_body(lost_body_command::Step::ImportEmail(
+            import.clone(),
+        )));
+    }
+    assert!(pack(&bench, 2).unwrap().lost && pack(&bench, 3).is_none());
+    let whole = ImportEmailCommand {
+        body: Some(BodySource {
+            length: 100,
+            ..BodySource::default()
+        }),
+        ..import.email.unwrap()
+    };
+    bench.apply_with_body(Kind::ImportEmail(whole), 100);
+    let row = email::find(&bench.db, bench.space, 77).unwrap().unwrap();
+    assert!(row.body[0].index == bench.index && pack(&bench, 2).is_none());
+    bench.done(Kind::AbandonImport(AbandonImportCommand {
+        account,
+        r#move,
+        home: 2,
+        limit: 10,
+    }));
+    assert_eq!(bench.count(Family::Email, bench.space.key()), before);
+}
