@@ -34,6 +34,9 @@ pub(crate) enum StoreError {
     /// Nobody could do it now.
     #[error("unavailable: {0}")]
     Unavailable(String),
+    /// One message cannot be read until an operator repairs it.
+    #[error("lost: {0}")]
+    Lost(String),
     /// Something that should not happen.
     #[error("broken: {0}")]
     Broken(String),
@@ -60,6 +63,7 @@ impl From<CallError> for StoreError {
             CallError::Refused { code, .. } => match code {
                 Code::NotFound => Self::NotFound,
                 Code::AlreadyExists => Self::AlreadyExists,
+                Code::DataLoss => Self::Lost(text),
                 Code::FailedPrecondition | Code::InvalidArgument => Self::Refused(text),
                 // Denied is what our certificate does not let us do, until operators mend it.
                 Code::PermissionDenied
@@ -111,6 +115,7 @@ mod tests {
             StoreError::Unavailable(_)
         ));
         assert!(matches!(code(Code::NotFound), StoreError::NotFound));
-        assert!(matches!(code(Code::DataLoss), StoreError::Broken(_)));
+        assert!(matches!(code(Code::DataLoss), StoreError::Lost(_)));
+        assert!(matches!(code(Code::Internal), StoreError::Broken(_)));
     }
 }

@@ -9,6 +9,8 @@ use postino_types::MailboxNameError;
 use super::link::Closed;
 use crate::store_error::StoreError;
 
+pub(super) const LOST: &str = "a message is damaged on the server; ask your administrator";
+
 /// A command that worked.
 #[derive(Debug)]
 pub(super) enum Done {
@@ -104,6 +106,8 @@ pub(super) fn told_of_store(error: &StoreError) -> Told {
         StoreError::Forbidden => (ResponseCode::NoPerm, "permission denied"),
         StoreError::Refused(_) => (ResponseCode::Cannot, "operation not permitted"),
         StoreError::Unavailable(_) => (ResponseCode::Unavailable, "try again later"),
+        // Not CORRUPTION: the message may be repaired, so a client must not give it up.
+        StoreError::Lost(_) => (ResponseCode::Unavailable, LOST),
         StoreError::Broken(_) => (ResponseCode::ServerBug, "internal error"),
     };
     (Condition::No, Some(code.into()), text.into())

@@ -64,7 +64,9 @@ impl Metrics {
 fn result(outcome: &Outcome) -> &'static str {
     match outcome {
         Ok(Done::Ok(..) | Done::Told) => "OK",
-        Err(Failure::Store(StoreError::Unavailable(_) | StoreError::Broken(_))) => "FAILED",
+        Err(Failure::Store(
+            StoreError::Unavailable(_) | StoreError::Lost(_) | StoreError::Broken(_),
+        )) => "FAILED",
         Err(Failure::No(..) | Failure::Store(_)) => "NO",
         Err(Failure::Bad(_)) => "BAD",
         Err(Failure::Bye(..) | Failure::Closed(_)) => "CLOSED",

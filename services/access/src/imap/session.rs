@@ -490,6 +490,7 @@ impl Session {
 fn log_store_error(command: &'static str, error: &StoreError) {
     match error {
         StoreError::Unavailable(_) => tracing::warn!(command, %error, "the store is not available"),
+        StoreError::Lost(_) => tracing::warn!(command, %error, "a message cannot be read"),
         StoreError::Broken(_) => tracing::error!(command, %error, "the store failed"),
         _ => return tracing::debug!(command, %error, "the store refused"),
     }

@@ -94,9 +94,11 @@ impl Worker {
             let outcome = match (self.learn(account, mailbox, uid, class).await, class) {
                 (Ok(Learned::Yes), Class::Spam) => "spam",
                 (Ok(Learned::Yes), Class::Ham) => "ham",
-                (Ok(Learned::Skipped) | Err(TrainingError::Store(StoreError::NotFound)), _) => {
-                    "skipped"
-                }
+                (
+                    Ok(Learned::Skipped)
+                    | Err(TrainingError::Store(StoreError::NotFound | StoreError::Lost(_))),
+                    _,
+                ) => "skipped",
                 (Err(error), _) => return Err(error),
             };
             self.outcomes.count(outcome);

@@ -162,7 +162,7 @@ async fn read(
     };
     let range = ByteRange::at(0, PREFIX_BYTES as u64);
     match account.read_all(mailbox, uid, range).await {
-        Err(StoreError::NotFound) => Ok(None),
+        Err(StoreError::NotFound | StoreError::Lost(_)) => Ok(None),
         prefix => Ok(postino_learning::sample(&prefix?, label)),
     }
 }

@@ -236,6 +236,35 @@ impl Selection {
         parts
     }
 
+    /// The selected properties that the record has, for a message whose octets cannot be read, and whether
+    /// those are all. Properties are immutable, so it guesses none; only `preview` may change later
+    /// (RFC 8621 section 4.1.4).
+    #[doc(hidden)]
+    pub fn render_record(&self, record: &Email) -> (Object, bool) {
+        let header = record.envelope_header();
+        let header_fields: Vec<_> = fields(&header).collect();
+        let mut object = Object::new();
+        for (name, property) in &self.headers {
+            // The record takes In-Reply-To for a missing References field.
+            let is_guess = name == "references" && record.references.len() == 1;
+            if CONTENT_PROPERTIES.contains(&name.as_str()) && !is_guess {
+                object.insert(name.clone(), property.read(&header_fields));
+            }
+        }
+        for (name, value) in [
+            ("hasAttachment", Value::from(record.has_attachment)),
+            ("preview", Value::from("")),
+        ] {
+            if self.wants(name) {
+                object.insert(name.to_owned(), value);
+            }
+        }
+        let mut names = self.properties.iter();
+        let is_whole =
+            names.all(|it| object.contains_key(it) || METADATA_PROPERTIES.contains(&it.as_str()));
+        (object, is_whole)
+    }
+
     /// The selected properties that come from the message.
     pub fn render(&self, message: &Message) -> Object {
         let Message {

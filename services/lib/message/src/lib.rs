@@ -16,6 +16,7 @@ pub mod decode;
 pub mod dsn;
 mod email;
 mod envelope;
+mod envelope_header;
 mod filter;
 mod header;
 mod headline;

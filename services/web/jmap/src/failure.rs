@@ -49,11 +49,13 @@ fn describe(error: &CallError) -> (&'static str, String) {
     const UPGRADE: &str = "This is not available until the upgrade of the server is complete.";
     const UNKNOWN: &str = "The server did not answer in time. The change may have been made.";
     const LATER: &str = "The server is temporarily unavailable. Try again later.";
+    const LOST: &str = "The message is damaged on the server. Ask your administrator.";
     let (kind, text) = match error.code() {
         _ if error.is_unknown_method() => ("serverUnavailable", UPGRADE),
         _ if error.is_forbidden() => return ("forbidden", error.to_string()),
         Some(Code::InvalidArgument) => return ("invalidArguments", error.to_string()),
         Some(Code::FailedPrecondition) => return ("serverUnavailable", error.to_string()),
+        Some(Code::DataLoss) => ("serverUnavailable", LOST),
         _ if error.is_unknown() => ("serverPartialFail", UNKNOWN),
         _ if error.is_temporary() => ("serverUnavailable", LATER),
         _ => ("serverFail", "The request failed."),

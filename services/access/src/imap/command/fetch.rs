@@ -16,7 +16,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use postino_imap::command::{FetchItem, Numbering};
 use postino_imap::request::{Fetch, Item, MessageSet};
-use postino_imap::response::{FetchWriter, ResponseCode};
+use postino_imap::response::{self, Condition, FetchWriter, ResponseCode};
 use postino_imap::state::Access;
 use postino_imap::{Numbers, Selection};
 use postino_proto::sharing::Rights;
@@ -24,7 +24,7 @@ use postino_proto::store::v1::{FlagOperation, MessageDetails};
 use postino_types::{Flag, FlagSet};
 
 use crate::cache::{Delta, Messages, Page, Record, Row};
-use crate::imap::failure::{Done, Failure, Outcome};
+use crate::imap::failure::{Done, Failure, LOST, Outcome};
 use crate::imap::session::{CondStore, Session, Stage};
 use crate::imap::{notify, resync, sets};
 use crate::store_error::StoreError;
@@ -105,6 +105,12 @@ pub(in crate::imap) async fn run(
         messages.pausing_for(writing).await?;
     }
     match progress.broken {
+        // After a NO, some clients refuse to open the mailbox.
+        Some(StoreError::Lost(_)) if progress.plan.is_listing() && progress.found > 0 => {
+            let code = Some(&ResponseCode::Unavailable);
+            response::put_untagged(session.link.out(), Condition::No, code, LOST);
+            Ok(Done::new("fetched the other messages"))
+        }
         Some(error) => Err(Failure::Store(error)),
         // What somebody else has expunged is left out, and the client told why (RFC 5530 section 3).
         None if progress.found < count && fetch.changed_since.is_none() => {
@@ -203,6 +209,15 @@ impl Progress {
                     self.put_flags(session, seen.iter().filter(|seen| seen.uid == row.uid));
                     self.broken = Some(error);
                 }
+                Err(Failure::Store(error @ StoreError::Lost(_))) => {
+                    if self.plan.is_listing() {
+                        put_presence(session, &self.plan, &message)?;
+                    }
+                    if let Ok(at) = now_seen {
+                        Box::pin(self.unset_seen(session, &seen[at])).await?;
+                    }
+                    self.broken.get_or_insert(error);
+                }
                 Err(failure) => {
                     self.put_flags(session, seen.iter().filter(|seen| seen.uid >= row.uid));
                     return Err(failure);
@@ -224,6 +239,18 @@ impl Progress {
                 notify::put_flags(out, selected, sequence, row, session.cond_store);
             }
         }
+    }
+
+    /// Takes `\Seen` back from a message that could not be sent.
+    async fn unset_seen(&mut self, session: &mut Session, row: &Row) -> Result<(), Failure> {
+        let (mailbox, uids) = (session.selected()?.mailbox, sets::uids_to_ranges([row.uid]));
+        let (store, seen) = (session.selected_store()?, FlagSet::from([Flag::Seen]));
+        let storing = store.store_flags(mailbox, uids, FlagOperation::Remove, &seen, None);
+        // The client learns of the result as of any other change.
+        if session.link.during(storing).await?.is_err() {
+            self.put_flags(session, std::iter::once(row));
+        }
+        Ok(())
     }
 
     /// Sets `\Seen` where it is missing, and returns the new rows. If the store takes no changes now, as
@@ -291,4 +318,18 @@ async fn put(session: &mut Session, plan: &Plan, message: &Message<'_>) -> Resul
         _ => fetch.finish(session.link.out()),
     }
     written
+}
+
+/// Keeps a lost message in a listing. A client that synchronises would take a gap for an expunge.
+fn put_presence(session: &mut Session, plan: &Plan, message: &Message<'_>) -> Result<(), Failure> {
+    let row = message.row;
+    let recent = session.selected()?.view.is_recent(row.uid);
+    let out = session.link.out();
+    let mut fetch = FetchWriter::start(out, message.sequence);
+    fetch.uid(out, row.uid);
+    if plan.has(&FetchItem::Flags) && !message.now_seen {
+        fetch.flag_bits(out, row.system_flags, row.keywords.as_deref(), recent);
+    }
+    fetch.finish(out);
+    Ok(())
 }

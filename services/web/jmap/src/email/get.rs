@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::future::try_join_all;
+use futures::future::join_all;
+use postino_client::CallError;
 use postino_jmap::get::{self, Get};
 use postino_jmap::id::{EMAIL, THREAD};
 use postino_jmap::{Arguments, MethodError, Object, capability, date, limits};
@@ -15,7 +16,7 @@ use postino_jmap_email::{
 use postino_message::{ByteRange, Limits, Scanner, keep};
 use serde_json::{Value, json};
 
-use super::query::stored::{self, Depth, Stored, unless_gone};
+use super::query::stored::{self, Depth, Stored, is_lost, unless_gone};
 use crate::blob;
 use crate::budget::Budget;
 use crate::call::{Call, Outcome};
@@ -120,6 +121,7 @@ async fn contents(
         false => Depth::Record,
     };
     let (mut contents, mut budget) = (HashMap::new(), Budget::new(call));
+    let (mut incomplete, mut loss) = (0, None);
     for batch in emails.chunks(BATCH) {
         let mut rest = fetch(call, batch, depth).await?;
         while !rest.is_empty() {
@@ -133,18 +135,31 @@ async fn contents(
             let mut reads = Vec::new();
             for stored in &group {
                 selection.check_size(&stored.record)?;
-                reads.push(read(call, stored, selection));
+                reads.push(try_read(call, stored, selection));
             }
-            let messages = try_join_all(reads).await?;
+            let messages = join_all(reads).await;
             for (stored, message) in group.iter().zip(messages) {
-                let Some(message) = message else { continue };
-                let object = render(message, selection).await?;
+                let object = match message {
+                    Ok(None) => continue,
+                    Ok(Some(message)) => render(message, selection).await?,
+                    // Never notFound: the client would forget the email.
+                    Err(error) if is_lost(&error) => {
+                        let (object, is_whole) = selection.render_record(&stored.record);
+                        incomplete += usize::from(!is_whole);
+                        loss = Some(error);
+                        object
+                    }
+                    Err(error) => return Err(failed(error)),
+                };
                 budget.spend(&object)?;
                 contents.insert(stored.id, object);
             }
         }
     }
-    Ok(contents)
+    match loss {
+        Some(error) if incomplete >= contents.len() => Err(failed(error)),
+        _ => Ok(contents),
+    }
 }
 
 /// Skips destroyed emails. An email that has moved since the index was read is fetched again.
@@ -167,6 +182,14 @@ pub(super) async fn read(
     stored: &Stored,
     selection: &Selection,
 ) -> Result<Option<Message>, MethodError> {
+    try_read(call, stored, selection).await.map_err(failed)
+}
+
+async fn try_read(
+    call: &Call,
+    stored: &Stored,
+    selection: &Selection,
+) -> Result<Option<Message>, CallError> {
     let mut message = Message {
         blob: blob::message::ID.format(stored.id),
         record: with_fallback_text(stored.record.clone()),
@@ -189,9 +212,9 @@ async fn load(
     stored: &Stored,
     message: &mut Message,
     ranges: Vec<ByteRange>,
-) -> Result<bool, MethodError> {
+) -> Result<bool, CallError> {
     for range in message.octets.missing(ranges) {
-        match unless_gone(stored.range(call, range).await).map_err(failed)? {
+        match unless_gone(stored.range(call, range).await)? {
             Some(bytes) => message.octets.insert(range.start, bytes),
             None => return Ok(false),
         }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::highlight::Marked;
 use super::query::filter::EmailFilter;
-use super::query::stored::{self, Depth, Stored, unless_gone};
+use super::query::stored::{self, Depth, Stored, is_lost, unless_gone};
 use super::query::terms::Term;
 use crate::call::{Call, Outcome};
 use crate::failure::failed;
@@ -45,7 +45,10 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     if let Some(depth) = marker.depth() {
         for batch in emails.chunks(BATCH) {
             for stored in stored::read(call, batch, depth).await.map_err(failed)? {
-                let snippet = unless_gone(marker.snippet(call, &stored).await).map_err(failed)?;
+                let snippet = match marker.snippet(call, &stored).await {
+                    Err(error) if is_lost(&error) => None,
+                    snippet => unless_gone(snippet).map_err(failed)?,
+                };
                 found.insert(stored.id, snippet.unwrap_or_default());
             }
         }

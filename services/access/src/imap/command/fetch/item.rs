@@ -91,6 +91,11 @@ impl Plan {
         self.items.iter().any(|planned| planned.item == *wanted)
     }
 
+    /// Whether it reads no more than a list of messages shows.
+    pub(super) fn is_listing(&self) -> bool {
+        !self.want.bodies
+    }
+
     pub(super) fn is_only_uid(&self) -> bool {
         self.items.len() == 1 && self.has(&FetchItem::Uid)
     }

@@ -216,17 +216,22 @@ impl Sieve<'_> {
     ) -> Result<Option<bool>, StoreError> {
         let (row, record) = (&page.rows[at], &*page.records[at]);
         let mut scan = Scan::new(&self.loaded.texts, row.uid);
-        scan.fields(self.reader, record).await?;
-        if let Some(octets) = page.bodies.get(at) {
-            scan.passages(self.reader, record, octets.as_ref()).await?;
+        let mut read = scan.fields(self.reader, record).await;
+        if let (Ok(()), Some(octets)) = (&read, page.bodies.get(at)) {
+            read = scan.passages(self.reader, record, octets.as_ref()).await;
         }
-        Ok(self.matcher.test(&Candidate {
+        let verdict = self.matcher.test(&Candidate {
             loaded: &self.loaded,
             sequence,
             row,
             record: Some(record),
             found: scan.found(),
-        }))
+        });
+        match read {
+            // Also under NOT: a client may delete what it finds.
+            Err(StoreError::Lost(_)) => Ok(verdict.or(Some(false))),
+            read => read.map(|()| verdict),
+        }
     }
 
     fn note(&mut self, sequence: u32, row: &Row, verdict: Option<bool>) {

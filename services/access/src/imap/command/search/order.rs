@@ -101,6 +101,10 @@ async fn load(reader: &Reader, uids: Vec<u32>, table: &mut Table) -> Result<(), 
             for (row, record) in page.rows.iter().zip(&page.records) {
                 match reader.header(row.uid, record).await {
                     Ok(header) => table.add(row.uid.get(), &keys::of(row, record, &header)),
+                    Err(StoreError::Lost(_)) => {
+                        let header = record.email.envelope_header();
+                        table.add(row.uid.get(), &keys::of(row, record, &header));
+                    }
                     // It was expunged meanwhile.
                     Err(StoreError::NotFound) => {}
                     Err(error) => return Err(error),

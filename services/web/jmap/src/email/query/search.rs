@@ -9,7 +9,7 @@ use postino_jmap::MethodError;
 use super::confirm::{self, Scan};
 use super::narrow::Narrowed;
 use super::sort::{self, Table};
-use super::stored::{self, unless_gone};
+use super::stored::{self, is_lost, unless_gone};
 use super::{Hit, Query};
 use crate::call::Call;
 use crate::failure::failed;
@@ -155,7 +155,12 @@ async fn decide(
             continue;
         };
         let mut scan = Scan::new(terms, &stored, &narrowed.of(email));
-        if unless_gone(scan.run(call).await)?.is_some() {
+        let scanned = match scan.run(call).await {
+            // It matches only if the terms that are still undecided make no difference.
+            Err(error) if is_lost(&error) => Some(()),
+            scanned => unless_gone(scanned)?,
+        };
+        if scanned.is_some() {
             verdicts.insert(
                 email.id,
                 query.filter.judge(index, email, &scan) == Some(true),

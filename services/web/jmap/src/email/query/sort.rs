@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::Hit;
 use super::filter::{Quantifier, threads_with};
-use super::stored::{self, Depth, Stored, unless_gone};
+use super::stored::{self, Depth, Stored, is_lost, unless_gone};
 use crate::call::Call;
 use crate::index::{ALLOCATION, Email, Index, Keyword};
 
@@ -111,7 +111,11 @@ pub(super) async fn load(
     }
     for batch in missing.chunks(BATCH) {
         for stored in stored::read(call, batch, Depth::Header).await? {
-            if let Some(header) = unless_gone(stored.header(call).await)? {
+            let header = match stored.header(call).await {
+                Err(error) if is_lost(&error) => Some(stored.record.envelope_header().into()),
+                header => unless_gone(header)?,
+            };
+            if let Some(header) = header {
                 let keys = HeaderKeys::new(&stored, &header);
                 let (texts, before) = (keys.octets(), table_octets(&table));
                 table.insert(stored.id, keys);

@@ -50,6 +50,11 @@ pub(crate) fn unless_gone<T>(result: Result<T, CallError>) -> Result<Option<T>, 
     }
 }
 
+/// Whether one message cannot be read until an operator repairs it.
+pub(crate) fn is_lost(error: &CallError) -> bool {
+    error.code() == Some(tonic::Code::DataLoss)
+}
+
 /// Reads emails with one call for each mailbox, in no particular order. It skips those that have gone.
 pub(crate) async fn read(
     call: &Call,
