@@ -45,6 +45,8 @@ pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.
 pub mod backup {
+    #[doc(hidden)]
+    pub use crate::extract::Originals;
     pub use crate::extract::{Content, Contents, SavedAccount, SavedCollection, SavedMailbox};
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
 

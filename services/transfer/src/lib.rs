@@ -4,6 +4,8 @@
 
 pub mod archive;
 pub mod collections;
+#[doc(hidden)]
+pub mod lost;
 pub mod migrate;
 pub mod restore;
 mod share;

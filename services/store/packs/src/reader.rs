@@ -200,7 +200,8 @@ impl Source {
         let (done, waited) = mpsc::sync_channel(1);
         self.runtime.spawn(async move {
             for promise in promises {
-                promise.await;
+                // The reader takes the outcome from its own clone.
+                let _ = promise.await;
             }
             // The reader may have given up.
             let _ = done.send(());

@@ -5,6 +5,8 @@
 
 mod collections;
 mod contents;
+mod directory;
+mod originals;
 mod scan;
 
 use std::collections::BTreeMap;
@@ -16,6 +18,7 @@ use postino_types::{EmailAddress, MailboxName, SpecialUse};
 
 pub use collections::SavedCollection;
 pub use contents::{Content, Contents};
+pub use originals::Originals;
 
 /// An account as a backup has it, without the contents of its messages.
 #[derive(Default)]
@@ -71,10 +74,15 @@ impl SavedAccount {
         mailbox: Option<&MailboxName>,
     ) -> Result<Self, BackupError> {
         let (source, address, mailbox) = (source.clone(), address.clone(), mailbox.cloned());
-        let read = move || scan::account(&source, &address, mailbox.as_ref());
-        let read = tokio::task::spawn_blocking(read).await;
-        read.map_err(|error| BackupError::Refused(format!("reading was interrupted: {error}")))?
+        blocking(move || scan::account(&source, &address, mailbox.as_ref())).await
     }
+}
+
+async fn blocking<T: Send + 'static>(
+    read: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
+) -> Result<T, BackupError> {
+    let read = tokio::task::spawn_blocking(read).await;
+    read.map_err(|error| BackupError::Refused(format!("reading was interrupted: {error}")))?
 }
 
 /// Rows that the checksums of the backup cover, and that make no sense.

@@ -21,7 +21,7 @@ use super::contents::{Email, Layout};
 use super::{SavedAccount, SavedMailbox, inconsistent};
 
 /// Only for building keys. Those of a backup lack it.
-const SPACE: Space = Space::new(ShardId::CONTROL, 0);
+pub(super) const SPACE: Space = Space::new(ShardId::CONTROL, 0);
 /// Shards that are tried. The directory is cut first, so a move may have ended on its shard since.
 const HOPS: usize = 2;
 
@@ -82,7 +82,7 @@ fn whereabouts(row: Option<&account::AccountRow>) -> Whereabouts {
     }
 }
 
-fn visit(source: &Source, shard: u32, each: &mut Visit<'_>) -> Result<(), BackupError> {
+pub(super) fn visit(source: &Source, shard: u32, each: &mut Visit<'_>) -> Result<(), BackupError> {
     // The first formats have one checksum for the whole shard, and only this reader compares it.
     let mut no_bodies = source.bodies(shard, &BTreeSet::new())?;
     while no_bodies.next()?.is_some() {}

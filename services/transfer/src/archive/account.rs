@@ -137,6 +137,14 @@ impl MailAccount {
     }
 }
 
+/// As [`unless_gone`], for comparisons: a lost message equals no other.
+pub(super) fn unless_lost<T>(read: Result<T, Status>) -> Result<Option<T>, Status> {
+    match read {
+        Err(status) if status.code() == Code::DataLoss => Ok(None),
+        read => unless_gone(read),
+    }
+}
+
 /// Users go on removing messages and mailboxes while an operator reads them.
 pub(super) fn unless_gone<T>(read: Result<T, Status>) -> Result<Option<T>, Status> {
     match read {

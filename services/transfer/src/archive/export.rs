@@ -11,7 +11,7 @@ use postino_proto::convert;
 use postino_proto::store::v1::{BodyChunk, MailboxState, MessageRow};
 use postino_types::{MailboxName, Uid};
 use serde::Serialize;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::Format;
 use super::account::{MailAccount, unless_gone};
@@ -47,9 +47,18 @@ struct Exported {
     inexact: u64,
     /// Messages that were removed or moved while others were written.
     gone: u64,
+    /// Messages whose bodies cannot be read.
+    lost: Vec<Lost>,
     /// Sieve scripts.
     #[serde(skip_serializing_if = "Option::is_none")]
     scripts: Option<u64>,
+}
+
+#[derive(Debug, Serialize)]
+struct Lost {
+    mailbox: String,
+    uid: u32,
+    reason: String,
 }
 
 /// One mailbox, as it is written.
@@ -126,8 +135,18 @@ pub async fn export(
             ),
         },
     );
+    if exported.lost.is_empty() {
+        output::done(target.json, &sentence, &exported);
+        return Ok(());
+    }
+    output::bad_news();
     output::done(target.json, &sentence, &exported);
-    Ok(())
+    let lost = exported.lost.iter();
+    let lost = lost.map(|it| format!("mailbox {:?}, UID {}: {}", it.mailbox, it.uid, it.reason));
+    output::warnings(&lost.collect::<Vec<_>>());
+    let count = counted(exported.lost.len() as u64, "lost message", "lost messages");
+    output::refused(false, &format!("the export lacks {count}"), None);
+    Err(AdminError::Shown)
 }
 
 #[doc(hidden)]
@@ -168,7 +187,18 @@ async fn export_mailbox(
         };
         for row in page.messages {
             listed += 1;
-            let Some(exact) = export_message(account, mailbox, &row, &mut sink).await? else {
+            let written = match export_message(account, mailbox, &row, &mut sink).await {
+                Err(error) if error.code() == Some(Code::DataLoss) => {
+                    exported.lost.push(Lost {
+                        mailbox: mailbox.name.clone(),
+                        uid: row.uid,
+                        reason: error.to_string(),
+                    });
+                    continue;
+                }
+                written => written?,
+            };
+            let Some(exact) = written else {
                 exported.gone += 1;
                 continue;
             };
@@ -224,9 +254,12 @@ async fn write_message(
         .map_err(|error| failed(&error))?;
     let mut octets = 0;
     while let Some(chunk) = chunks.next().await {
-        let Some(BodyChunk { data }) = unless_gone(chunk)? else {
-            sink.discard(message).map_err(|error| failed(&error))?;
-            return Ok(None);
+        let data = match chunk {
+            Ok(BodyChunk { data }) => data,
+            Err(status) => {
+                sink.discard(message).map_err(|error| failed(&error))?;
+                return Ok(unless_gone(Err(status))?);
+            }
         };
         octets += data.len() as u64;
         sink.write(&mut message, &data)

@@ -9,7 +9,7 @@ use futures::{Stream, StreamExt};
 use postino_proto::store::v1::{BodyChunk, MailboxState};
 use tonic::Status;
 
-use super::account::{MailAccount, unless_gone};
+use super::account::{MailAccount, unless_lost};
 use crate::AdminError;
 
 /// How many stored messages are read at once.
@@ -117,7 +117,7 @@ impl Held {
     }
 }
 
-/// The digest of a stored message, unless it has gone.
+/// The digest of a stored message, unless it has gone or is lost.
 async fn read(
     account: &MailAccount,
     mailbox: u64,
@@ -127,7 +127,7 @@ async fn read(
     if size == 0 {
         return Ok(Some(blake3::hash(b"").into()));
     }
-    match account.read(mailbox, uid).await? {
+    match unless_lost(account.read(mailbox, uid).await)?.flatten() {
         Some(chunks) => digest(chunks).await,
         None => Ok(None),
     }
@@ -139,7 +139,7 @@ async fn digest(
 ) -> Result<Option<Digest>, AdminError> {
     let mut hasher = blake3::Hasher::new();
     while let Some(chunk) = chunks.next().await {
-        let Some(BodyChunk { data }) = unless_gone(chunk)? else {
+        let Some(BodyChunk { data }) = unless_lost(chunk)? else {
             return Ok(None);
         };
         hasher.update(&data);

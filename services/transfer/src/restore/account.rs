@@ -1,6 +1,6 @@
 //! `postino restore --account`: appends an account's saved messages through the sink of `postino import`.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io::Write as _;
 
 use bytes::Bytes;
@@ -15,14 +15,15 @@ use postino_store::backup::{SavedAccount, SavedMailbox, Source};
 use postino_types::{EmailAddress, MailboxName};
 
 use super::collections::Collections;
+use super::repair::{Repair, Repairs};
 use super::summary::Summary;
-use super::{RestoreCommand, recreate};
+use super::{RestoreCommand, groups, recreate, renamed};
 use crate::AdminError;
 use crate::archive::sink::{Folder, Message, Sink};
 use crate::collections::kind::Kind;
 use crate::collections::owner::Owner;
 use crate::progress::{Progress, Unit};
-use crate::target::{ANSWER, patiently};
+use crate::target::{ANSWER, Target, patiently};
 
 /// Octets that may wait in the batches of all mailboxes together.
 const MAX_PENDING: u64 = 32 << 20;
@@ -34,44 +35,48 @@ pub(super) async fn restore(
     address: &EmailAddress,
 ) -> Result<(), AdminError> {
     let (selection, target) = (&command.selection, &command.target);
-    let to = selection.to.as_ref().unwrap_or(address);
+    let mut to = selection.to.as_ref().unwrap_or(address).clone();
     // Before the backup is read: a wrong endpoint or --to is known at once.
-    let entry = recreate::look_up(target, to).await?;
-    let exists = entry.is_some() || selection.to.is_some();
-    if !exists {
-        let removed =
-            crate::pages::removed_addresses(&target.admin()?, to.domain().as_str()).await?;
-        if removed
-            .iter()
-            .any(|it| it.eq_ignore_ascii_case(&to.folded()))
-        {
-            crate::output::aside(&format_args!(
-                "warning: the removed account {to} may have newer mail than this backup; \
-                 postino account restore brings it back while its address is free"
-            ));
+    let mut entry = recreate::look_up(target, &to).await?;
+    if selection.to.is_some() {
+        Sink::connect(target, &to.to_string()).await?;
+    }
+    let progress = Progress::new(Unit::Messages, 0);
+    progress.step(&format!("looking for {address} in the backup"));
+    let named = (address, entry.as_ref().filter(|_| selection.to.is_none()));
+    let saved = renamed::read(target, source, named, selection.mailbox.as_ref()).await?;
+    if selection.to.is_none() {
+        if let Some(new) = renamed::successor(target, source, &saved, entry.as_ref()).await? {
+            entry = recreate::look_up(target, &new).await?;
+            to = new;
+        }
+        match &entry {
+            Some(entry) => recreate::check_owner(target, &saved, entry).await?,
+            None => warn_of_removed(target, &to).await?,
         }
     }
+    let (to, exists) = (&to, entry.is_some());
     let sink = match exists {
         true => Some(Sink::connect(target, &to.to_string()).await?),
         false => None,
     };
-    let progress = Progress::new(Unit::Messages, 0);
-    progress.step(&format!("looking for {address} in the backup"));
-    let saved = SavedAccount::read(source, address, selection.mailbox.as_ref()).await?;
-    if let Some(entry) = entry.as_ref().filter(|_| selection.to.is_none()) {
-        recreate::check_owner(target, &saved, entry).await?;
-    }
     let mut run = Run {
         names: destinations(&saved.mailboxes, selection.into.as_ref())?,
         summary: Summary::new(to, source.taken_ms(), selection.dry_run),
+        repairs: Repairs::default(),
         command,
         saved,
         progress,
     };
+    if !selection.dry_run {
+        audit(command, address, to).await?;
+    }
+    if let Err(error) = run.repair(source, to).await {
+        return run.finish(Err(error));
+    }
     let mut done = match selection.dry_run {
         true => run.count(sink.as_ref()).await,
         false => {
-            audit(command, address, to).await?;
             let is_new = match entry.filter(|_| selection.to.is_none()) {
                 Some(entry) => recreate::is_unfinished(target, &run.saved, &entry).await?,
                 None => !exists,
@@ -79,6 +84,8 @@ pub(super) async fn restore(
             if is_new {
                 run.summary.created = true;
                 run.summary.warnings = recreate::create(target, &run.saved).await?;
+                let groups = groups::rejoin(target, source, &run.saved).await?;
+                run.summary.warnings.extend(groups);
             }
             run.store(source, &Sink::connect(target, &to.to_string()).await?)
                 .await
@@ -87,8 +94,21 @@ pub(super) async fn restore(
     if done.is_ok() && selection.into.is_none() {
         done = run.collections(&to.to_string()).await;
     }
-    run.progress.end();
-    run.summary.print(done, target.json)
+    run.finish(done)
+}
+
+async fn warn_of_removed(target: &Target, to: &EmailAddress) -> Result<(), AdminError> {
+    let removed = crate::pages::removed_addresses(&target.admin()?, to.domain().as_str()).await?;
+    if removed
+        .iter()
+        .any(|it| it.eq_ignore_ascii_case(&to.folded()))
+    {
+        crate::output::aside(&format_args!(
+            "warning: the removed account {to} may have newer mail than this backup; \
+             postino account restore brings it back while its address is free"
+        ));
+    }
+    Ok(())
 }
 
 /// The name in the live account of each saved mailbox.
@@ -140,6 +160,7 @@ struct Run<'a> {
     /// Of `saved.mailboxes`, in the live account.
     names: Vec<MailboxName>,
     summary: Summary,
+    repairs: Repairs,
     progress: Progress,
 }
 
@@ -151,22 +172,79 @@ struct Destination<'a> {
 }
 
 impl Run<'_> {
-    /// A dry run reads no body, so it compares messages by size and date.
+    async fn repair(&mut self, source: &Source, to: &EmailAddress) -> Result<(), AdminError> {
+        let selection = &self.command.selection;
+        if selection.into.is_some() {
+            return Ok(());
+        }
+        self.progress
+            .step(&format!("looking for lost messages of {to}"));
+        let repair = Repair {
+            target: &self.command.target,
+            source,
+            saved: &self.saved,
+            is_selection: selection.mailbox.is_some(),
+            dry_run: selection.dry_run,
+        };
+        repair.run(to, &mut self.repairs).await
+    }
+
+    fn finish(mut self, outcome: Result<(), AdminError>) -> Result<(), AdminError> {
+        let mut saved = HashSet::new();
+        for mailbox in self
+            .saved
+            .mailboxes
+            .iter()
+            .filter(|_| !self.repairs.repaired.is_empty())
+        {
+            saved.extend(
+                mailbox
+                    .messages
+                    .iter()
+                    .map(|row| (mailbox.name.as_str(), row.email)),
+            );
+        }
+        for (message, email) in &self.repairs.repaired {
+            // It was counted as present if it is still in its saved mailbox.
+            if message.uid != 0
+                && saved.contains(&(message.mailbox.as_str(), *email))
+                && let Ok(name) = message.mailbox.parse()
+            {
+                let row = self.summary.row(&name);
+                row.present = row.present.saturating_sub(1);
+            }
+        }
+        self.summary.repaired = self.repairs.repaired.len() as u64;
+        self.summary.lost = self.repairs.left.len() as u64;
+        self.progress.end();
+        self.summary.print(outcome, self.command.target.json)
+    }
+
+    /// A dry run compares messages by size and date.
     async fn count(&mut self, sink: Option<&Sink>) -> Result<(), AdminError> {
         self.summary.created = sink.is_none();
         let live = match sink {
             Some(sink) => sink.mailboxes().await?,
             None => Vec::new(),
         };
+        let lost = self.repairs.left.iter().map(|it| (it.mailbox_id, it.uid));
+        let lost: HashSet<(u64, u32)> = lost.collect();
         for (mailbox, name) in self.saved.mailboxes.iter().zip(&self.names) {
             let mut there: HashMap<(u64, i64), usize> = HashMap::new();
             if let (Some(sink), Some(state)) = (sink, find(&live, name)) {
-                for message in sink.stored(state.mailbox).await? {
+                let stored = sink.stored(state.mailbox).await?.into_iter();
+                for message in stored.filter(|it| !lost.contains(&(state.mailbox, it.uid))) {
                     *there.entry((message.size, message.arrived_ms)).or_default() += 1;
                 }
             }
-            let row = self.summary.row(name);
+            self.summary.row(name);
             for message in &mailbox.messages {
+                if let Some(why) = self.repairs.unreadable.get(&message.email) {
+                    let label = format!("{} UID {}", mailbox.name, message.uid);
+                    self.summary.fail(name, label, why.clone());
+                    continue;
+                }
+                let row = self.summary.row(name);
                 match there.get_mut(&(message.size, message.internal_date_ms)) {
                     Some(left @ 1..) => (*left, row.present) = (*left - 1, row.present + 1),
                     _ => (row.restored, row.octets) = (row.restored + 1, row.octets + message.size),

@@ -2,7 +2,10 @@
 
 mod account;
 mod collections;
+mod groups;
 mod recreate;
+mod renamed;
+mod repair;
 mod summary;
 
 use std::path::PathBuf;
@@ -37,7 +40,7 @@ pub struct RestoreCommand {
     #[arg(long, conflicts_with = "account")]
     no_space_check: bool,
     /// Restore only this account, into the running cluster. Nothing is deleted or overwritten. An
-    /// account that was removed is created again.
+    /// account that was removed is created again, and its lost messages are repaired.
     #[arg(long, value_name = "ADDRESS")]
     account: Option<EmailAddress>,
     #[command(flatten)]

@@ -18,7 +18,8 @@ use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, is_new, pages};
 
 const NOT_RESTORED: &str = "not restored: app passwords, tokens, sessions, admin rights, JMAP \
-    identities, web mail settings, snooze times and IMAP metadata";
+    identities, web mail settings, snooze times, IMAP metadata, shares and send-as rights (given and \
+    received), and its place among a group's named senders";
 const NO_TOTP: &str = "TOTP was on and is now off: the password alone opens the account until its \
     user sets TOTP up again";
 

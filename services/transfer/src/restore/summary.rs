@@ -39,6 +39,9 @@ pub(super) struct Summary {
     dry_run: bool,
     /// Whether the account was created again, or would be.
     pub(super) created: bool,
+    /// Lost messages that have their bodies again, and those that are still lost.
+    pub(super) repaired: u64,
+    pub(super) lost: u64,
     pub(super) warnings: Vec<String>,
     pub(super) collections: Vec<Tally>,
     rows: BTreeMap<MailboxName, Row>,
@@ -80,10 +83,16 @@ impl Summary {
 
     /// Prints the summary, also after an error. Fails then, or if a message was left out.
     pub(super) fn print(
-        self,
+        mut self,
         outcome: Result<(), AdminError>,
         json: bool,
     ) -> Result<(), AdminError> {
+        if self.lost > 0 {
+            self.warnings.push(format!(
+                "{} still lost: use another backup, or postino cluster discard-lost",
+                output::counted(self.lost, "message is", "messages are")
+            ));
+        }
         let error = outcome.err().or_else(|| self.incomplete());
         let error = error.or_else(|| tally::incomplete(&self.collections));
         if error.is_some() {
@@ -110,6 +119,8 @@ impl Summary {
             "restored": self.sum(|row| row.restored),
             "octets": self.sum(|row| row.octets),
             "present": self.sum(|row| row.present),
+            "repaired": self.repaired,
+            "lost": self.lost,
             "failed": self.sum(|row| row.failed),
             "mailboxes": rows,
             "collections": self.collections,
@@ -137,8 +148,14 @@ impl Summary {
             (false, true) => "created the account with its old password, and restored",
             (false, false) => "restored",
         };
+        let lost = output::counted(self.repaired, "lost message", "lost messages");
+        let repaired = match (self.repaired, self.dry_run) {
+            (0, _) => String::new(),
+            (_, true) => format!(" and repair {lost}"),
+            (_, false) => format!(" and repaired {lost}"),
+        };
         format!(
-            "{}: {verb} {} from the backup of {}; {} still present",
+            "{}: {verb} {}{repaired} from the backup of {}; {} still present",
             self.address,
             output::counted(self.sum(|row| row.restored), "message", "messages"),
             output::time(self.taken_ms),

@@ -97,15 +97,13 @@ async fn candidates(
 }
 
 impl Candidate<'_> {
-    /// The part that the filter reads; `None` if the message was deleted meanwhile.
+    /// The part that the filter reads; `None` if the message was deleted meanwhile, or is lost.
     async fn prefix(&self) -> Result<Option<Vec<u8>>, AdminError> {
         let length = self.size.min(PREFIX_BYTES as u64);
-        let Some(mut content) = self
-            .account
-            .download(self.mailbox, self.uid, length)
-            .await?
-        else {
-            return Ok(None);
+        let mut content = match self.account.download(self.mailbox, self.uid, length).await {
+            Ok(Some(content)) => content,
+            Err(error) if error.code() != Some(tonic::Code::DataLoss) => return Err(error),
+            _ => return Ok(None),
         };
         let mut prefix = Vec::new();
         content

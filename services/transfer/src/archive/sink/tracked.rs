@@ -7,7 +7,7 @@ use postino_types::MailboxName;
 
 use super::{Folder, Sink, SourceUids, Stored, Subscription};
 use crate::AdminError;
-use crate::archive::account::unless_gone;
+use crate::archive::account::unless_lost;
 use crate::archive::held::Held;
 
 /// A message's label, and its UID in the store or why it was rejected.
@@ -45,7 +45,7 @@ impl Sink {
         Ok(stored)
     }
 
-    /// The first `length` bytes of a message; `None` if it was expunged.
+    /// The first `length` bytes of a message; `None` if it was expunged or is lost.
     pub(crate) async fn read_start(
         &self,
         mailbox: u64,
@@ -63,12 +63,12 @@ impl Sink {
             offset: 0,
             length,
         };
-        let Some(chunks) = unless_gone(self.account.mail().read_message(request).await)? else {
+        let Some(chunks) = unless_lost(self.account.mail().read_message(request).await)? else {
             return Ok(None);
         };
         let mut chunks = chunks.into_inner();
         while let Some(chunk) = chunks.next().await {
-            match unless_gone(chunk)? {
+            match unless_lost(chunk)? {
                 Some(chunk) => start.extend_from_slice(&chunk.data),
                 None => return Ok(None),
             }
