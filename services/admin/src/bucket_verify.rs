@@ -1,5 +1,6 @@
 //! The part of `postino cluster verify` that checks the objects in the bucket.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
@@ -7,11 +8,13 @@ use futures::{StreamExt as _, stream};
 use indicatif::HumanBytes;
 use postino_client::{CallError, Channel};
 use postino_proto::admin::v1::bucket_client::BucketClient;
-use postino_proto::admin::v1::{VerifyPacksRequest, VerifyPacksResponse};
+use postino_proto::admin::v1::{ListLostRequest, VerifyPacksRequest, VerifyPacksResponse};
+use postino_proto::store::v1::AccountEntry;
 use serde::Serialize;
 
 use super::cluster::ClusterAction;
 use super::cluster_shards::{self, ClusterCommand};
+use super::lost::{self, Lost};
 use super::progress::{Progress, Unit};
 use super::target::{ANSWER, Target, patiently};
 use super::{AdminError, cluster_verify, output};
@@ -92,6 +95,11 @@ pub(crate) struct Objects {
     checked: u64,
     bytes: u64,
     problems: Vec<Problem>,
+    #[serde(skip)]
+    pub(crate) lost: Vec<Lost>,
+    /// The URLs of the buckets in which an object is intact.
+    #[serde(skip)]
+    pub(crate) intact: BTreeSet<String>,
 }
 
 #[derive(Serialize)]
@@ -99,38 +107,110 @@ struct Problem {
     shard: u32,
     /// Empty if the shard could not be checked.
     object: String,
-    /// "missing", "damaged", or why the shard could not be checked.
+    /// "missing", "damaged", "archived", or why the shard could not be checked.
     state: String,
     bodies: u64,
+    #[serde(skip)]
+    pack: u64,
 }
 
 impl Objects {
-    /// Checks the objects of these shards.
+    /// Checks the objects of these shards, and lists their lost messages.
     pub(crate) async fn check(
         shards: &[u32],
         depth: Depth,
         target: &Target,
     ) -> Result<Self, AdminError> {
+        Self::gather(shards, depth, None, target).await
+    }
+
+    /// Lists one account's lost messages. The sizes of all objects show whether the bucket is the right one.
+    pub(crate) async fn of_account(
+        shards: &[u32],
+        account: &AccountEntry,
+        target: &Target,
+    ) -> Result<Self, AdminError> {
+        Self::gather(shards, Depth::Size, Some(account), target).await
+    }
+
+    async fn gather(
+        shards: &[u32],
+        depth: Depth,
+        account: Option<&AccountEntry>,
+        target: &Target,
+    ) -> Result<Self, AdminError> {
         let client = BucketClient::new(target.reach(&target.endpoint()?)?.0);
         let progress = Progress::new(Unit::Octets, 0);
         let mail = stream::iter(shards.iter().filter(|shard| **shard > 0));
-        let checks = mail.map(|shard| check_shard(&client, *shard, depth, &progress));
+        let checks = mail.map(async |&shard| {
+            let mut found = check_shard(&client, shard, depth, &progress).await;
+            if account.is_none_or(|account| account.shard == shard) {
+                let account = account.map_or(0, |account| account.account);
+                found.list_lost(&client, shard, account).await;
+            }
+            found
+        });
         let (mut checks, mut all) = (checks.buffered(AT_ONCE), Self::default());
         while let Some(mut one) = checks.next().await {
             all.checked += one.checked;
             all.bytes += one.bytes;
             all.problems.append(&mut one.problems);
+            all.lost.append(&mut one.lost);
+            all.intact.append(&mut one.intact);
+        }
+        if let Err(error) = lost::name_accounts(&mut all.lost, target).await {
+            output::warnings(&[format!("accounts are shown by their ids: {error}")]);
         }
         Ok(all)
     }
 
+    async fn list_lost(&mut self, client: &BucketClient<Channel>, shard: u32, account: u64) {
+        let bad = self.problems.iter().filter(|it| !it.object.is_empty());
+        let request = ListLostRequest {
+            shard,
+            account,
+            packs: bad.map(|it| it.pack).collect(),
+            ..ListLostRequest::default()
+        };
+        match postino_transfer::lost::list(client, request).await {
+            Ok(lost) => self.lost = lost.into_iter().map(|it| Lost::new(shard, it)).collect(),
+            Err(_) if self.unchecked().is_some() => {}
+            Err(error) => self.fail(shard, &error),
+        }
+    }
+
+    fn fail(&mut self, shard: u32, error: &AdminError) {
+        self.problems.push(Problem {
+            shard,
+            object: String::new(),
+            state: error.to_string(),
+            bodies: 0,
+            pack: 0,
+        });
+    }
+
+    /// The number of missing objects that the shards have bodies in.
+    pub(crate) fn missing(&self) -> usize {
+        let used = self.problems.iter().filter(|it| it.bodies > 0);
+        used.filter(|it| it.state == "missing").count()
+    }
+
+    /// Why a shard could not be checked.
+    pub(crate) fn unchecked(&self) -> Option<String> {
+        let problem = self.problems.iter().find(|it| it.object.is_empty())?;
+        Some(format!(
+            "shard {} could not be checked: {}",
+            problem.shard, problem.state
+        ))
+    }
+
     pub(crate) fn are_intact(&self) -> bool {
-        self.problems.is_empty()
+        self.problems.is_empty() && self.lost.is_empty()
     }
 
     /// Prints nothing for a cluster without objects.
     pub(crate) fn show(&self) {
-        if !self.are_intact() {
+        if !self.problems.is_empty() {
             output::line(&"");
             output::rows(
                 false,
@@ -150,9 +230,21 @@ impl Objects {
                 "all {count} objects in the bucket are intact ({size})"
             ));
         }
+        if !self.lost.is_empty() {
+            output::line(&"");
+            lost::table(&self.lost);
+            output::line(&format_args!(
+                "{} cannot be read; repair with postino restore BACKUP --account ADDRESS, or give up \
+                 with postino cluster discard-lost",
+                output::counted(self.lost.len() as u64, "message", "messages")
+            ));
+        }
     }
 
     fn add(&mut self, shard: u32, page: VerifyPacksResponse) {
+        if page.packs > page.problems.len() as u64 {
+            self.intact.insert(page.url);
+        }
         self.checked += page.packs;
         self.bytes += page.bytes;
         self.problems
@@ -161,6 +253,7 @@ impl Objects {
                 object: it.object,
                 state: it.state,
                 bodies: it.bodies,
+                pack: it.pack,
             }));
     }
 }
@@ -194,12 +287,7 @@ async fn check_shard(
                 return found;
             }
             Err(error) => {
-                found.problems.push(Problem {
-                    shard,
-                    object: String::new(),
-                    state: error.to_string(),
-                    bodies: 0,
-                });
+                found.fail(shard, &error);
                 return found;
             }
         }

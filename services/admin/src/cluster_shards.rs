@@ -6,6 +6,7 @@ use postino_proto::admin::v1::{AddShardsRequest, GetShardsRequest, ShardProgress
 use serde_json::json;
 
 use super::cluster::{self, ClusterAction};
+use super::discard_lost::DiscardLost;
 use super::target::{ANSWER, Target, patiently};
 use super::{AdminError, cluster_wait, output};
 
@@ -25,6 +26,8 @@ pub enum ClusterCommand {
         #[arg(long)]
         wait: bool,
     },
+    /// Erase the messages that `cluster verify` lists as lost. Try `restore --account` first.
+    DiscardLost(DiscardLost),
 }
 
 /// Runs `postino cluster`.
@@ -32,6 +35,7 @@ pub enum ClusterCommand {
 pub async fn run(command: ClusterCommand, target: Target) -> Result<(), AdminError> {
     let (count, wait) = match command {
         ClusterCommand::Nodes(action) => return cluster::run(action, target).await,
+        ClusterCommand::DiscardLost(command) => return command.run(&target).await,
         ClusterCommand::Shards { count, wait } => (count, wait),
     };
     let client = GrowthClient::new(target.reach(&target.endpoint()?)?.0);

@@ -115,7 +115,8 @@ async fn compare(
 
 fn show(json: bool, agree: bool, mut rows: Vec<ReplicaRow>, objects: &Objects) {
     if json {
-        let all = json!({ "agree": agree, "replicas": rows, "objects": objects });
+        let all =
+            json!({ "agree": agree, "replicas": rows, "objects": objects, "lost": objects.lost });
         return output::done(true, "", &all);
     }
     for row in &mut rows {

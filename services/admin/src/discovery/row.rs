@@ -60,6 +60,14 @@ impl Listed {
         }
     }
 
+    /// Names it in a warning.
+    pub(super) fn label(&self) -> String {
+        match self.place {
+            Place::Mailbox { uid, .. } => format!("mailbox {:?}, UID {uid}", self.row.mailbox),
+            Place::Kept { id } => format!("{} message {id}", self.row.state),
+        }
+    }
+
     pub(super) fn kept(message: &KeptMessage) -> Self {
         let deleted = Some(output::time(message.deleted_ms));
         let (state, deleted) = match message.reason() {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, stream};
 use postino_client::AdminClient;
 use postino_proto::admin::v1::{ListDeletedMailRequest, ReadDeletedMailRequest};
 use tempfile::SpooledTempFile;
@@ -62,20 +62,20 @@ pub(super) struct Scan<'a> {
 }
 
 impl Scan<'_> {
-    /// Returns a line for each account that could not be read completely. Fails only if `out` does.
+    /// Returns a line for each lost message, and each account that could not be read completely. Fails only if `out` does.
     pub(super) async fn run(
         &self,
         accounts: &[MailAccount],
         out: &mut Output<'_>,
     ) -> Result<Vec<String>, AdminError> {
-        let mut failures = Vec::new();
+        let (mut failures, mut lost) = (Vec::new(), Vec::new());
         for account in accounts {
             let address = &account.address;
             if failures.len() == FAILURES {
                 failures.push(format!("{address} and all later accounts: not searched"));
                 break;
             }
-            match self.account(account, out).await {
+            match self.account(account, out, &mut lost).await {
                 Ok(()) => {}
                 Err(Failure::Output(error)) => return Err(error),
                 Err(Failure::Account(error)) => {
@@ -84,12 +84,18 @@ impl Scan<'_> {
                 }
             }
         }
+        failures.extend(lost);
         Ok(failures)
     }
 
     /// The user can move, delete or restore a message during a pass. That gives it a higher UID or id,
     /// so further passes read those until there are none.
-    async fn account(&self, account: &MailAccount, out: &mut Output<'_>) -> Result<(), Failure> {
+    async fn account(
+        &self,
+        account: &MailAccount,
+        out: &mut Output<'_>,
+        lost: &mut Vec<String>,
+    ) -> Result<(), Failure> {
         let mut position = Position::default();
         for _ in 0..PASSES {
             let before = position.clone();
@@ -99,10 +105,10 @@ impl Scan<'_> {
                 while !uids.is_empty() {
                     let rows = account.next_rows(mailbox.mailbox, &mut uids).await?;
                     let listed = rows.iter().map(|row| Listed::present(&mailbox, row));
-                    self.report(account, listed.collect(), out).await?;
+                    self.report(account, listed.collect(), out, lost).await?;
                 }
             }
-            position.kept = self.kept(account, position.kept, out).await?;
+            position.kept = self.kept(account, position.kept, out, lost).await?;
             if position == before {
                 return Ok(());
             }
@@ -120,6 +126,7 @@ impl Scan<'_> {
         account: &MailAccount,
         after: u64,
         out: &mut Output<'_>,
+        lost: &mut Vec<String>,
     ) -> Result<u64, Failure> {
         let mut request = ListDeletedMailRequest {
             address: account.address.folded(),
@@ -134,7 +141,7 @@ impl Scan<'_> {
             let new = page.messages.iter().filter(|it| it.id > after);
             let listed = Vec::from_iter(new.map(Listed::kept));
             let is_last = page.next == 0 || listed.len() < page.messages.len();
-            self.report(account, listed, out).await?;
+            self.report(account, listed, out, lost).await?;
             if is_last {
                 return Ok(highest);
             }
@@ -147,14 +154,21 @@ impl Scan<'_> {
         account: &MailAccount,
         mut listed: Vec<Listed>,
         out: &mut Output<'_>,
+        lost: &mut Vec<String>,
     ) -> Result<(), Failure> {
         listed.retain(|it| self.matcher.dates.contains(&it.date_ms));
         let mut tested = stream::iter(listed)
-            .map(|it| self.test(account, it))
+            .map(|it| async move { (it.label(), self.test(account, it).await) })
             .buffered(AT_ONCE);
-        while let Some(found) = tested.try_next().await? {
-            if let Some((row, content)) = found {
-                out(row, content).map_err(Failure::Output)?;
+        while let Some((label, found)) = tested.next().await {
+            match found {
+                Ok(Some((row, content))) => out(row, content).map_err(Failure::Output)?,
+                Ok(None) => {}
+                Err(error) if error.code() == Some(tonic::Code::DataLoss) => {
+                    output::bad_news();
+                    lost.push(format!("{}, {label}: {error}", account.address));
+                }
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(())
