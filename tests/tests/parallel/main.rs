@@ -28,6 +28,7 @@ mod queue_control;
 mod releases;
 mod remote;
 mod reports;
+mod restore_identity;
 mod routes;
 mod share_commands;
 mod sieve;

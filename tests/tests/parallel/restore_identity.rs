@@ -1,0 +1,67 @@
+//! `postino restore --account` after a rename, and after the purge of a group's member.
+
+use anyhow::Result;
+use postino_tests::imap::Imap;
+use postino_tests::status::list;
+use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
+use serde_json::Value;
+
+const RENAMED: &str = "robert@example.org";
+
+/// Runs a command whose words have no spaces.
+async fn json(cluster: &Cluster, line: &str) -> Result<Value> {
+    let words: Vec<&str> = line.split(' ').chain(["--json"]).collect();
+    let output = cluster.command(&words).await?;
+    Ok(serde_json::from_str(&output.success()?)?)
+}
+
+#[tokio::test]
+async fn an_account_is_found_after_a_rename_and_rejoins_its_groups() -> Result<()> {
+    let cluster = &Cluster::builder().set("store.shards", 1).start().await?;
+    let mut imap = Imap::login(cluster.imap()?, BOB, PASSWORD).await?;
+    imap.append("INBOX", b"Subject: Saved\r\n\r\nText\r\n")
+        .await?;
+    for group in ["team", "replaced"] {
+        json(cluster, &format!("group add {group}@example.org {ALICE}")).await?;
+    }
+    let directory = tempfile::tempdir()?;
+    let backup = directory.path().join("backup").display().to_string();
+    json(cluster, &format!("backup create {backup}")).await?;
+    let restore = |address: &str| format!("restore {backup} --account {address}");
+
+    imap.ok("SELECT INBOX").await?;
+    imap.ok("STORE 1 +FLAGS (\\Deleted)").await?;
+    imap.ok("EXPUNGE").await?;
+    json(cluster, &format!("account rename {BOB} {RENAMED}")).await?;
+    for (address, restored) in [(BOB, 1), (RENAMED, 0)] {
+        let result = json(cluster, &restore(address)).await?;
+        assert_eq!(result["address"], RENAMED);
+        assert_eq!(
+            [&result["restored"], &result["present"]],
+            [restored, 1 - restored]
+        );
+    }
+    // The free address does not become a second account.
+    json(cluster, &format!("alias remove {BOB}")).await?;
+    let result = json(cluster, &restore(BOB)).await?;
+    assert!(result["address"] == RENAMED && result["created"] == false);
+
+    for line in [
+        &format!("account remove {ALICE}"),
+        &format!("account purge {ALICE}"),
+        "group remove replaced@example.org",
+        "group add replaced@example.org",
+    ] {
+        json(cluster, line).await?;
+    }
+    let result = json(cluster, &restore(ALICE)).await?;
+    let warnings = Value::from(list(&result, "warnings")).to_string();
+    for expected in ["shares", "not added to the group replaced@example.org"] {
+        assert!(warnings.contains(expected), "{warnings}");
+    }
+    for (group, is_member) in [("team", true), ("replaced", false)] {
+        let shown = json(cluster, &format!("group show {group}@example.org")).await?;
+        assert_eq!(shown.to_string().contains(ALICE), is_member, "{shown}");
+    }
+    cluster.down().await
+}
