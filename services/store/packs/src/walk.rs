@@ -9,7 +9,7 @@ use postino_store_state::model::email::{self, BodyPart};
 use postino_store_state::model::message::{self, MessageRow};
 use postino_store_state::model::recovery::{self, KeptRow};
 use postino_store_state::model::spool::{self, LetterRow};
-use postino_store_state::model::{Flow, Range, Rows, decode, last_u32, mailbox, packs};
+use postino_store_state::model::{Flow, Range, Rows, decode, last_u32, last_u64, mailbox, packs};
 
 /// Accounts, mailboxes and messages that one step reads.
 const STEP: usize = 512;
@@ -19,7 +19,7 @@ const STEP: usize = 512;
 const KEPT: u64 = 0;
 
 /// For each account and mailbox, the UID below which all bodies are known to be in packs.
-pub(crate) type Marks = HashMap<(u64, u64), u32>;
+pub(crate) type Marks = HashMap<(u64, u64), u64>;
 
 /// A message with local bodies.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub(crate) struct Walk {
 
 struct Place {
     mailbox: (u64, u64),
-    from: u32,
+    from: u64,
     /// Whether all bodies below `from` are in packs.
     is_packed: bool,
 }
@@ -133,7 +133,7 @@ impl Walk {
             if from > 1 {
                 self.marks.insert(mailbox, from);
             }
-            if messages > 0 && u64::from(from) < end {
+            if messages > 0 && from < end {
                 self.open.push_back(Place {
                     mailbox,
                     from,
@@ -154,13 +154,14 @@ impl Walk {
         found: &mut Vec<Candidate>,
     ) -> Result<usize, DbError> {
         let (account, mailbox) = place.mailbox;
-        let kept = |id: u32| recovery::kept(space, account, id.into());
         let range = match mailbox {
             KEPT => recovery::state(view, space, account)?
                 .range(space, account)
-                .from(kept(place.from))
-                .below(kept(u32::MAX)),
-            _ => message::between(space, account, mailbox, place.from, u32::MAX),
+                .from(recovery::kept(space, account, place.from)),
+            _ => {
+                let first = u32::try_from(place.from).unwrap_or(u32::MAX);
+                message::between(space, account, mailbox, first, u32::MAX)
+            }
         };
         let rows = view.page(Family::Mailbox, &range, limit)?;
         let mut has_more = rows.len() == limit;
@@ -174,9 +175,12 @@ impl Walk {
             let date_ms = date_ms.min(saved_ms.unwrap_or(i64::MAX));
             place.is_packed &=
                 date_ms <= self.cutoff_ms && self.examine(view, space, email, found)?;
-            let next = last_u32(key)?.checked_add(1);
+            let next = match mailbox {
+                KEPT => last_u64(key)?.checked_add(1),
+                _ => last_u32(key)?.checked_add(1).map(u64::from),
+            };
             has_more &= next.is_some();
-            place.from = next.unwrap_or(u32::MAX);
+            place.from = next.unwrap_or(u64::MAX);
             if place.is_packed {
                 self.marks.insert(place.mailbox, place.from);
             }
@@ -209,5 +213,39 @@ impl Walk {
             found.push(Candidate { email, bodies });
         }
         Ok(is_packed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_store_db::{Db, DbSettings};
+    use postino_store_state::model::encode;
+    use postino_types::ShardId;
+
+    use super::*;
+
+    #[test]
+    fn held_messages_with_the_long_ids_of_a_restored_cluster_are_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let (space, id) = (db.space(ShardId::new(1)).unwrap(), 1 << 42);
+        let mut state = recovery::KeptState::default();
+        (state.held, state.messages, state.last_id) = (true, 1, id);
+        let mut batch = db.batch();
+        for (key, row) in [
+            (
+                account::account(space, 7),
+                encode(&account::AccountRow::default()),
+            ),
+            (recovery::kept(space, 7, id), encode(&KeptRow::default())),
+            (space.key().u64(7).u8(45), encode(&state)),
+        ] {
+            batch.put(Family::Mailbox, key, row);
+        }
+        db.write(batch).unwrap();
+        let view = db.snapshot();
+        let mut walk = Walk::start(&view, space, i64::MAX, Marks::new()).unwrap();
+        walk.step(&view, space).unwrap();
+        assert_eq!(walk.into_marks(), Marks::from([((7, KEPT), id + 1)]));
     }
 }

@@ -70,7 +70,12 @@ pub(in crate::imap) fn key(place: &Place) -> u64 {
 
 /// The same by owner and mailbox id.
 pub(in crate::imap) fn key_of(owner: &MailAccount, mailbox: u64) -> u64 {
-    (owner.id().get() << 32) | mailbox
+    let owner = owner.id().get();
+    match owner >> 32 {
+        0 => (owner << 32) | mailbox,
+        // Accounts that were created after a restore have longer ids, which Fibonacci hashing spreads.
+        _ => (owner.wrapping_mul(0x9e37_79b9_7f4a_7c15) | (1 << 63)) ^ mailbox,
+    }
 }
 
 /// Whether an entry of a list is the user's own.
