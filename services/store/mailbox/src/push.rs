@@ -18,7 +18,7 @@ use postino_store_identity::web_login::accepts_login;
 use postino_store_request::leadership::{followed, led_until, shared_ticks, ticks};
 use postino_store_request::pages::{self, End, Pages};
 use postino_store_state::model::account::{self, Standing};
-use postino_store_state::model::{Rows, documents};
+use postino_store_state::model::{Rows, documents, epoch};
 use postino_store_state::notify::{Change, Changes};
 use postino_types::ShardId;
 use prost::Message;
@@ -147,6 +147,7 @@ fn complete(
             shard: space.shard().get(),
         }),
         mod_seq: row.highest_mod_seq,
+        epoch: epoch::of(rows, space)?,
         subscriptions,
         ..changed
     }))

@@ -165,7 +165,8 @@ impl Subscriptions {
             let read = reported.read(shards, &self.group, account, &waiting.mailboxes);
             let kind = Some(match read.await {
                 Ok((mod_seq, touched)) => {
-                    Kind::Changed(event(self.term, mod_seq, touched, waiting))
+                    let epoch = reported.epoch();
+                    Kind::Changed(event(self.term, epoch, mod_seq, touched, waiting))
                 }
                 Err(status) => {
                     self.by_id.remove(&id);

@@ -67,7 +67,8 @@ pub(crate) fn watch(
                 }
             };
             mod_seq = Some(known);
-            pages.send(event(term, known, touched, waiting)).await?;
+            let event = event(term, reported.epoch(), known, touched, waiting);
+            pages.send(event).await?;
         }
     }))
 }
@@ -86,6 +87,7 @@ impl MailboxService {
 /// The event that reports `waiting`.
 pub(crate) fn event(
     term: u64,
+    epoch: u64,
     mod_seq: u64,
     touched: Vec<TouchedMailbox>,
     waiting: Waiting,
@@ -93,12 +95,12 @@ pub(crate) fn event(
     let filed = waiting.filed.into_iter();
     WatchEvent {
         term,
+        epoch,
         touched,
         mod_seq,
         mailboxes: waiting.mailboxes.into_iter().collect(),
         // Another version's trace is no reason to break the stream.
         filed: filed.flat_map(TraceContext::decode).collect(),
-        ..WatchEvent::default()
     }
 }
 

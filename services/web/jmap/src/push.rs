@@ -22,6 +22,7 @@ use tokio::time::{Instant, sleep};
 use crate::call::Call;
 use crate::concurrency::Permit;
 use crate::failure::failed;
+use crate::index;
 use crate::server::Server;
 
 mod follow;
@@ -91,6 +92,8 @@ struct Stream {
     told: States,
     /// The account's mod-sequence at which they were read, and when.
     read: Option<(u64, Instant)>,
+    /// From the last event of `watch`.
+    epoch: u64,
     written: Instant,
     is_done: bool,
     _permit: Permit,
@@ -119,6 +122,7 @@ pub(crate) async fn serve(
         shared: SharedAccounts::new(),
         told: States::new(),
         read: None,
+        epoch: 0,
         written: Instant::now(),
         is_done: false,
         _permit: permit,
@@ -200,14 +204,14 @@ impl Stream {
             return Ok(States::new());
         }
         let (store, account) = (self.call.store(), self.call.account());
-        let mut changed =
-            states::read(store, account, mod_seq, |kind| self.options.wants(kind)).await?;
+        let wants = |kind: &str| self.options.wants(kind);
+        let mut changed = states::read(store, account, mod_seq, self.epoch, wants).await?;
         let has_advanced = self.read.is_none_or(|(known, _)| known != mod_seq);
         if has_advanced && self.options.wants(states::DELIVERY) {
             let told = self.told.get(states::DELIVERY);
-            let told = told.and_then(|state| state.parse::<u64>().ok());
+            let told = told.and_then(|state| index::mod_seq_of(state, self.epoch));
             let state = states::delivery(&self.call, mod_seq, told).await;
-            changed.insert(states::DELIVERY.to_owned(), state.to_string());
+            changed.insert(states::DELIVERY.to_owned(), index::state(state, self.epoch));
         }
         self.read = Some((mod_seq, Instant::now()));
         changed.retain(|kind, state| self.told.get(kind) != Some(&*state));
@@ -227,18 +231,18 @@ impl Stream {
                 self.call.store().watch(request).await.map_err(failed)?
             }
         };
-        let known = self.read.map(|(mod_seq, _)| mod_seq);
+        let known = self.read.map(|(mod_seq, _)| (mod_seq, self.epoch));
         let next = tokio::select! {
-            event = watch.next() => event.and_then(Result::ok).map(|it| it.mod_seq),
+            event = watch.next() => event.and_then(Result::ok).map(|it| (it.mod_seq, it.epoch)),
             () = self.shared.changed(), if known.is_some() => known,
         };
-        let Some(mod_seq) = next else {
+        let Some((mod_seq, epoch)) = next else {
             return Err(MethodError::described(
                 "serverUnavailable",
                 "the change stream ended",
             ));
         };
-        self.watch = Some(watch);
+        (self.watch, self.epoch) = (Some(watch), epoch);
         Ok(mod_seq)
     }
 

@@ -7,6 +7,7 @@ use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::DbError;
 use postino_store_raft::Group;
 use postino_store_request::accounts::standing;
+use postino_store_state::model::epoch;
 use tonic::Status;
 
 use super::changes;
@@ -19,9 +20,17 @@ const DELTA_ROWS: usize = 32;
 
 /// The mod-sequence that one stream last reported for each of a few mailboxes.
 #[derive(Default)]
-pub(crate) struct Reported(BTreeMap<u64, u64>);
+pub(crate) struct Reported {
+    mod_seqs: BTreeMap<u64, u64>,
+    /// The shard's epoch, after the first read. It never changes while the shard has accounts.
+    epoch: Option<u64>,
+}
 
 impl Reported {
+    pub(crate) fn epoch(&self) -> u64 {
+        self.epoch.unwrap_or(0)
+    }
+
     /// The account's mod-sequence and the state of some of these mailboxes, from one snapshot.
     pub(crate) async fn read(
         &mut self,
@@ -31,7 +40,10 @@ impl Reported {
         mailboxes: &BTreeSet<u64>,
     ) -> Result<(u64, Vec<TouchedMailbox>), Status> {
         let asked = mailboxes.iter().take(MAILBOXES);
-        let asked: Vec<_> = asked.map(|id| (*id, self.0.get(id).copied())).collect();
+        let asked: Vec<_> = asked
+            .map(|id| (*id, self.mod_seqs.get(id).copied()))
+            .collect();
+        let known = self.epoch;
         let read = shards.look_small(group.shard(), move |snapshot, space| {
             let mod_seq = standing(snapshot, space, account)?.highest_mod_seq;
             let mut touched = Vec::with_capacity(asked.len());
@@ -42,16 +54,19 @@ impl Reported {
                     touched.push(describe(&mailbox, since).map_err(broken)?);
                 }
             }
-            Ok((mod_seq, touched))
+            let epoch = known.map_or_else(|| epoch::of(snapshot, space), Ok);
+            Ok((mod_seq, touched, epoch.map_err(broken)?))
         });
-        let (mod_seq, touched) = read.await?;
+        let (mod_seq, touched, epoch) = read.await?;
+        self.epoch = Some(epoch);
         for mailbox in &touched {
-            self.0.insert(mailbox.mailbox, mailbox.highest_mod_seq);
+            self.mod_seqs
+                .insert(mailbox.mailbox, mailbox.highest_mod_seq);
         }
-        while self.0.len() > MAILBOXES {
-            let oldest = self.0.iter().min_by_key(|(_, mod_seq)| **mod_seq);
+        while self.mod_seqs.len() > MAILBOXES {
+            let oldest = self.mod_seqs.iter().min_by_key(|(_, mod_seq)| **mod_seq);
             if let Some(id) = oldest.map(|(id, _)| *id) {
-                self.0.remove(&id);
+                self.mod_seqs.remove(&id);
             }
         }
         Ok((mod_seq, touched))

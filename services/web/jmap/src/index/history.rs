@@ -59,7 +59,7 @@ impl Index {
     /// The position of a state string; `cannotCalculateChanges` if the changes after it are not known.
     pub(crate) fn position(&self, state: &str) -> Result<Position, MethodError> {
         let state = state
-            .strip_suffix(self.state_suffix())
+            .strip_suffix(&self.state_suffix())
             .ok_or_else(cannot_calculate)?;
         let parsed = match state.split_once('-') {
             Some((mod_seq, number)) => mod_seq.parse().ok().zip(number.parse().ok()),

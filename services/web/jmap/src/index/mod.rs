@@ -1,7 +1,8 @@
 //! The account index: the emails, threads and mailboxes of an account, in memory.
 //!
 //! Each use asks the store for the changes since the cached index, so every process sees every
-//! acknowledged write. The state of all three types is the account's mod-sequence.
+//! acknowledged write. The state of all three types is the account's mod-sequence, with the epoch of
+//! the cluster's last restore.
 
 mod cache;
 mod counts;
@@ -36,8 +37,21 @@ pub(crate) const ALLOCATION: usize = 16;
 const INLINE: usize = 2000;
 
 /// The state of Email, Thread and Mailbox at a mod-sequence of the account.
-pub(crate) fn state(mod_seq: u64) -> String {
-    mod_seq.to_string()
+pub(crate) fn state(mod_seq: u64, epoch: u64) -> String {
+    format!("{mod_seq}{}", epoch_suffix(epoch))
+}
+
+/// The mod-sequence of a [`state`] of this epoch.
+pub(crate) fn mod_seq_of(state: &str, epoch: u64) -> Option<u64> {
+    state.strip_suffix(&epoch_suffix(epoch))?.parse().ok()
+}
+
+/// Each restore of a backup issues the same mod-sequences again, in its own epoch.
+fn epoch_suffix(epoch: u64) -> String {
+    match epoch {
+        0 => String::new(),
+        _ => format!("r{epoch:x}"),
+    }
 }
 
 impl Call {

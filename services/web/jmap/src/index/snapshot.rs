@@ -23,6 +23,7 @@ const MAX_GROWTH: usize = 20_000;
 #[derive(Clone, Default)]
 pub(crate) struct Index {
     pub(crate) mod_seq: u64,
+    epoch: u64,
     /// Changes after a lower mod-sequence are not known.
     pub(super) floor: u64,
     /// In order of number.
@@ -52,12 +53,12 @@ impl Index {
     /// The state string of Email, Thread and Mailbox.
     pub(crate) fn state(&self) -> String {
         let mod_seq = self.view.as_ref().map_or(self.mod_seq, |it| it.mod_seq);
-        super::state(mod_seq) + self.state_suffix()
+        format!("{mod_seq}{}", self.state_suffix())
     }
 
-    /// Empty for the user's own account.
-    pub(super) fn state_suffix(&self) -> &str {
-        self.view.as_ref().map_or("", |it| &it.suffix)
+    /// What follows the mod-sequence in a state: the epoch, and a delegate's rights.
+    pub(super) fn state_suffix(&self) -> String {
+        super::epoch_suffix(self.epoch) + self.view.as_ref().map_or("", |it| &it.suffix)
     }
 
     /// The user's rights on a mailbox; for 0, on the account.
@@ -215,7 +216,7 @@ impl Index {
             true => Self::load(pages, end.floor),
             false => self.update(pages),
         };
-        index.mod_seq = end.mod_seq;
+        (index.mod_seq, index.epoch) = (end.mod_seq, end.epoch);
         index
     }
 

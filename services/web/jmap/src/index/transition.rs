@@ -4,7 +4,7 @@ use postino_jmap::MethodError;
 use postino_jmap::set::{Set, SetResponse};
 use serde_json::Value;
 
-use super::{Index, state};
+use super::Index;
 
 /// The mod-sequences before and after the writes so far.
 pub(crate) struct Transition {
@@ -29,7 +29,7 @@ impl Transition {
             is_guarded: set.if_in_state.is_some(),
             is_exact: true,
             start: (index.mod_seq, index.state()),
-            suffix: index.state_suffix().to_owned(),
+            suffix: index.state_suffix(),
         })
     }
 
@@ -71,7 +71,7 @@ impl Transition {
     pub(crate) fn finish(self, response: SetResponse) -> Value {
         let state = |mod_seq| match mod_seq == self.start.0 {
             true => self.start.1.clone(),
-            false => state(mod_seq) + &self.suffix,
+            false => format!("{mod_seq}{}", self.suffix),
         };
         let mut response = response.finish(&state(self.old), &state(self.new));
         if !self.is_exact {

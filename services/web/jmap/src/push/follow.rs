@@ -130,14 +130,17 @@ impl Follower {
         let decode = |it: &Document| PushSubscription::decode(it.value.clone()).unwrap_or_default();
         let subscriptions: Vec<_> = change.subscriptions.iter().map(decode).collect();
         let is_wanted = |kind: &str| subscriptions.iter().any(|it| wants(it, kind));
-        let read = states::read(&self.pusher.store, account, change.mod_seq, is_wanted);
+        let (store, epoch) = (&self.pusher.store, change.epoch);
+        let read = states::read(store, account, change.mod_seq, epoch, is_wanted);
         // New mail is also reported if the other states cannot be read.
         let mut states = read.await.unwrap_or_default();
         for (kind, mod_seq) in [
             (states::DELIVERY, change.added_mod_seq),
             (INBOX_DELIVERY, change.inbox_mod_seq),
         ] {
-            states.extend((mod_seq > 0).then(|| (kind.to_owned(), mod_seq.to_string())));
+            states.extend(
+                (mod_seq > 0).then(|| (kind.to_owned(), crate::index::state(mod_seq, epoch))),
+            );
         }
         let mut pushes = Vec::new();
         for (document, to) in change.subscriptions.iter().zip(&subscriptions) {

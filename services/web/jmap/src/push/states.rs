@@ -41,9 +41,10 @@ pub(super) async fn read(
     store: &StoreClient,
     account: Account,
     mod_seq: u64,
+    epoch: u64,
     wants: impl Fn(&str) -> bool,
 ) -> Result<States, MethodError> {
-    let mail = crate::index::state(mod_seq);
+    let mail = crate::index::state(mod_seq, epoch);
     let mut states = Vec::from(["Email", "Thread", "Mailbox"].map(|kind| (kind, mail.clone())));
     if wants("Quota") {
         states.push(("Quota", crate::quota::state(store, account).await?));
