@@ -19,7 +19,7 @@ use postino_types::ShardId;
 use tokio::sync::{OwnedMutexGuard, mpsc};
 
 use super::{Cluster, ClusterError, FIRST_NODE};
-use crate::backup::Renewal;
+use crate::backup::{Renewal, epoch_of};
 
 pub(crate) use planned::Loads;
 pub(crate) use progress::is_under_way;
@@ -120,8 +120,10 @@ impl Restoring {
             },
         };
         let (machine, changing) = (Arc::clone(&cluster.machine), Arc::clone(&self.changing));
+        let epoch = epoch_of(self.identity.cluster, self.cluster.levels());
+        let renewal = Renewal::new(shard, now_ms).in_epoch(epoch);
         tokio::task::spawn_blocking(move || {
-            let taken = take_in(&db, &*machine, &seed, now_ms, parts);
+            let taken = take_in(&db, &*machine, &seed, renewal, parts);
             // Whoever asked may have gone; nobody else begins before this has ended.
             drop(changing);
             taken
@@ -146,12 +148,12 @@ fn take_in(
     db: &Db,
     machine: &dyn Machine,
     from: &Seed,
-    now_ms: u64,
+    mut renewal: Renewal,
     parts: mpsc::Receiver<SnapshotPart>,
 ) -> Result<(), RestoreError> {
-    let mut renewal = Renewal::new(from.shard, now_ms);
     seed(db, machine, from, parts, &mut |family, key, value| {
         renewal.row(family, key, value)
     })?;
+    renewal.complete(db)?;
     Ok(())
 }

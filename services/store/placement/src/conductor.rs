@@ -105,7 +105,7 @@ impl Conductor<'_> {
         self.drivers.keep_up(self.context, self.control, &facts);
         self.drivers.settle(self.context, &facts, &heard);
         let mut news = facts.news(&heard);
-        news.extend(growth::completion(&facts, &heard));
+        news.extend(growth::complete(self.context, &facts, &heard).await);
         // Before everybody has had the time to report, those that live look like dead ones.
         if self.began.elapsed() > self.context.silence() {
             news.extend(facts.superseded(&heard));

@@ -11,7 +11,7 @@ use postino_store_db::{DbError, Space};
 use postino_store_raft::CAUGHT_UP;
 use postino_store_state::levels::GROWTH;
 use postino_store_state::model::directory::{self, MoveRow, NodeRow, ReplicasRow};
-use postino_store_state::model::{Rows, layout};
+use postino_store_state::model::{Rows, epoch, layout};
 use postino_types::{NodeId, ShardId};
 use tokio::time::Instant;
 use tonic::Status;
@@ -34,6 +34,8 @@ pub(super) struct Facts {
     pub(super) count: Option<(ShardCount, u64)>,
     /// The weights and their version.
     pub(super) weights: (ShardWeights, u64),
+    /// The epoch of the last restore; 0: none.
+    pub(super) epoch: u64,
     /// Nodes that have been down for longer than `balancer.rebuild_after`. Not recorded.
     pub(super) lost: BTreeSet<NodeId>,
 }
@@ -62,6 +64,7 @@ impl Facts {
             moves: moves.map(|(id, row)| (ShardId::new(id), row)).collect(),
             count: layout::find(rows, space, layout::SHARDS)?,
             weights: layout::find(rows, space, layout::WEIGHTS)?.unwrap_or_default(),
+            epoch: epoch::of(rows, space)?,
             lost: BTreeSet::new(),
         })
     }

@@ -6,17 +6,19 @@
 //! | `created` rises, and each new shard gets its first voters | `AddShards` |
 //! | each node stores the count and starts the groups; the voters found them | the response to its report |
 //! | the new shards elect leaders and reach the cluster's feature level | the conductor |
+//! | in a restored cluster, they get its epoch | the conductor |
 //! | `ready` rises to `created` once every node runs the groups | the conductor |
 //! | accounts and messages go to the new shards | each node and client, when it learns of `ready` |
 
+use futures::future::try_join_all;
 use postino_client::Channel;
 use postino_proto::admin::v1::growth_client::GrowthClient;
 use postino_proto::admin::v1::growth_server::Growth;
 use postino_proto::admin::v1::{AddShardsRequest, GetShardsRequest, ShardProgress};
 use postino_proto::cluster::v1::{NewShard, Node, ShardCount};
-use postino_proto::store::v1::NodeState;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
+use postino_proto::store::v1::{NodeState, SetEpochCommand};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::unexpected;
 use postino_store_db::identity::MAX_SHARDS;
@@ -49,7 +51,7 @@ fn awaited(facts: &Facts, heard: &Heard, created: u32) -> Vec<u64> {
 }
 
 /// The command that puts the new shards to use, once they can serve.
-pub(super) fn completion(facts: &Facts, heard: &Heard) -> Option<Kind> {
+fn completion(facts: &Facts, heard: &Heard) -> Option<Kind> {
     let (count, version) = facts.count.as_ref()?;
     if count.ready == count.created || !awaited(facts, heard, count.created).is_empty() {
         return None;
@@ -63,6 +65,21 @@ pub(super) fn completion(facts: &Facts, heard: &Heard) -> Option<Kind> {
         ..ShardCount::default()
     };
     serve.then(|| Kind::PutRecord(layout::replace(layout::SHARDS, &done, *version)))
+}
+
+/// The [`completion`], once the new shards also have the cluster's epoch.
+pub(super) async fn complete(context: &Context, facts: &Facts, heard: &Heard) -> Option<Kind> {
+    let (done, (count, _)) = (completion(facts, heard)?, facts.count.as_ref()?);
+    if facts.epoch != 0 {
+        let set = Kind::SetEpoch(SetEpochCommand { epoch: facts.epoch });
+        let shards = (count.ready + 1..=count.created).map(ShardId::new);
+        let sets = shards.map(|shard| context.shards.propose_anywhere(shard, set.clone()));
+        if let Err(status) = try_join_all(sets).await {
+            tracing::debug!(%status, "added shards get the epoch later");
+            return None;
+        }
+    }
+    Some(done)
 }
 
 impl Context {

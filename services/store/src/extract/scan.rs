@@ -10,8 +10,9 @@ use postino_store_db::{BodyId, DbError, Family, Space};
 use postino_store_request::body::{Octets, delivered};
 use postino_store_state::model::directory::{self, AddressRow};
 use postino_store_state::model::email::{self, EmailRow};
-use postino_store_state::model::mailbox::MailboxRow;
+use postino_store_state::model::mailbox::{INBOX, MailboxRow};
 use postino_store_state::model::message::MessageRow;
+use postino_store_state::model::uidl::Uidl;
 use postino_store_state::model::{RowType, account, decode, last_u32, last_u64, names, packs};
 use postino_types::{EmailAddress, MailboxName, ShardId};
 use prost::Message as _;
@@ -199,7 +200,11 @@ impl<'a> Scan<'a> {
             (Some(RowType::Message), [mailbox @ .., _, _, _, _]) => {
                 // The messages of a deleted mailbox stay until the reaper comes.
                 if let Some((row, position)) = self.mailboxes.get(&last_u64(mailbox)?) {
-                    let message = MessageRow::decode(value)?.shown(last_u32(key)?, row);
+                    let (mut message, uid) = (MessageRow::decode(value)?, last_u32(key)?);
+                    if message.pop3_uidl.is_none() && last_u64(mailbox)? == INBOX {
+                        message.pop3_uidl = Uidl::derived(row.uid_validity, uid);
+                    }
+                    let message = message.shown(uid, row);
                     self.wanted.insert(message.email);
                     self.saved.mailboxes[*position].messages.push(message);
                 }

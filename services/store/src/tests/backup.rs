@@ -28,7 +28,7 @@ use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::directory::{self, ControlRow};
 use postino_store_state::model::mailbox::{self, INBOX, MailboxRow};
 use postino_store_state::model::spool::{self, LeaseRow, ShardRow};
-use postino_store_state::model::{RowType, aliases, decode, encode};
+use postino_store_state::model::{RowType, aliases, decode, encode, message};
 use postino_types::{QueueId, ShardId};
 use prost::Message;
 use tempfile::TempDir;
@@ -325,6 +325,8 @@ fn unchanged(
             let row: ControlRow = decode(value.clone()).unwrap();
             let row = ControlRow {
                 backup_ms: 0,
+                last_account: 0,
+                last_uid_validity: 0,
                 last_audit: 0,
                 first_audit_ms: 0,
                 ..row
@@ -332,11 +334,19 @@ fn unchanged(
             *value = encode(&row);
             true
         }
+        // Where the audit log counts its records after a gap.
+        ("directory", 210) => false,
         ("directory", tag) => {
             ![directory::NODE, directory::REPLICAS, directory::AUDIT].contains(&tag)
         }
         ("spool", tag) => ![spool::LEASE, spool::UPLOAD, spool::CHUNK, spool::SHARD].contains(&tag),
         ("dedupe", tag) => ![spool::APPENDED, spool::APPENDED_AT].contains(&tag),
+        ("mailbox", _) if key[8] == message::MESSAGE => {
+            let mut row = message::MessageRow::decode(value).unwrap();
+            row.pop3_uidl = None;
+            *value = row.encode();
+            true
+        }
         ("mailbox", _) => ![account, mailbox].contains(&key[8]),
         ("email", _) => RowType::of(Family::Email, key) != Some(RowType::PackPin),
         ("bodies", _) => value != "left over",
@@ -379,7 +389,13 @@ async fn a_restored_cluster_has_the_same_rows_under_new_uid_validities() {
         assert_eq!(row.remote_held, shard > 0, "shard {shard}");
         assert_eq!(row.hold, None);
         let was: ShardRow = old.row(shard, Family::Spool, &[spool::SHARD]).unwrap();
-        assert_eq!(row.last_email, was.last_email + (1 << 32));
+        assert_eq!(row.last_email, was.last_email);
+        let epoch = |node: &Node, shard| {
+            let row = node.row::<spool::ShardExtension>(shard, Family::Spool, &[spool::SHARD]);
+            row.unwrap().epoch
+        };
+        assert_eq!(epoch(&old, shard), 0);
+        assert!(epoch(&new, shard) >= 1 << 40 && epoch(&new, shard) == epoch(&new, 0));
     }
     // The rows that are not the same.
     let left = |(family, key): &(&str, Vec<u8>), value: &Bytes| {

@@ -54,7 +54,7 @@ pub use file::Reader;
 pub use location::Location;
 pub use manifest::{Manifest, ShardFile};
 pub use prune::{expired, prune};
-pub(crate) use renew::Renewal;
+pub(crate) use renew::{Renewal, epoch_of};
 pub use restore::{Restored, Skip, restore, restore_from};
 pub use retention::Retention;
 pub use rows::Page;

@@ -8,51 +8,35 @@
 //! | adoptions of packs           | left out: the cluster that adopted them may still run          |
 //! | marks of appends             | left out: they name UIDVALIDITYs of before                     |
 //! | mailboxes                    | new UIDVALIDITYs, since UIDs were given since that are not here|
-//! | accounts, document states    | JMAP states jump ahead, and earlier ones are no longer valid   |
-//! | calendars, address books     | the same for their versions, which are also sync tokens        |
-//! | the shard                    | no hold; nothing leaves for other servers until released; ids  |
-//! |                              | of emails go on far behind those that were given since         |
+//! | messages in INBOX            | store the POP3 UIDLs that they had                             |
+//! | counters of ids and states   | jump ahead, and earlier states are no longer valid: see `ids`  |
+//! | the shard                    | a new epoch; no hold; nothing leaves for other servers until   |
+//! |                              | released                                                       |
 //!
 //! All else stays as it is: marks of accepted and of filed letters above all, so that what comes a
 //! second time is known.
 
+mod ids;
+
 use std::collections::HashSet;
 
 use bytes::Bytes;
-use postino_proto::store::v1::DocumentState;
-use postino_store_db::{DbError, Family};
+use postino_store_db::{Db, DbError, Family};
 use postino_store_state::levels;
-use postino_store_state::model::account::{self, AccountRow};
-use postino_store_state::model::collections::{self, CollectionRow, Counters};
-use postino_store_state::model::mailbox::{self, MailboxRow};
 use postino_store_state::model::spool::{self, BodyPart, LeaseRow, ShardRow};
-use postino_store_state::model::{decode, directory, documents, encode, last_u64, layout, packs};
+use postino_store_state::model::{Rows, decode, directory, encode, layout, packs};
 use postino_types::ShardId;
 
 use super::references::place;
-
-/// UIDVALIDITYs are times in seconds, and one account that makes many mailboxes at once runs ahead
-/// of the clock. The old cluster may have done so since the backup: this far ahead, it has not.
-const AHEAD: u32 = 3600;
-
-/// Ids of emails that the old cluster may have given since the backup. Mail programs keep what they have
-/// read under an id for ever. `Home::counters` counts the restores by this value.
-const EMAILS: u64 = 1 << 32;
-
-/// States that the old cluster may have issued to one account since the backup. If one were issued
-/// again, a JMAP client that has it would miss changes. Mod-sequences stay below 2^32 for IMAP clients.
-const STATES: u64 = 1 << 24;
+use ids::Ids;
+pub(crate) use ids::epoch_of;
 
 /// Changes the rows of one shard, as they come in their order.
 pub(crate) struct Renewal {
     shard: ShardId,
-    now_s: u32,
+    ids: Ids,
     /// Bodies of uploads.
     dropped: HashSet<(u64, u32)>,
-    /// The account whose rows come, and the next UIDVALIDITY in it.
-    account: (u64, u32),
-    /// The new version of that account's collections.
-    version: u64,
 }
 
 impl Renewal {
@@ -60,11 +44,29 @@ impl Renewal {
     pub(crate) fn new(shard: ShardId, now_ms: u64) -> Self {
         Self {
             shard,
-            now_s: u32::try_from(now_ms / 1000).unwrap_or(u32::MAX),
+            ids: Ids::new(now_ms),
             dropped: HashSet::new(),
-            account: (0, 0),
-            version: 0,
         }
+    }
+
+    /// The same with the restore's epoch, from [`epoch_of`].
+    pub(crate) fn in_epoch(mut self, epoch: u64) -> Self {
+        self.ids.epoch = epoch;
+        self
+    }
+
+    /// Writes the shard's own row, which has the epoch, if the seeded backup had none.
+    pub(crate) fn complete(&mut self, db: &Db) -> Result<(), DbError> {
+        let key = spool::shard(db.space(self.shard)?);
+        if self.ids.epoch == 0 || Rows::get(db, Family::Spool, key.clone())?.is_some() {
+            return Ok(());
+        }
+        let mut batch = db.batch();
+        let empty = encode(&ShardRow::default());
+        if let Some(row) = self.row(Family::Spool, &[spool::SHARD], empty)? {
+            batch.put(Family::Spool, key, row);
+        }
+        db.write(batch)
     }
 
     /// What becomes of a row; `None` leaves it out.
@@ -97,10 +99,12 @@ impl Renewal {
                 Ok(Some(encode(&lease)))
             }
             (Family::Spool, Some(&spool::SHARD)) => {
-                let (row, extension) = spool::decode_shard(value)?;
+                let (mut row, mut extension) = spool::decode_shard(value)?;
+                self.ids.shard(&mut row, &mut extension);
                 Ok(Some(spool::encode_shard(&self.renewed(row), &extension)))
             }
-            (Family::Mailbox, _) => self.mailbox(key, value).map(Some),
+            (Family::Directory, Some(&directory::CONTROL)) => self.ids.control(value).map(Some),
+            (Family::Mailbox, _) => self.ids.of_account(key, value).map(Some),
             (Family::Bodies, _) if self.dropped.contains(&place(key)?) => Ok(None),
             _ => Ok(Some(value)),
         }
@@ -110,62 +114,10 @@ impl Renewal {
     fn renewed(&self, row: ShardRow) -> ShardRow {
         ShardRow {
             hold: None,
-            last_email: row.last_email.saturating_add(EMAILS),
             // What the row says is not to be read by an older build.
             feature_level: row.feature_level.max(levels::BACKUPS),
             remote_held: !self.shard.is_control(),
             ..row
-        }
-    }
-
-    /// An account's own row comes before those of its mailboxes.
-    fn mailbox(&mut self, key: &[u8], value: Bytes) -> Result<Bytes, DbError> {
-        let (id, tag) = key
-            .split_at_checked(8)
-            .ok_or_else(|| DbError::corrupt("the key of an account"))?;
-        let id = last_u64(id)?;
-        match tag.first() {
-            Some(&account::ACCOUNT) => {
-                let mut row: AccountRow = decode(value)?;
-                let first = self.now_s.saturating_add(AHEAD);
-                let first = first.max(row.last_uid_validity.saturating_add(1));
-                self.account = (id, first);
-                row.last_uid_validity = first.saturating_add(row.mailboxes);
-                if let Some(catalog) = &mut row.catalog {
-                    row.highest_mod_seq = row.highest_mod_seq.saturating_add(STATES);
-                    catalog.history_floor = row.highest_mod_seq;
-                }
-                Ok(encode(&row))
-            }
-            Some(&documents::STATE) => {
-                let mut row: DocumentState = decode(value)?;
-                row.state = row.state.saturating_add(STATES);
-                row.floor = row.state;
-                Ok(encode(&row))
-            }
-            Some(&collections::COUNTERS) => {
-                let row = decode::<Counters>(value)?.restored(1);
-                self.version = row.version;
-                Ok(encode(&row))
-            }
-            Some(&collections::COLLECTION) => {
-                let mut row: CollectionRow = decode(value)?;
-                (row.version, row.floor) = (self.version, self.version);
-                Ok(encode(&row))
-            }
-            Some(&mailbox::MAILBOX) => {
-                let mut row: MailboxRow = decode(value)?;
-                if self.account.0 != id {
-                    return Err(DbError::corrupt("a mailbox without an account"));
-                }
-                row.uid_validity = self.account.1;
-                if let Some(import) = &mut row.import {
-                    import.spent = true;
-                }
-                self.account.1 = self.account.1.saturating_add(1);
-                Ok(encode(&row))
-            }
-            _ => Ok(value),
         }
     }
 }
@@ -195,5 +147,15 @@ mod tests {
             spool::decode_shard(row.unwrap().unwrap()).unwrap().1,
             extension
         );
+    }
+
+    #[test]
+    fn a_shard_without_rows_gets_the_epoch() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &Default::default()).unwrap();
+        let shard = ShardId::new(1);
+        Renewal::new(shard, 0).in_epoch(7).complete(&db).unwrap();
+        let epoch = postino_store_state::model::epoch::of(&db, db.space(shard).unwrap());
+        assert_eq!(epoch.unwrap(), 7);
     }
 }

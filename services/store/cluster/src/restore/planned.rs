@@ -31,7 +31,7 @@ use tonic::Status;
 use super::RestoreError;
 use super::progress::{self, Assignment};
 use crate::admission::connect;
-use crate::backup::Renewal;
+use crate::backup::{Renewal, epoch_of};
 use crate::shards::{broken, internal};
 use crate::{Cluster, ClusterError};
 
@@ -62,6 +62,7 @@ impl Cluster {
             identity: self.stored_identity()?.map(Into::into),
             missing: missing.transpose().map_err(broken)?.unwrap_or_default(),
             plan: assignment.map(|it| it.plan),
+            highest_level: self.levels().highest,
             ..RestoreTarget::default()
         })
     }
@@ -124,12 +125,14 @@ impl Cluster {
             },
         };
         let (db, machine) = (self.db().clone(), Arc::clone(&self.inner.parts.machine));
+        let epoch = epoch_of(assignment.identity.cluster, self.levels());
         Ok(spawn_blocking(move || {
             let _load = load;
-            let mut renewal = Renewal::new(shard, assignment.plan.now_ms);
+            let mut renewal = Renewal::new(shard, assignment.plan.now_ms).in_epoch(epoch);
             let mut renew = |family, key: &[u8], value| renewal.row(family, key, value);
             let voters = assignment.voters(shard);
             seed_among(&db, &*machine, &seed, &voters, parts, &mut renew)?;
+            renewal.complete(&db)?;
             let mut batch = db.batch();
             if shard.is_control() {
                 record_placement(&db, &assignment, &mut batch)?;

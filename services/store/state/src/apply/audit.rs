@@ -28,7 +28,7 @@ pub(super) fn record(commit: &mut Commit<'_>, command: &RecordActCommand) -> Out
     }
     bring_back(commit, now)?;
     let mut control = commit.control()?;
-    control.last_audit += 1;
+    control.last_audit = commit.in_epoch(control.last_audit) + 1;
     let last = control.last_audit;
     let key = directory::audit(space, now, last);
     commit.rows.put(Family::Directory, key, row);
@@ -37,8 +37,18 @@ pub(super) fn record(commit: &mut Commit<'_>, command: &RecordActCommand) -> Out
     let first_ms = control.first_audit_ms.min(now);
     let log = log.from(directory::audit(space, first_ms, 0));
     let stored = Counts::load(commit)?;
+    let is_restored = commit.extension.epoch != 0;
     let mut counts = match stored {
         Some(counts) => counts,
+        // A restore has left a gap, so the records before the new one are counted, once.
+        None if is_restored => {
+            let mut all = 0_u64;
+            commit.rows.visit(Family::Directory, &log, &mut |_, _| {
+                all += 1;
+                Ok(Flow::Continue(()))
+            })?;
+            Counts::of_regular(all.saturating_sub(1))
+        }
         // Without bulk records the numbers have no gaps.
         None => {
             let first = commit.rows.head(Family::Directory, &log)?;
@@ -77,7 +87,7 @@ pub(super) fn record(commit: &mut Commit<'_>, command: &RecordActCommand) -> Out
             counts.unmark(commit, number);
         }
     }
-    if command.bulk || stored.is_some() {
+    if command.bulk || stored.is_some() || is_restored {
         counts.save(commit);
     }
     if commit.shard.level() >= FIRST_AUDIT {

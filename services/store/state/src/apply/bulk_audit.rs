@@ -3,7 +3,7 @@
 //!
 //! | key                   | value                                             |
 //! |-----------------------|---------------------------------------------------|
-//! | Directory 210         | [`Counts`]; absent until the first bulk record    |
+//! | Directory 210         | [`Counts`]; from the first bulk record or restore |
 //! | Directory 211, number | [`BulkRow`]: the record with this number is bulk  |
 
 use postino_store_db::{DbError, Family, Key, Space};
@@ -47,7 +47,7 @@ pub(super) fn mark(commit: &mut Commit<'_>, at_ms: u64, number: u64) {
 }
 
 impl Counts {
-    /// `None` if the log has never had a bulk record.
+    /// `None` if the log has never had a bulk record, nor one after a restore.
     pub(super) fn load(commit: &Commit<'_>) -> Result<Option<Self>, DbError> {
         let key = commit.space().key().u8(directory::BULK_COUNTS);
         commit.rows.row(Family::Directory, key)

@@ -16,7 +16,7 @@ use crate::model::account::{self, AccountRow, Standing};
 use crate::model::email::BodyPart;
 use crate::model::mailbox::{self, MailboxRow};
 use crate::model::spool::{self, ShardExtension, ShardRow};
-use crate::model::{Rows, encode};
+use crate::model::{Rows, encode, epoch};
 use crate::notify::{Change, News};
 
 /// Milliseconds by which no two clocks differ that are in order.
@@ -212,10 +212,19 @@ impl<'a> Commit<'a> {
         self.shard.now_ms
     }
 
-    /// A new email id, unique in the cluster: the shard, then a count.
+    /// A new email id, unique in the cluster and in all that share a backup with it.
     pub(super) fn new_email(&mut self) -> u64 {
         self.shard.last_email += 1;
-        (u64::from(self.space().shard().get()) << 44) | self.shard.last_email
+        epoch::email(
+            self.extension.epoch,
+            self.space().shard(),
+            self.shard.last_email,
+        )
+    }
+
+    /// The value before a counter's next one. A counter that the backup did not have starts at the epoch.
+    pub(super) fn in_epoch(&self, counter: u64) -> u64 {
+        counter.max(self.extension.epoch)
     }
 
     pub(super) fn put(&mut self, family: Family, key: Key, row: &impl prost::Message) {

@@ -140,7 +140,11 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
     }
     let shard = emptiest(commit, command.mail_shards)?;
     let mut control = commit.control()?;
-    control.last_account += 1;
+    control.last_account = commit.in_epoch(control.last_account) + 1;
+    if commit.extension.epoch != 0 {
+        // A restore leaves this ahead of the clock, which then no longer tells new accounts apart.
+        control.last_uid_validity = control.last_uid_validity.saturating_add(1);
+    }
     let id = control.last_account;
     let space = commit.space();
     commit.put(Family::Directory, directory::control(space), &control);

@@ -74,7 +74,8 @@ pub(super) fn write(commit: &mut Commit<'_>, command: WriteDocumentsCommand) -> 
 
 fn state_of(commit: &Commit<'_>, account: u64, kind: DocumentKind) -> Outcome<DocumentState> {
     let key = documents::state(commit.space(), account, kind);
-    Ok(commit.rows.row(Family::Mailbox, key)?.unwrap_or_default())
+    let stored = commit.rows.row(Family::Mailbox, key)?;
+    Ok(stored.unwrap_or_else(|| documents::first_state(commit.extension.epoch)))
 }
 
 /// Writes a document or its tombstone under the kind's next state.

@@ -93,7 +93,7 @@ fn existing(commit: &Commit<'_>, id: u64) -> Outcome<GroupEntry> {
 
 fn create(commit: &mut Commit<'_>) -> Outcome<GroupEntry> {
     let mut control = commit.control()?;
-    control.last_account += 1;
+    control.last_account = commit.in_epoch(control.last_account) + 1;
     let key = directory::control(commit.space());
     commit.put(Family::Directory, key, &control);
     Ok(GroupEntry {

@@ -107,6 +107,7 @@ impl Commit<'_> {
         };
         let old = self.kept_state(account)?;
         let mut state = old;
+        state.last_id = self.in_epoch(state.last_id);
         if state.messages == 0 {
             (state.first_id, state.oldest_ms) = (state.last_id + 1, first.deleted_ms);
         }

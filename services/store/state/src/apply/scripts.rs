@@ -33,7 +33,8 @@ pub(super) fn change(commit: &mut Commit<'_>, command: ChangeScriptsCommand) -> 
     }
     let mut draft = Draft {
         set: old.clone(),
-        version: old.version + 1,
+        version: commit.in_epoch(old.version) + 1,
+        last_id: commit.in_epoch(old.last_id),
         sources: BTreeMap::new(),
     };
     for (change, one) in (0..).zip(command.changes) {
@@ -45,6 +46,7 @@ pub(super) fn change(commit: &mut Commit<'_>, command: ChangeScriptsCommand) -> 
         mut set,
         version,
         sources,
+        ..
     } = draft;
     if set == old {
         return answer(None, Some(set));
@@ -74,6 +76,8 @@ struct Draft {
     set: ScriptSet,
     /// The version that the set will have.
     version: u64,
+    /// New scripts get higher ids.
+    last_id: u64,
     /// New sources by script id; `None` deletes.
     sources: BTreeMap<u64, Option<Bytes>>,
 }
@@ -124,7 +128,8 @@ impl Draft {
             let why = format!("an account has at most {MAX_SCRIPTS} scripts");
             return Err(ScriptRefusal::new(Reason::TooMany, why));
         }
-        self.set.last_id += 1;
+        self.last_id += 1;
+        self.set.last_id = self.last_id;
         self.set.scripts.push(ScriptInfo {
             id: self.set.last_id,
             name,

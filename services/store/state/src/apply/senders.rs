@@ -21,7 +21,7 @@ pub(super) fn change(commit: &mut Commit<'_>, command: ChangeSendersCommand) -> 
         if old == change.entry {
             continue;
         }
-        row.version += 1;
+        row.version = commit.in_epoch(row.version) + 1;
         row.entries += u32::from(change.entry.is_some());
         row.entries = row.entries.saturating_sub(old.is_some().into());
         let key = senders::entry(space, account, &change.key);

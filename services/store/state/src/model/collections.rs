@@ -68,6 +68,19 @@ impl Counters {
             floor: version,
         }
     }
+
+    /// The same for the restore with this epoch. Ids jump less, because each removed collection takes
+    /// as many keys of deletions as there are ids.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_epoch(self, epoch: u64) -> Self {
+        let version = self.version + epoch;
+        Self {
+            version,
+            last_id: self.last_id + (epoch >> 8),
+            floor: version,
+        }
+    }
 }
 
 /// A collection without its properties. [`Collection`] describes the fields.
@@ -189,13 +202,20 @@ impl Home {
         if let Some(counters) = rows.row(Family::Mailbox, self.counters_key())? {
             return Ok(counters);
         }
-        // A restore renews only the rows that exist. It also advances the shard's email ids by 2^32.
-        let shard = rows.row::<spool::ShardRow>(Family::Spool, spool::shard(self.space))?;
+        // A restore renews only the rows that exist. Without an epoch it advances email ids by 2^32.
+        let shard = rows.get(Family::Spool, spool::shard(self.space))?;
+        let (shard, extension) = shard
+            .map(spool::decode_shard)
+            .transpose()?
+            .unwrap_or_default();
         let first = Counters {
             last_id: INBOX,
             ..Counters::default()
         };
-        Ok(first.restored(shard.map_or(0, |it| it.last_email >> 32)))
+        Ok(match extension.epoch {
+            0 => first.restored(shard.last_email >> 32),
+            epoch => first.in_epoch(epoch),
+        })
     }
 
     pub fn collection(self, rows: &impl Rows, id: u64) -> Result<Option<CollectionRow>, DbError> {

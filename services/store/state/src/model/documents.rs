@@ -8,7 +8,7 @@
 use postino_proto::store::v1::{Document, DocumentKind, DocumentState};
 use postino_store_db::{DbError, Family, Key, Space};
 
-use super::{Range, Rows, decode};
+use super::{Range, Rows, decode, epoch};
 
 pub(crate) const DOCUMENT: u8 = 32;
 /// The tag of a [`DocumentState`] row.
@@ -58,7 +58,16 @@ pub fn list(
     Ok(documents)
 }
 
-/// The state of each kind that has been written.
+/// The state of a kind that has not been written.
+pub(crate) fn first_state(epoch: u64) -> DocumentState {
+    DocumentState {
+        state: epoch,
+        floor: epoch,
+        ..DocumentState::default()
+    }
+}
+
+/// The state of each kind that has been written; in a restored cluster, of every kind.
 pub fn states(rows: &impl Rows, space: Space, account: u64) -> Result<Vec<DocumentState>, DbError> {
     let range = Range::prefix(space.key().u64(account).u8(STATE));
     let mut states = Vec::new();
@@ -67,6 +76,15 @@ pub fn states(rows: &impl Rows, space: Space, account: u64) -> Result<Vec<Docume
             kind: key.last().copied().unwrap_or_default().into(),
             ..decode(row)?
         });
+    }
+    let epoch = epoch::of(rows, space)?;
+    if epoch != 0 {
+        for kind in (1..=i32::from(u8::MAX)).filter(|kind| DocumentKind::try_from(*kind).is_ok()) {
+            if states.iter().all(|state| state.kind != kind) {
+                let first = first_state(epoch);
+                states.push(DocumentState { kind, ..first });
+            }
+        }
     }
     Ok(states)
 }

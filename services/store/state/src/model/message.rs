@@ -9,7 +9,8 @@ use super::mailbox::MailboxRow;
 use super::uidl::Uidl;
 use super::{Flow, Range, Rows, last_u32};
 
-pub(crate) const MESSAGE: u8 = 6;
+#[doc(hidden)]
+pub const MESSAGE: u8 = 6;
 
 /// `\Seen` in the system flags.
 pub const SEEN: u8 = 1;
@@ -47,7 +48,7 @@ pub struct MessageRow {
     pub date_offset: i16,
     /// When it entered the mailbox (RFC 8514), if that is known and is not INTERNALDATE.
     pub saved_ms: Option<i64>,
-    /// Only of an imported message.
+    /// Only of a message that was imported, or restored from a backup.
     pub pop3_uidl: Option<Uidl>,
 }
 

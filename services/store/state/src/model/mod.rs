@@ -25,6 +25,7 @@
 //! | `recovery`  | Mailbox, Spool      | deleted and held messages, and when they expire         |
 //! | `collections` | Mailbox           | calendars and address books, with their deleted objects |
 //! | `scheduling` | Mailbox, Spool     | incoming invitations that wait to be processed          |
+//! | `epoch`     | Spool               | the random number of the last restore                   |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
 //! | `grants`    | Directory           | administrators' grants                                  |

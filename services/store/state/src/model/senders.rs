@@ -15,6 +15,7 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::{Range, Rows, decode};
 
 pub(crate) const SENDERS: u8 = 40;
+pub(super) const COUNTERS: u8 = 1;
 
 /// The counters of one account.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
@@ -39,7 +40,7 @@ fn prefix(space: Space, account: u64, tag: u8) -> Key {
 }
 
 pub(crate) fn counters(space: Space, account: u64) -> Key {
-    prefix(space, account, 1)
+    prefix(space, account, COUNTERS)
 }
 
 pub(crate) fn entry(space: Space, account: u64, hash: &[u8]) -> Key {

@@ -15,13 +15,14 @@ use prost::Message;
 use super::{Range, Rows, last_u64};
 
 pub(crate) const SIEVE: u8 = 12;
+pub(super) const SET: u8 = 1;
 
 const HOUR_MS: u64 = 3_600_000;
 
 /// The part of an account's row that each delivery reads.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub struct SieveState {
-    /// Equals `ScriptSet.version`.
+    /// `ScriptSet.version` after the last change of the scripts.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// The account has an active script or an enabled vacation response.
@@ -61,7 +62,7 @@ fn prefix(space: Space, account: u64, tag: u8) -> Key {
 }
 
 pub(crate) fn set(space: Space, account: u64) -> Key {
-    prefix(space, account, 1)
+    prefix(space, account, SET)
 }
 
 pub(crate) fn source(space: Space, account: u64, id: u64) -> Key {

@@ -1,4 +1,4 @@
-//! The POP3 UIDL that an imported message had on its previous server.
+//! The POP3 UIDL that an imported message had on its previous server, or a restored one in its backup.
 
 /// Longest UIDL (RFC 1939 section 7).
 const LONGEST: usize = 70;
@@ -18,6 +18,12 @@ impl Uidl {
         let length = u8::try_from(text.len()).ok()?.try_into().ok()?;
         let is_visible = text.iter().all(u8::is_ascii_graphic);
         is_visible.then_some(Self { length, octets })
+    }
+
+    /// The one that POP3 shows for a message that has none stored.
+    #[doc(hidden)]
+    pub fn derived(uid_validity: u32, uid: u32) -> Option<Self> {
+        Self::new(format!("{uid_validity}.{uid}").as_bytes())
     }
 
     pub fn as_str(&self) -> &str {

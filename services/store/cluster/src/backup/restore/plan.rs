@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 
 use postino_proto::admin::v1::{RestorePlan, RestoreTarget, restore_plan};
 use postino_store_db::identity::ClusterId;
+use postino_store_state::levels::RESTORES;
 
 use super::placing::{NoRoom, place};
 use super::{cluster_id, not_empty};
 use crate::FIRST_NODE;
 use crate::backup::{BackupError, Source};
+
+const WITH_EPOCH: &str = "+epoch";
 
 /// What a plan needs to know of a backup.
 pub(super) struct Backup {
@@ -46,9 +49,10 @@ pub(super) fn next(backup: &Backup, nodes: &[RestoreTarget]) -> Result<Next, Bac
             twice.endpoint
         )));
     }
+    let suffix = renewal_suffix(nodes)?;
     let is_ours = |plan: &&RestorePlan| {
         let planned: BTreeSet<_> = plan.nodes.iter().map(|node| &node.endpoint).collect();
-        plan.backup == backup.name && planned == endpoints
+        plan.backup.trim_end_matches(WITH_EPOCH) == backup.name && planned == endpoints
     };
     for node in nodes {
         let Some(identity) = &node.identity else {
@@ -64,9 +68,28 @@ pub(super) fn next(backup: &Backup, nodes: &[RestoreTarget]) -> Result<Next, Bac
         };
     }
     let mut begun = nodes.iter().flat_map(|node| &node.plan).filter(is_ours);
-    match begun.find(|plan| fits(plan, backup, nodes)) {
+    let name = format!("{}{suffix}", backup.name);
+    match begun.find(|plan| plan.backup == name && fits(plan, backup, nodes)) {
         Some(plan) => Ok(Next::Resume(plan.clone())),
-        None => new(backup, nodes).map(Next::Begin),
+        None => Ok(Next::Begin(RestorePlan {
+            backup: name,
+            ..new(backup, nodes)?
+        })),
+    }
+}
+
+/// Each node renews the rows by its own build, so the replicas of mixed builds would differ. The suffix of
+/// the plan's name keeps one build from resuming what the other has loaded.
+fn renewal_suffix(nodes: &[RestoreTarget]) -> Result<&'static str, BackupError> {
+    let is_new = |node: &RestoreTarget| node.highest_level >= RESTORES;
+    match nodes.iter().find(|node| !is_new(node)) {
+        None => Ok(WITH_EPOCH),
+        Some(old) if nodes.iter().any(is_new) => Err(BackupError::Refused(format!(
+            "{} runs an older version than other nodes: a restore needs the same version on all \
+             stores",
+            old.endpoint
+        ))),
+        Some(_) => Ok(""),
     }
 }
 
@@ -201,5 +224,22 @@ mod tests {
         assert!(refusal("monday", &nodes).contains("c has lost its shards"));
         (nodes[0].identity, nodes[2].identity) = (identity.clone(), identity);
         assert!(refusal("monday", &nodes).contains("is complete"));
+    }
+
+    #[test]
+    fn nodes_that_renew_differently_are_refused() {
+        let (mut nodes, _) = loaded();
+        nodes[0].highest_level = RESTORES;
+        let refused = next(&backup("monday"), &nodes).unwrap_err().to_string();
+        assert!(refused.contains("b runs an older version"), "{refused}");
+        for node in &mut nodes {
+            node.highest_level = RESTORES;
+        }
+        // An older build has loaded them.
+        let Ok(Next::Begin(plan)) = next(&backup("monday"), &nodes) else {
+            panic!("the plan is resumed");
+        };
+        nodes[0].plan = Some(plan.clone());
+        assert_eq!(next(&backup("monday"), &nodes).unwrap(), Next::Resume(plan));
     }
 }

@@ -71,6 +71,7 @@ impl Edit<'_, '_> {
 
     pub(super) fn keep(&mut self, mut deletion: Deletion) -> Result<(), DbError> {
         let mut kept = totals(self.commit, self.command.account)?;
+        kept.last_key = self.commit.in_epoch(kept.last_key);
         (deletion.deleted_ms, deletion.base) = (self.commit.now_ms(), kept.last_key);
         kept.last_key += if deletion.object.is_some() {
             1

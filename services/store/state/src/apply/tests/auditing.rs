@@ -150,3 +150,22 @@ fn times_come_back(mut bench: Bench) {
     bench.done(record("f", 9, HOUR));
     assert_eq!(kept(&bench), "f");
 }
+
+#[test]
+fn the_gap_of_a_restore_displaces_no_record() {
+    const EPOCH: u64 = 1 << 40;
+    let mut bench = Bench::empty(ShardId::CONTROL);
+    let level = crate::levels::RESTORES;
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level }));
+    bench.done(record("a", 3, 9));
+    // The second one changes nothing.
+    for epoch in [EPOCH, EPOCH * 2] {
+        bench.done(Kind::SetEpoch(SetEpochCommand { epoch }));
+    }
+    let numbers = |bench: &Bench| Vec::from_iter(bench.audit().into_iter().map(|it| it.0));
+    bench.done(record("b", 3, 9));
+    bench.done(record("c", 3, 9));
+    assert_eq!(numbers(&bench), [1, EPOCH + 1, EPOCH + 2]);
+    bench.done(record("d", 3, 9));
+    assert_eq!(numbers(&bench), [EPOCH + 1, EPOCH + 2, EPOCH + 3]);
+}
