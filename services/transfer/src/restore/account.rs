@@ -357,7 +357,10 @@ impl Run<'_> {
                 let destination = &mut destinations[position];
                 match &content.pieces {
                     Ok(pieces) => {
-                        let message = message(row, pieces, &destination.source, label)?;
+                        let mut message = message(row, pieces, &destination.source, label)?;
+                        if self.command.selection.to.is_some() {
+                            message.pop3_uidl.take_if(|uidl| is_derived(uidl));
+                        }
                         destination.folder.add(message).await?;
                         pending += row.size;
                     }
@@ -374,6 +377,12 @@ impl Run<'_> {
         }
         Ok(())
     }
+}
+
+/// Whether a UIDL is a UIDVALIDITY and a UID. Another account may have it for another message.
+fn is_derived(uidl: &str) -> bool {
+    let numbers = uidl.split_once('.');
+    numbers.is_some_and(|(one, other)| [one, other].iter().all(|it| it.parse::<u32>().is_ok()))
 }
 
 fn find<'a>(live: &'a [MailboxState], name: &MailboxName) -> Option<&'a MailboxState> {
