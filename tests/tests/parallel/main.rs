@@ -29,6 +29,7 @@ mod releases;
 mod remote;
 mod reports;
 mod restore_identity;
+mod restored_ids;
 mod routes;
 mod share_commands;
 mod sieve;
