@@ -2,6 +2,7 @@
 
 mod command;
 mod report;
+mod verify;
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;

@@ -48,6 +48,10 @@ pub mod backup {
     #[doc(hidden)]
     pub use crate::extract::Originals;
     pub use crate::extract::{Content, Contents, SavedAccount, SavedCollection, SavedMailbox};
+    #[doc(hidden)]
+    pub use postino_store_cluster::backup::{
+        BadObject, ObjectCheck, Objects, check_objects, create_with,
+    };
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
 
     pub use postino_store_cluster::backup::{

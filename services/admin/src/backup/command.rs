@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
 use postino_config::Duration;
-use postino_store::backup::{self, Location, Retention, Series, Source};
+use postino_store::backup::{self, Location, Objects, Retention, Series};
 
+use super::verify::{Scope, verify};
 use super::{BackupAction, KeyArgs, PROGRESS, TELL, report};
 use crate::AdminError;
 use crate::target::Target;
@@ -17,7 +18,8 @@ use crate::target::Target;
 pub enum BackupCommand {
     /// Take a backup of a running cluster, or resume an interrupted one.
     Create(CreateArgs),
-    /// Check that a backup is complete and unmodified. Needs no running system.
+    /// Check that a backup is complete and unmodified. Needs no running system. Objects in the cluster's
+    /// bucket are checked through the store that is named, or else with the AWS_* variables.
     #[non_exhaustive]
     Verify {
         /// The backup: a directory or s3://BUCKET/PREFIX.
@@ -25,6 +27,9 @@ pub enum BackupCommand {
         /// The keys of an encrypted backup.
         #[command(flatten)]
         keys: KeyArgs,
+        /// Do not check the objects that the backup needs in the cluster's bucket.
+        #[arg(long)]
+        skip_objects: bool,
     },
     /// List the backups below a directory or prefix. Needs no running system and no key.
     #[non_exhaustive]
@@ -64,6 +69,9 @@ pub struct CreateArgs {
     /// With --series: do not read the new backup back.
     #[arg(long, requires = "series")]
     no_verify: bool,
+    /// Copy the objects in the cluster's bucket into the backup, so that it needs no bucket.
+    #[arg(long)]
+    with_objects: bool,
     #[command(flatten)]
     keep: KeepArgs,
     #[command(flatten)]
@@ -101,6 +109,7 @@ impl From<BackupAction> for BackupCommand {
             BackupAction::Verify { directory } => Self::Verify {
                 backup: directory,
                 keys: KeyArgs::default(),
+                skip_objects: false,
             },
         }
     }
@@ -112,7 +121,18 @@ impl BackupCommand {
     pub async fn run(self, target: Target) -> Result<(), AdminError> {
         let done = match self {
             Self::Create(arguments) => create(arguments, &target).await,
-            Self::Verify { backup, keys } => verify(&backup, &keys, &target).await,
+            Self::Verify {
+                backup,
+                keys,
+                skip_objects,
+            } => {
+                let scope = if skip_objects {
+                    Scope::Files
+                } else {
+                    Scope::All
+                };
+                verify(&backup, &keys, scope, &target).await
+            }
             Self::List { root } => list(&root, &target).await,
             Self::Prune {
                 root,
@@ -142,15 +162,34 @@ async fn create(arguments: CreateArgs, target: &Target) -> Result<(), AdminError
     let (endpoint, channels) = (target.endpoint()?, target.channels()?);
     if !arguments.series {
         let earlier = earlier.as_ref();
-        let backup =
-            backup::create_at(&channels, &endpoint, &destination, earlier, keys, TELL).await?;
-        report::backup(target, "holds a backup", &backup.summary(), None);
+        let objects = match arguments.with_objects {
+            true => Objects::Copy,
+            false => Objects::Pin,
+        };
+        let backup = backup::create_with(
+            &channels,
+            &endpoint,
+            &destination,
+            earlier,
+            keys,
+            objects,
+            TELL,
+        );
+        let summary = backup.await?.summary();
+        if arguments.with_objects && summary.bucket_bytes > 0 {
+            return Err(AdminError::Stuck(format!(
+                "{destination} holds a backup, but lacks the objects above; postino cluster verify \
+                 lists their messages"
+            )));
+        }
+        report::backup(target, "holds a backup", &summary, None);
         return Ok(());
     }
     let mut series = Series::new(destination);
     series.full_every = arguments.full_every.unwrap_or(Series::FULL_EVERY);
     (series.retention, series.keys) = (retention, keys);
     series.verify = !arguments.no_verify;
+    series.with_objects = arguments.with_objects;
     let name = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
     let (summary, pruned) = series.next(&channels, &endpoint, &name, TELL).await?;
     let what = match series.verify {
@@ -158,13 +197,6 @@ async fn create(arguments: CreateArgs, target: &Target) -> Result<(), AdminError
         false => "holds a backup",
     };
     report::backup(target, what, &summary, Some(&pruned));
-    Ok(())
-}
-
-async fn verify(backup: &Path, keys: &KeyArgs, target: &Target) -> Result<(), AdminError> {
-    let source = Source::open(&Location::parse(backup)?, keys.keyring()?).await?;
-    source.verify(TELL).await?;
-    report::backup(target, "holds a complete backup", &source.summary(), None);
     Ok(())
 }
 

@@ -17,6 +17,15 @@ pub(super) enum Prune {
 /// Prints a finished backup and, for a series, the backups that were pruned.
 pub(super) fn backup(target: &Target, what: &str, summary: &Summary, pruned: Option<&[String]>) {
     PROGRESS.end();
+    let (sentence, mut result) = describe(what, summary);
+    if let Some(pruned) = pruned {
+        result["pruned"] = json!(pruned);
+    }
+    output::done(target.json, &sentence, &result);
+}
+
+/// A finished backup as a sentence, and as JSON.
+pub(super) fn describe(what: &str, summary: &Summary) -> (String, Value) {
     let mut sentence = format!(
         "{} {what} of cluster {}: {} mail shards, {} rows, {} bytes",
         summary.location, summary.cluster, summary.shard_count, summary.rows, summary.bytes
@@ -30,14 +39,16 @@ pub(super) fn backup(target: &Target, what: &str, summary: &Summary, pruned: Opt
             summary.bucket_bytes
         );
     }
+    if summary.object_bytes > 0 {
+        sentence += &format!("; it includes {} bytes of objects", summary.object_bytes);
+    }
+    if summary.lost_bodies > 0 {
+        sentence += &format!("; the cluster had lost {} bodies", summary.lost_bodies);
+    }
     if summary.is_encrypted {
         sentence += "; it is encrypted";
     }
-    let mut result = figures(summary);
-    if let Some(pruned) = pruned {
-        result["pruned"] = json!(pruned);
-    }
-    output::done(target.json, &sentence, &result);
+    (sentence, figures(summary))
 }
 
 fn figures(summary: &Summary) -> Value {
@@ -55,6 +66,8 @@ fn figures(summary: &Summary) -> Value {
         "bytes": summary.bytes,
         "earlier_bytes": summary.earlier_bytes,
         "bucket_bytes": summary.bucket_bytes,
+        "object_bytes": summary.object_bytes,
+        "lost_bodies": summary.lost_bodies,
     })
 }
 

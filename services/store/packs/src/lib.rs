@@ -37,6 +37,7 @@ use tokio::sync::{Semaphore, watch};
 
 pub use config::ObjectStorageConfig;
 use link::Link;
+pub use objects::open_frame;
 use policy::Policy;
 use reader::Reader;
 

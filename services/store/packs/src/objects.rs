@@ -5,7 +5,8 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use postino_bucket::BucketError;
 use postino_proto::admin::v1::CheckObjectsResponse;
 use postino_proto::admin::v1::check_objects_response::Problem;
-use postino_proto::store::v1::Pack;
+use postino_proto::store::v1::{Pack, PackedBody};
+use postino_store_db::BodyId;
 use tonic::Status;
 
 use crate::job::refused;
@@ -55,6 +56,7 @@ impl Packs {
                 check_bucket(&link).await?;
                 return Err(Status::data_loss("missing"));
             }
+            Err(error) if error.is_archived() => return Err(Status::data_loss("archived")),
             download => download.map_err(refused)?,
         };
         let mut content = BytesMut::new();
@@ -81,6 +83,12 @@ impl Packs {
         let link = self.configured()?.link;
         link.put(pack, content).await.map_err(refused)
     }
+}
+
+/// The body in a frame of a pack's object; `None` if the frame is damaged.
+#[doc(hidden)]
+pub fn open_frame(pack: &Pack, id: BodyId, place: PackedBody, sealed: &[u8]) -> Option<Bytes> {
+    frame::open(&frame::cipher(pack).ok()?, id, place, sealed.to_vec()).ok()
 }
 
 /// In a bucket that does not exist, every object looks missing. Only a listing tells the difference.

@@ -8,13 +8,13 @@ use postino_client::Channel;
 use postino_proto::admin::v1::bucket_client::BucketClient;
 use postino_proto::admin::v1::{ReadPackedRequest, read_packed_request};
 use postino_proto::store::v1::{Pack, PackedBody};
-use postino_store_cluster::backup::{BackupError, Source};
+use postino_store_cluster::backup::{BackupError, Copies, Source};
 use postino_store_db::BodyId;
 use postino_store_request::body::Octets;
 use tokio::sync::mpsc;
 use tonic::{Code, Status};
 
-use super::{SavedAccount, inconsistent};
+use super::{SavedAccount, copied, inconsistent};
 
 /// Bodies that the reading thread may be ahead.
 const AHEAD: usize = 8;
@@ -82,6 +82,7 @@ pub struct Contents {
     held: BTreeMap<BodyId, Result<Bytes, String>>,
     local: mpsc::Receiver<Result<(BodyId, Bytes), BackupError>>,
     bucket: BucketClient<Channel>,
+    copies: Copies,
 }
 
 impl SavedAccount {
@@ -96,6 +97,7 @@ impl SavedAccount {
         ids.retain(|id| !layout.packed.contains_key(id));
         let (sender, local) = mpsc::channel(AHEAD);
         let (source, shard) = (source.clone(), layout.shard);
+        let copies = source.copies(shard);
         tokio::task::spawn_blocking(move || {
             let send = |body| sender.blocking_send(body).is_ok();
             if let Err(error) = read_local(&source, shard, &ids, &|body| send(Ok(body))) {
@@ -108,6 +110,7 @@ impl SavedAccount {
             held: BTreeMap::new(),
             local,
             bucket,
+            copies,
         }
     }
 }
@@ -185,7 +188,7 @@ impl Contents {
         }
         let mut batches = vec![&places[..]];
         while let Some(batch) = batches.pop() {
-            let bodies = match self.ask(pack, batch).await {
+            let bodies = match self.read_bodies(pack, batch).await {
                 Ok(bodies) if bodies.len() == batch.len() => bodies.into_iter().map(Ok).collect(),
                 Ok(_) => return Err(unreadable(Status::internal("the answer lacks a body"))),
                 Err(status) if status.code() != Code::DataLoss => return Err(unreadable(status)),
@@ -202,6 +205,23 @@ impl Contents {
             }
         }
         Ok(())
+    }
+
+    /// Reads from the backup's copy of the object. The bucket stands in for a missing or damaged one.
+    async fn read_bodies(
+        &self,
+        pack: u64,
+        places: &[(BodyId, PackedBody)],
+    ) -> Result<Vec<Bytes>, Status> {
+        let copied = match self.layout.packs.get(&pack) {
+            Some(row) => copied::read(&self.copies, row, places).await,
+            None => Ok(None),
+        };
+        match copied {
+            Ok(Some(bodies)) => Ok(bodies),
+            Ok(None) => self.ask(pack, places).await,
+            Err(failure) => self.ask(pack, places).await.map_err(|_| failure),
+        }
     }
 
     async fn ask(&self, pack: u64, places: &[(BodyId, PackedBody)]) -> Result<Vec<Bytes>, Status> {

@@ -5,6 +5,7 @@
 
 mod collections;
 mod contents;
+mod copied;
 mod directory;
 mod originals;
 mod scan;

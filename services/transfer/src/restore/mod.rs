@@ -39,6 +39,9 @@ pub struct RestoreCommand {
     /// Restore even if the uncompressed shards exceed the free space of the nodes.
     #[arg(long, conflicts_with = "account")]
     no_space_check: bool,
+    /// Do not check that the cluster's bucket has the objects that the backup needs.
+    #[arg(long, conflicts_with = "account")]
+    skip_objects: bool,
     /// Restore only this account, into the running cluster. Nothing is deleted or overwritten. An
     /// account that was removed is created again, and its lost messages are repaired.
     #[arg(long, value_name = "ADDRESS")]
@@ -97,6 +100,7 @@ impl RestoreCommand {
         members.extend(self.nodes);
         let mut skip = Skip::default();
         (skip.verification, skip.space_check) = (self.no_verify, self.no_space_check);
+        skip.objects = self.skip_objects;
         let channels = self.target.channels()?;
         let restored = restore_from(&channels, source, &members, skip, TELL).await;
         PROGRESS.end();
@@ -112,10 +116,25 @@ impl RestoreCommand {
             "nodes": members,
             "remote_held": true,
             "object_storage": restored.has_packs,
+            "objects_checked": restored.objects.unchecked.is_none(),
+            "missing_objects": restored.objects.bad,
         });
+        let loss = restored.objects.loss();
+        if loss.is_some() {
+            output::bad_news();
+        }
         output::done(self.target.json, &sentence, &result);
-        if restored.has_packs {
+        output::warnings(restored.objects.warning().as_slice());
+        // With all of its objects from the backup, it has nothing to adopt.
+        let summary = source.summary();
+        if restored.has_packs && (summary.bucket_bytes > 0 || summary.object_bytes == 0) {
             output::aside(&format_args!("postino: {BUCKET}"));
+        }
+        if let Some(loss) = loss {
+            output::aside(&format_args!(
+                "postino: {loss}; postino cluster verify lists their messages"
+            ));
+            return Err(AdminError::Shown);
         }
         Ok(())
     }

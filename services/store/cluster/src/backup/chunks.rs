@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use postino_proto::raft::v1::SnapshotRows;
+use postino_proto::store::v1::Pack;
 use prost::Message;
 
 use super::codec::Codec;
 use super::destination::{Destination, PROGRESS};
 use super::earlier::Inheritance;
 use super::index::{Chunk, ChunkList, ShardEntry, parse};
+use super::objects::copy_id;
 use super::{BackupError, size};
 
 /// The bodies that are written: the content of a shard's file in [`PROGRESS`].
@@ -155,13 +157,40 @@ impl Chunks {
         Ok(chunk)
     }
 
+    /// The copy of a pack's object that an earlier run or backup has written.
+    pub(super) fn find_object(&mut self, pack: &Pack) -> Result<Option<Chunk>, BackupError> {
+        let chunk = self.object_chunk(pack);
+        if let Some(inherited) = self.inherited.get(&chunk.id) {
+            return self.adopt(inherited.clone()).map(Some);
+        }
+        let is_there = self.present.get(&chunk.name(self.shard)) == Some(&chunk.size);
+        Ok(is_there.then_some(chunk))
+    }
+
+    pub(super) fn put_object(&mut self, pack: &Pack, content: Bytes) -> Result<Chunk, BackupError> {
+        let chunk = self.object_chunk(pack);
+        let name = chunk.name(self.shard);
+        self.destination.storage.put(&name, content)?;
+        self.present.insert(name, chunk.size);
+        Ok(chunk)
+    }
+
+    fn object_chunk(&self, pack: &Pack) -> Chunk {
+        Chunk {
+            id: copy_id(&self.destination.codec, pack),
+            home: self.destination.home.clone(),
+            size: pack.size,
+            ..Chunk::default()
+        }
+    }
+
     /// Writes the list, and makes all chunks durable. Returns an entry with the list and the sizes,
     /// and the files that the list does not name.
     pub(super) fn finish(
         &mut self,
         list: &ChunkList,
     ) -> Result<(ShardEntry, HashSet<String>), BackupError> {
-        let all = || list.state.iter().chain(&list.bodies);
+        let all = || list.chunks();
         let own = Chunk {
             rows: all().map(|chunk| chunk.rows).sum(),
             bytes: all().map(|chunk| chunk.bytes).sum(),

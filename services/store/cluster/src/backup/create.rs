@@ -13,10 +13,12 @@ use postino_seal::Keyring;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
+use super::catalog::UNVERIFIED;
 use super::cut::{self, Cut, Cuts};
 use super::destination::{Destination, Draft, Plan, Written};
 use super::earlier::Earlier;
 use super::nodes::{Nodes, on_any};
+use super::objects::{self, Objects};
 use super::pins::{Moment, pin};
 use super::storage::Storage;
 use super::transfer::Transfer;
@@ -67,6 +69,31 @@ pub async fn create_at(
     keys: Option<Keyring>,
     tell: &Tell,
 ) -> Result<Source, BackupError> {
+    let objects = Objects::Pin;
+    create_with(
+        channels,
+        endpoint,
+        destination,
+        earlier,
+        keys,
+        objects,
+        tell,
+    )
+    .await
+}
+
+/// As [`create_at`], with a choice about objects. If one is lost, the backup still needs the bucket.
+#[doc(hidden)]
+#[postino_boxed::boxed]
+pub async fn create_with(
+    channels: &Channels,
+    endpoint: &str,
+    destination: &Location,
+    earlier: Option<&Location>,
+    keys: Option<Keyring>,
+    objects: Objects,
+    tell: &Tell,
+) -> Result<Source, BackupError> {
     let storage = Storage::open(destination)?;
     let unfinished = storage.clone();
     let draft = blocking(move || Draft::read(&unfinished)).await?;
@@ -81,7 +108,7 @@ pub async fn create_at(
     if let Some(earlier) = earlier {
         plan.earlier = open_earlier(Storage::open(earlier)?, &nodes, &plan, tell).await?;
     }
-    take(&mut nodes, plan, tell).await
+    take(&mut nodes, plan, objects, tell).await
 }
 
 /// `None`, with a notice, if the backup has to be a full one.
@@ -101,6 +128,7 @@ pub(super) async fn open_earlier(
 pub(super) async fn take(
     nodes: &mut Nodes,
     plan: Plan,
+    objects: Objects,
     tell: &Tell,
 ) -> Result<Source, BackupError> {
     let (cluster, endpoints, keys) = (
@@ -120,6 +148,7 @@ pub(super) async fn take(
     let mut run = Run {
         destination: Arc::clone(&destination),
         transfers: Vec::new(),
+        objects,
         tell,
     };
     let (taken_ms, shards) = run.until_written(nodes).await.inspect_err(|_| {
@@ -128,6 +157,10 @@ pub(super) async fn take(
         ));
     })?;
     let finish = move || {
+        // It must not displace an earlier backup that has the lost object.
+        if objects == Objects::Copy && shards.iter().any(|shard| shard.entry.bucket_bytes > 0) {
+            destination.storage.put(UNVERIFIED, "\n".into())?;
+        }
         destination.finish(taken_ms, &shards)?;
         let tidied = destination.tidy(taken_ms, &shards);
         Ok((
@@ -146,6 +179,10 @@ pub(super) async fn take(
              old: {}",
             status.message()
         )));
+    }
+    // A series checks the backup first.
+    if !run.destination.draft.is_series {
+        objects::unpin_if_copied(nodes, &run.destination.storage, &backup, tell).await;
     }
     Ok(backup)
 }
@@ -167,6 +204,7 @@ struct Run<'a> {
     destination: Arc<Destination>,
     /// From shard 0 on.
     transfers: Vec<Transfer>,
+    objects: Objects,
     tell: &'a Tell,
 }
 
@@ -180,13 +218,20 @@ impl Run<'_> {
         loop {
             let error = match self.cut(nodes).await {
                 Ok((cuts, is_pinned)) => match self.read_all(nodes, cuts.shards).await {
-                    Ok(shards) if !is_pinned && shards.iter().any(|shard| shard.has_packs) => {
+                    Ok(shards)
+                        if !is_pinned && shards.iter().any(|shard| shard.entry.objects > 0) =>
+                    {
                         return Err(BackupError::Refused(
                             "the cluster has bodies in a bucket, and no store could pin them"
                                 .into(),
                         ));
                     }
-                    Ok(shards) => return Ok((cuts.taken_ms, shards)),
+                    Ok(shards) => {
+                        let (transfers, tell) = (&self.transfers, self.tell);
+                        let shards =
+                            objects::complete(nodes, transfers, shards, self.objects, tell);
+                        return Ok((cuts.taken_ms, shards.await?));
+                    }
                     Err(error) => {
                         (lost, attempts) = (lost + 1, 0);
                         error

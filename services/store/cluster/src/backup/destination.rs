@@ -7,12 +7,13 @@
 use std::collections::HashSet;
 
 use postino_clock::now_ms;
+use postino_proto::store::v1::Pack;
 use postino_seal::Keyring;
 use serde::{Deserialize, Serialize};
 
 use super::codec::Codec;
 use super::earlier::Earlier;
-use super::index::{self, CHUNKS, INDEX, Index, ShardEntry, Volatile, VolatileRows};
+use super::index::{self, CHUNKS, Chunk, INDEX, Index, ShardEntry, Volatile, VolatileRows};
 use super::manifest::{self, Manifest};
 use super::storage::{LOCK, Lock, PARTIAL, Storage};
 use super::{BackupError, catalog, random_id};
@@ -85,7 +86,10 @@ pub(super) struct Plan {
 pub(super) struct Written {
     pub(super) entry: ShardEntry,
     pub(super) volatile: VolatileRows,
-    pub(super) has_packs: bool,
+    /// The packs whose objects it needs, without their keys.
+    pub(super) packs: Vec<Pack>,
+    /// The chunks of its state.
+    pub(super) state: Vec<Chunk>,
     /// Chunks of earlier attempts that the backup does not need.
     pub(super) garbage: HashSet<String>,
 }

@@ -10,7 +10,7 @@ use postino_seal::Keyring;
 use super::BackupError;
 use super::chunked::Unlocked;
 use super::index::{Chunk, Indexed};
-use super::manifest::{CHUNKED, Manifest};
+use super::manifest::Manifest;
 use super::storage::Storage;
 
 /// An earlier backup whose chunks can be reused. Its methods block.
@@ -44,7 +44,7 @@ impl Earlier {
                 manifest.cluster
             )));
         }
-        if manifest.format != CHUNKED {
+        if !manifest.is_chunked() {
             return Ok(Err(format!(
                 "{location} has the older format {}",
                 manifest.format
@@ -71,7 +71,7 @@ impl Earlier {
             list => list?,
         };
         let mut homes: HashMap<&str, HashMap<String, u64>> = HashMap::new();
-        for chunk in list.state.iter().chain(&list.bodies).chain([&entry.list]) {
+        for chunk in list.chunks().chain([&entry.list]) {
             let sizes = match homes.entry(&chunk.home) {
                 Entry::Occupied(sizes) => sizes.into_mut(),
                 Entry::Vacant(sizes) => {

@@ -6,6 +6,7 @@
 //! | `index-TAKEN_MS`     | [`Index`], and the [`Volatile`] rows                         | the rows |
 //! | `chunks/SHARD/ID`    | a shard's [`ChunkList`]                                      | no     |
 //! | `chunks/SHARD/ID`    | `SnapshotRows` of one family                                 | yes    |
+//! | `chunks/SHARD/ID`    | in format 4: the object of a pack (`objects`)                | by its own key |
 //!
 //! An id is the hash of the content. The index and the lists hold only ids, sizes and log positions,
 //! so that list and prune need no key. The seal of the volatile rows authenticates them.
@@ -46,6 +47,9 @@ pub(super) struct Chunk {
     pub(super) first: u64,
     #[prost(uint64, tag = "7")]
     pub(super) last: u64,
+    /// Whether its rows are packs. 0.2.0 does not set it.
+    #[prost(bool, tag = "8")]
+    pub(super) has_packs: bool,
 }
 
 /// The chunks of a shard, in snapshot order.
@@ -55,6 +59,15 @@ pub(super) struct ChunkList {
     pub(super) state: Vec<Chunk>,
     #[prost(message, repeated, tag = "2")]
     pub(super) bodies: Vec<Chunk>,
+    /// The copies of objects.
+    #[prost(message, repeated, tag = "3")]
+    pub(super) objects: Vec<Chunk>,
+}
+
+impl ChunkList {
+    pub(super) fn chunks(&self) -> impl Iterator<Item = &Chunk> {
+        self.state.iter().chain(&self.bodies).chain(&self.objects)
+    }
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -75,6 +88,18 @@ pub(super) struct ShardEntry {
     /// The size of the packs that it needs in the cluster's bucket.
     #[prost(uint64, tag = "6")]
     pub(super) bucket_bytes: u64,
+    /// The URL of that bucket; empty if it is unknown.
+    #[prost(string, tag = "7")]
+    pub(super) bucket: String,
+    /// The objects that it needs, copied or not. 0.2.0 does not count them.
+    #[prost(uint64, tag = "8")]
+    pub(super) objects: u64,
+    /// The size of those that are copied.
+    #[prost(uint64, tag = "9")]
+    pub(super) object_bytes: u64,
+    /// The bodies that the cluster had lost already.
+    #[prost(uint64, tag = "11")]
+    pub(super) lost_bodies: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -17,6 +17,8 @@ const INCREMENTAL: u32 = 2;
 /// The rows are in chunks, and an index describes the shards. The manifest has no field that older
 /// releases do not know, so that they report the format and not damage.
 pub(super) const CHUNKED: u32 = 3;
+/// Format 3 with copies of objects. An older prune must not take those for unused files.
+const WITH_OBJECTS: u32 = 4;
 
 pub(super) const NAME: &str = "manifest.json";
 
@@ -82,14 +84,20 @@ struct Sealed {
 impl Manifest {
     /// The manifest of a backup with this index.
     pub(super) fn of(index: &Index) -> Self {
+        let has_objects = index.shards.iter().any(|shard| shard.object_bytes > 0);
         Self {
-            format: CHUNKED,
+            format: if has_objects { WITH_OBJECTS } else { CHUNKED },
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: index.cluster.clone(),
             taken_ms: index.taken_ms,
             shard_count: u32::try_from(index.shards.len().saturating_sub(1)).unwrap_or(u32::MAX),
             shards: Vec::new(),
         }
+    }
+
+    /// Whether it has an index and chunks.
+    pub(super) fn is_chunked(&self) -> bool {
+        self.format >= CHUNKED
     }
 
     /// Rows and bytes of the files that this backup wrote itself.
@@ -132,7 +140,7 @@ impl Manifest {
         mut self,
         storage: &Storage,
     ) -> Result<(Self, Option<Indexed>), BackupError> {
-        if self.format != CHUNKED {
+        if !self.is_chunked() {
             return Ok((self, None));
         }
         let indexed = Indexed::read(storage.clone(), &self)?;
@@ -144,7 +152,7 @@ impl Manifest {
         let damaged = |what: &dyn std::fmt::Display| BackupError::damaged(path, what);
         let sealed: Sealed = serde_json::from_slice(text).map_err(|error| damaged(&error))?;
         let manifest = sealed.manifest;
-        if ![WHOLE, INCREMENTAL, CHUNKED].contains(&manifest.format) {
+        if ![WHOLE, INCREMENTAL, CHUNKED, WITH_OBJECTS].contains(&manifest.format) {
             return Err(BackupError::Refused(format!(
                 "{} has format {}, which this version cannot read; it was written by version {}",
                 path.display(),
@@ -156,7 +164,7 @@ impl Manifest {
             return Err(damaged(&"its checksum differs"));
         }
         let shards = manifest.shards.iter().map(|file| file.shard);
-        if manifest.format != CHUNKED && !shards.eq(0..=manifest.shard_count) {
+        if !manifest.is_chunked() && !shards.eq(0..=manifest.shard_count) {
             return Err(damaged(&"a shard is missing"));
         }
         if let Some(file) = manifest.shards.iter().find(|file| !file.has_all_bodies()) {

@@ -9,6 +9,7 @@
 //! | [`create_at`] | `create` drives; `nodes`, `cut`, `transfer` and `pins` call the stores; `writer`, `chunks` and `destination` write |
 //! | [`Source`] | `source`, `chunked`; `verify` and `references` check that every body is there |
 //! | [`list`], [`prune()`], [`Series`] | `catalog`, `retention`, `prune`, `series` |
+//! | [`check_objects`] | `objects`, which also copies the objects of packs into a backup and back |
 //! | [`restore()`] | `restore`; `renew` says which rows change |
 //!
 //! How the cuts of the shards fit together is in `apply/hold.rs`.
@@ -31,6 +32,7 @@ mod index;
 mod location;
 mod manifest;
 mod nodes;
+mod objects;
 mod pins;
 mod prune;
 mod reading;
@@ -48,11 +50,12 @@ mod verify;
 mod writer;
 
 pub use catalog::{Listed, State, list};
-pub use create::{create, create_at};
+pub use create::{create, create_at, create_with};
 pub use error::BackupError;
 pub use file::Reader;
 pub use location::Location;
 pub use manifest::{Manifest, ShardFile};
+pub use objects::{BadObject, Copies, ObjectCheck, Objects, check_objects};
 pub use prune::{expired, prune};
 pub(crate) use renew::{Renewal, epoch_of};
 pub use restore::{Restored, Skip, restore, restore_from};

@@ -14,6 +14,7 @@ use tonic::Code;
 use super::catalog::{self, DAMAGED, DELETED, Listed, OLD_DRAFT, State, Tombstone, UNVERIFIED};
 use super::destination::{DRAFT, PROGRESS};
 use super::index::{CHUNKS, INDEX};
+use super::objects::UNPINNED;
 use super::retention::{Locks, Retention};
 use super::storage::{LOCK, PARTIAL, Storage};
 use super::{BackupError, Location, Tell, Told, blocking, in_parallel, manifest, pins};
@@ -109,11 +110,12 @@ fn bury_expired(root: &Storage, rule: Retention) -> Result<Vec<String>, BackupEr
         if backup.state == State::Unfinished && storage.get(manifest::NAME)?.is_some() {
             continue;
         }
+        let is_unpinned = matches!(storage.get(UNPINNED), Ok(Some(_)));
         let tombstone = Tombstone {
             pin: backup.id.unwrap_or_default(),
-            may_hold_packs: backup
-                .summary
-                .is_none_or(|summary| summary.bucket_bytes > 0),
+            may_hold_packs: backup.summary.is_none_or(|summary| {
+                !is_unpinned && summary.bucket_bytes + summary.object_bytes > 0
+            }),
         };
         if let Err(error) = write_tombstone(&storage, &tombstone) {
             // A full disk must not prevent the prune that would free it.
@@ -199,9 +201,7 @@ fn needed(
                 Err(BackupError::Damaged { .. }) if backup.state == State::Damaged => None,
                 list => list?,
             };
-            let chunks = list
-                .iter()
-                .flat_map(|list| list.state.iter().chain(&list.bodies));
+            let chunks = list.iter().flat_map(|list| list.chunks());
             for chunk in chunks.chain([&entry.list]) {
                 if deleted.contains(chunk.home.as_str()) {
                     needed.insert(format!("{}/{}", chunk.home, chunk.name(shard)));
@@ -237,6 +237,7 @@ fn is_backup_file(name: &str) -> bool {
         DELETED,
         DAMAGED,
         UNVERIFIED,
+        UNPINNED,
         LOCK,
     ]
     .contains(&name)

@@ -34,8 +34,15 @@ pub(super) fn read_shard(
         put(Part::Rows(SnapshotRows { family, rows }))
     };
     let sent = beside(KEEP_ALIVE, &no_rows, || {
-        while let Some(page) = pages.next()? {
+        while let Some(mut page) = pages.next()? {
             tell(Told::Bytes(size(&page.rows)));
+            if let Some(rehoming) = &source.rehoming {
+                let broken = |error| BackupError::Refused(format!("shard {shard}: {error}"));
+                rehoming.page(&mut page).map_err(broken)?;
+                if page.rows.rows.is_empty() {
+                    continue;
+                }
+            }
             for row in &page.rows.rows {
                 tally.count(page.family, &row.key, &row.value);
             }

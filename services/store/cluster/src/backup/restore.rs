@@ -12,12 +12,14 @@ mod plan;
 mod sending;
 
 use std::path::Path;
+use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use postino_client::Channels;
 use postino_proto::admin::v1::RestorePlan;
 use postino_store_db::identity::ClusterId;
 
+use super::objects::{ObjectCheck, Upload};
 use super::{BackupError, Location, Source, Tell, Told};
 use crate::form::{await_levels, spread_leads};
 use nodes::Node;
@@ -31,6 +33,10 @@ pub struct Skip {
     pub verification: bool,
     /// The check of free space, which counts shards uncompressed.
     pub space_check: bool,
+    /// The check that the cluster's bucket has the objects that the backup needs.
+    pub objects: bool,
+    /// The refusal of a damaged backup: what is intact is restored.
+    pub damaged: bool,
 }
 
 /// A cluster that was restored.
@@ -41,6 +47,9 @@ pub struct Restored {
     pub cluster: String,
     /// Whether it refers to bodies in object storage.
     pub has_packs: bool,
+    /// The objects that it lacks.
+    #[doc(hidden)]
+    pub objects: ObjectCheck,
 }
 
 /// Verifies the unencrypted backup in `directory`, and makes a new cluster of the nodes at `members` that
@@ -87,22 +96,29 @@ pub async fn restore_from(
         // Larger disks are still preferred.
         target.capacity = target.capacity.saturating_add(u64::MAX / 2);
     }
-    let plan = match plan::next(&plan::Backup::of(source), &targets)? {
+    let next = plan::next(&plan::Backup::of(source), &targets)?;
+    let addresses: Vec<String> = nodes.iter().map(|node| node.address.clone()).collect();
+    let mut upload = match next {
+        // It is committed, so it must not be refused.
+        Next::Start(_) => Upload::done(source),
+        _ => Upload::prepare(source, channels, &addresses, skip, tell).await?,
+    };
+    let plan = match next {
         Next::Begin(plan) => {
             if !skip.verification {
                 source.verify(tell).await?;
             }
-            sending::load(source, &plan, &nodes, tell).await?;
+            load(source, &plan, &nodes, &mut upload, tell).await?;
             plan
         }
         Next::Resume(plan) => {
             tell(Told::Line("resuming the interrupted restore"));
-            sending::load(source, &plan, &nodes, tell).await?;
+            load(source, &plan, &nodes, &mut upload, tell).await?;
             plan
         }
         Next::Start(plan) => plan,
     };
-    let restored = start(&plan, &nodes).await?;
+    let restored = start(&plan, &nodes, upload.check).await?;
     let first = &nodes[0].address;
     if nodes.len() > 1 {
         spread_leads(channels, first, nodes.len()).await;
@@ -112,12 +128,35 @@ pub async fn restore_from(
     Ok(restored)
 }
 
-async fn start(plan: &RestorePlan, nodes: &[Node]) -> Result<Restored, BackupError> {
+/// Uploads the objects before the rows that refer to them. The nodes get the plan first, so that a second run
+/// has the same cluster id, and finds the objects.
+async fn load(
+    source: &Source,
+    plan: &RestorePlan,
+    nodes: &[Node],
+    upload: &mut Upload,
+    tell: &'static Tell,
+) -> Result<(), BackupError> {
+    let mut source = source.clone();
+    if upload.has_copies() {
+        try_join_all(nodes.iter().map(|node| node.begin(plan))).await?;
+        let rehoming = upload.run(cluster_id(&plan.cluster_id)?, tell).await?;
+        source.rehoming = Some(Arc::new(rehoming));
+    }
+    sending::load(&source, plan, nodes, tell).await
+}
+
+async fn start(
+    plan: &RestorePlan,
+    nodes: &[Node],
+    objects: ObjectCheck,
+) -> Result<Restored, BackupError> {
     let started = join_all(nodes.iter().map(|node| node.start(plan))).await;
     let started: Vec<bool> = started.into_iter().collect::<Result<_, _>>()?;
     Ok(Restored {
         cluster: cluster_id(&plan.cluster_id)?,
         has_packs: started.contains(&true),
+        objects,
     })
 }
 

@@ -8,6 +8,7 @@ use super::catalog::{self, DAMAGED, Listed, State, UNVERIFIED};
 use super::create::{open_earlier, take};
 use super::destination::Plan;
 use super::nodes::Nodes;
+use super::objects::{Objects, check_for_series, unpin_if_copied};
 use super::storage::Storage;
 use super::verify::{self, Depth};
 use super::{BackupError, Location, Retention, Source, Summary, Tell, Told, blocking, prune};
@@ -26,6 +27,8 @@ pub struct Series {
     pub keys: Option<Keyring>,
     /// Whether each new backup is read back.
     pub verify: bool,
+    /// Whether the objects in the cluster's bucket are copied into each backup.
+    pub with_objects: bool,
 }
 
 impl Series {
@@ -40,6 +43,7 @@ impl Series {
             retention: Retention::default(),
             keys: None,
             verify: true,
+            with_objects: false,
         }
     }
 
@@ -85,7 +89,11 @@ impl Series {
                 Err(error) => tell(Told::Line(&format!("{base} cannot be the base: {error}"))),
             }
         }
-        let backup = take(&mut nodes, plan, tell).await?;
+        let objects = match self.with_objects {
+            true => Objects::Copy,
+            false => Objects::Pin,
+        };
+        let backup = take(&mut nodes, plan, objects, tell).await?;
         let (checked, storage) = (backup.clone(), root.child(&name));
         let is_base = |backup: &Listed| Some(&backup.name) == base;
         let inherits_unverified = all.iter().any(|it| is_base(it) && it.is_unverified);
@@ -95,7 +103,9 @@ impl Series {
             false => Depth::All,
         };
         let depth = self.verify.then_some(depth);
-        blocking(move || check(&checked, &storage, depth, tell)).await?;
+        let found = self.check_objects(&backup, &nodes, tell).await;
+        blocking(move || check(&checked, &storage, depth, found, tell)).await?;
+        unpin_if_copied(&nodes, &root.child(&name), &backup, tell).await;
         let pruned = match self.retention.is_set() {
             true => {
                 prune(
@@ -112,6 +122,27 @@ impl Series {
         Ok((backup.summary(), pruned))
     }
 
+    /// Fails if the new backup lacks an object, in itself or in the bucket.
+    async fn check_objects(
+        &self,
+        backup: &Source,
+        nodes: &Nodes,
+        tell: &Tell,
+    ) -> Result<(), BackupError> {
+        let summary = backup.summary();
+        if self.with_objects && summary.bucket_bytes > 0 {
+            return Err(BackupError::Refused(format!(
+                "{} is written, but lacks the objects above; nothing is pruned, because an earlier \
+                 backup may have that mail. postino cluster verify lists the messages",
+                summary.location
+            )));
+        }
+        match self.verify {
+            true => check_for_series(backup, nodes, tell).await,
+            false => Ok(()),
+        }
+    }
+
     /// The newest backup, unless it is damaged or a full one is due.
     fn base<'a>(&self, all: &'a [Listed]) -> Option<&'a String> {
         let newest = all.iter().rfind(|backup| backup.summary.is_some())?;
@@ -126,9 +157,11 @@ fn check(
     backup: &Source,
     storage: &Storage,
     depth: Option<Depth>,
+    objects: Result<(), BackupError>,
     tell: &Tell,
 ) -> Result<(), BackupError> {
     let checked = depth.map_or(Ok(()), |depth| verify::read_all(backup, depth, tell));
+    let checked = checked.and(objects);
     if let Err(damage @ BackupError::Damaged { .. }) = &checked {
         storage.put(DAMAGED, Bytes::from(format!("{damage}\n")))?;
         tell(Told::Line(

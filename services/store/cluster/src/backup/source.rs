@@ -10,6 +10,7 @@ use postino_store_db::{BodyId, Family};
 use super::chunked::{ChunkRows, Scope, Unlocked};
 use super::index::{Chunk, Indexed};
 use super::manifest::{Manifest, ShardFile};
+use super::objects::Rehoming;
 use super::references::{self, References};
 use super::rows::{Page, ShardRows};
 use super::storage::Storage;
@@ -23,6 +24,8 @@ pub struct Source {
     manifest: Arc<Manifest>,
     /// `None` in formats 1 and 2.
     chunked: Option<Arc<Unlocked>>,
+    /// In a restore that has uploaded the backup's objects.
+    pub(super) rehoming: Option<Arc<Rehoming>>,
 }
 
 impl Source {
@@ -41,6 +44,7 @@ impl Source {
             storage,
             manifest: Arc::new(manifest),
             chunked: chunked.transpose()?,
+            rehoming: None,
         })
     }
 
@@ -57,6 +61,10 @@ impl Source {
 
     pub(super) fn indexed(&self) -> Option<&Indexed> {
         self.chunked.as_ref().map(|source| &source.backup)
+    }
+
+    pub(super) fn unlocked(&self) -> Option<&Unlocked> {
+        self.chunked.as_deref()
     }
 
     /// The number of mail shards. Shard 0 comes on top.
@@ -86,6 +94,7 @@ impl Source {
     }
 
     /// Reads the whole backup: all checksums, and that every body that a row refers to is there.
+    /// It does not look into the cluster's bucket.
     #[postino_boxed::boxed]
     pub async fn verify(&self, tell: &'static Tell) -> Result<(), BackupError> {
         let source = self.clone();

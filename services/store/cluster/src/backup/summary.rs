@@ -32,13 +32,17 @@ pub struct Summary {
     pub earlier_bytes: u64,
     /// The size of the objects that it needs in the cluster's bucket.
     pub bucket_bytes: u64,
+    /// The size of the objects that it holds itself. `bytes` and `earlier_bytes` include them.
+    pub object_bytes: u64,
+    /// The bodies that the cluster had lost before the backup.
+    pub lost_bodies: u64,
 }
 
 impl Summary {
     /// In format 3, `manifest` must have the shards of `index`.
     pub(super) fn new(location: Location, manifest: &Manifest, index: Option<&Index>) -> Self {
         let (rows, bytes) = manifest.total();
-        let shards = index.iter().flat_map(|index| &index.shards);
+        let shards = || index.iter().flat_map(|index| &index.shards);
         Self {
             location,
             id: index.map(|index| index.id.clone()),
@@ -51,7 +55,9 @@ impl Summary {
             rows,
             bytes,
             earlier_bytes: manifest.earlier_bytes(),
-            bucket_bytes: shards.map(|shard| shard.bucket_bytes).sum(),
+            bucket_bytes: shards().map(|shard| shard.bucket_bytes).sum(),
+            object_bytes: shards().map(|shard| shard.object_bytes).sum(),
+            lost_bodies: shards().map(|shard| shard.lost_bodies).sum(),
         }
     }
 }

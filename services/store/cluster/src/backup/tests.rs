@@ -2,6 +2,7 @@
 
 mod chunks;
 mod fixture;
+mod objects;
 mod older;
 mod pruning;
 

@@ -38,7 +38,7 @@ impl Transfer {
         Ok(Self { shard, writer })
     }
 
-    async fn with<T: Send + 'static>(
+    pub(super) async fn with<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut ShardWriter) -> Result<T, BackupError> + Send + 'static,
     ) -> Result<T, BackupError> {

@@ -5,6 +5,7 @@ use std::path::Path;
 use super::chunked::Scope;
 use super::index::Chunk;
 use super::manifest::Manifest;
+use super::objects::verify_copies;
 use super::references::References;
 use super::storage::Storage;
 use super::{BackupError, Source, Tell, Told, blocking, in_parallel, size};
@@ -36,10 +37,12 @@ pub fn read_back(directory: &Path, tell: &Tell) -> Result<Manifest, BackupError>
 pub(super) fn read_all(source: &Source, depth: Depth, tell: &Tell) -> Result<(), BackupError> {
     let shards = &source.manifest().shards;
     let bytes = shards.iter().map(|file| source.shard_bytes(file.shard));
-    tell(Told::Begin(bytes.sum()));
+    let copies = source.summary().object_bytes;
+    tell(Told::Begin(bytes.sum::<u64>() + copies));
     in_parallel(shards.len(), &|at| {
         let file = &shards[at];
         read_shard(source, file.shard, depth, tell)?;
+        verify_copies(source, file.shard, depth, tell)?;
         tell(Told::Line(&format!(
             "shard {}: {} rows, {} bytes verified",
             file.shard, file.rows, file.bytes

@@ -6,13 +6,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use postino_proto::admin::v1::ShardHead;
 use postino_proto::raft::v1::snapshot_rows::Row;
 use postino_proto::raft::v1::{SnapshotEnd, SnapshotRows};
 use postino_proto::store::v1::Pack;
 use postino_store_db::Family;
 use postino_store_raft::Tally;
-use postino_store_state::model::{RowType, decode};
+use postino_store_state::model::decode;
 use tonic::Status;
 
 use super::chunks::{Chunks, Progress};
@@ -20,7 +21,7 @@ use super::destination::{Destination, Written};
 use super::index::{Chunk, ChunkList, ShardEntry, VolatileRows};
 use super::references::{self, References};
 use super::rows::{Order, family_of};
-use super::{BackupError, boundary};
+use super::{BackupError, boundary, objects};
 
 /// A chunk of bodies ends after this many bytes.
 const BODY_CHUNK: u64 = 8 << 20;
@@ -45,8 +46,9 @@ struct Reading {
     references: References,
     state: Vec<Chunk>,
     volatile: VolatileRows,
-    has_packs: bool,
-    bucket_bytes: u64,
+    /// The packs whose objects are needed.
+    packs: Vec<Pack>,
+    lost_bodies: u64,
 }
 
 impl Reading {
@@ -57,18 +59,21 @@ impl Reading {
             references: References::after(bodies_after),
             state: Vec::new(),
             volatile: VolatileRows::default(),
-            has_packs: false,
-            bucket_bytes: 0,
+            packs: Vec::new(),
+            lost_bodies: 0,
         }
     }
 
     fn note(&mut self, family: Family, row: &Row) -> Result<(), String> {
         self.tally.count(family, &row.key, &row.value);
         self.references.row(family, &row.key, &row.value)?;
-        if family == Family::Email && RowType::of(family, &row.key) == Some(RowType::Pack) {
+        if objects::is_pack_row(family, &row.key) {
             let pack: Pack = decode(row.value.clone()).map_err(|error| error.to_string())?;
-            self.has_packs = true;
-            self.bucket_bytes += if pack.live_bodies > 0 { pack.size } else { 0 };
+            if objects::is_needed(&pack) {
+                self.packs.push(objects::without_key(pack));
+            } else {
+                self.lost_bodies += pack.live_bodies;
+            }
         }
         Ok(())
     }
@@ -182,6 +187,7 @@ impl ShardWriter {
         let rows = page(family, rows);
         let mut chunk = self.chunks.put_rows(&rows)?;
         if family != Family::Bodies {
+            chunk.has_packs = objects::is_pack_row(family, &rows.rows[0].key);
             self.reading.state.push(chunk);
             return Ok(());
         }
@@ -223,12 +229,15 @@ impl ShardWriter {
         let list = ChunkList {
             state: reading.state,
             bodies: self.progress.bodies.clone(),
+            objects: Vec::new(),
         };
         let (entry, garbage) = self.chunks.finish(&list)?;
         let mut entry = ShardEntry {
             term: head.term,
             index: head.index,
-            bucket_bytes: reading.bucket_bytes,
+            bucket_bytes: reading.packs.iter().map(|pack| pack.size).sum(),
+            objects: reading.packs.len() as u64,
+            lost_bodies: reading.lost_bodies,
             ..entry
         };
         for page in &reading.volatile.pages {
@@ -238,9 +247,43 @@ impl ShardWriter {
         Ok(Written {
             entry,
             volatile: reading.volatile,
-            has_packs: reading.has_packs,
+            packs: reading.packs,
+            state: list.state,
             garbage,
         })
+    }
+
+    /// The copy of a pack's object, if it need not be written.
+    pub(super) fn find_object(&mut self, pack: &Pack) -> Result<Option<Chunk>, BackupError> {
+        self.chunks.find_object(pack)
+    }
+
+    pub(super) fn put_object(&mut self, pack: &Pack, content: Bytes) -> Result<Chunk, BackupError> {
+        self.chunks.put_object(pack, content)
+    }
+
+    /// Adds copies of objects to the result of the last cut.
+    pub(super) fn end_objects(
+        &mut self,
+        mut written: Written,
+        objects: Vec<Chunk>,
+    ) -> Result<Written, BackupError> {
+        let list = ChunkList {
+            state: written.state.clone(),
+            bodies: self.progress.bodies.clone(),
+            objects,
+        };
+        let (listed, garbage) = self.chunks.finish(&list)?;
+        let entry = &mut written.entry;
+        entry.list = Chunk {
+            rows: entry.list.rows,
+            bytes: entry.list.bytes,
+            ..listed.list
+        };
+        (entry.written, entry.reused) = (listed.written, listed.reused);
+        entry.object_bytes = list.objects.iter().map(|chunk| chunk.size).sum();
+        entry.bucket_bytes -= entry.object_bytes;
+        Ok(Written { garbage, ..written })
     }
 
     /// The replica sent something wrong. Another one may do better.

@@ -11,7 +11,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::{Restored, Skip, cluster_id, not_empty};
 use crate::backup::reading::read_shard;
-use crate::backup::{BackupError, Source, Tell, Told, client, identity_of};
+use crate::backup::{BackupError, ObjectCheck, Source, Tell, Told, client, identity_of};
 use crate::form;
 
 /// Steps that are read ahead.
@@ -28,6 +28,10 @@ pub(super) async fn restore(
     let first = &members[0];
     if let Some(identity) = identity_of(channels, first).await? {
         return Err(not_empty(first, &identity.cluster.to_string()));
+    }
+    if source.summary().object_bytes > 0 {
+        let why = "the backup holds objects, and a store runs an earlier release; upgrade it";
+        return Err(BackupError::Refused(why.to_owned()));
     }
     let line = format!("a store runs an earlier release, so {first} receives all shards");
     tell(Told::Line(&line));
@@ -47,7 +51,11 @@ pub(super) async fn restore(
     })?;
     // Those releases refuse the feature level of a backup with packs.
     let has_packs = false;
-    Ok(Restored { cluster, has_packs })
+    Ok(Restored {
+        cluster,
+        has_packs,
+        objects: ObjectCheck::default(),
+    })
 }
 
 async fn send(

@@ -159,7 +159,7 @@ pub(super) fn assert_every_flip_is_found(directory: &Path, keys: Option<&Keyring
 
 /// One run of a backup.
 pub(super) struct Run {
-    destination: Arc<Destination>,
+    pub(super) destination: Arc<Destination>,
     pub(super) writer: ShardWriter,
 }
 

@@ -1,0 +1,218 @@
+//! Finds the objects that a backup needs and the cluster's bucket lacks, by their sizes.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use postino_bucket::{Access, Bucket, BucketError, BucketUrl};
+use postino_client::Channels;
+use postino_proto::admin::v1::VerifyPacksRequest;
+use postino_proto::admin::v1::bucket_client::BucketClient;
+use postino_proto::store::v1::Pack;
+use postino_store_state::model::packs::object_name;
+use tonic::{Code, Request, Status};
+
+use super::stores::{Lacking, Store};
+use super::{BadObject, Needs, ObjectCheck};
+use crate::backup::nodes::{Nodes, channel, is_unknown_method};
+use crate::backup::{BackupError, Source, Tell, Told};
+
+/// Requests to the bucket at once.
+const AT_ONCE: usize = 16;
+
+/// Checks the objects that a backup needs in the cluster's bucket, and tells of each bad one. It asks the
+/// stores at `endpoints`. If none has a bucket, it uses the URL in the backup and the `AWS_*` variables.
+///
+/// Fails if they cannot be checked, unless the backup is of a release that recorded no URL.
+#[doc(hidden)]
+#[postino_boxed::boxed]
+pub async fn check_objects(
+    source: &Source,
+    channels: &Channels,
+    endpoints: &[String],
+    tell: &Tell,
+) -> Result<ObjectCheck, BackupError> {
+    let packs = Needs::of(source).await?.in_bucket;
+    check(source, &packs, channels, endpoints, tell).await
+}
+
+/// The same for these packs of the backup.
+#[postino_boxed::boxed]
+pub(super) async fn check(
+    source: &Source,
+    packs: &[Pack],
+    channels: &Channels,
+    endpoints: &[String],
+    tell: &Tell,
+) -> Result<ObjectCheck, BackupError> {
+    if packs.is_empty() {
+        return Ok(ObjectCheck::default());
+    }
+    let no_store = match through_stores(packs, channels, endpoints).await? {
+        Ok(lacking) => return Ok(report(packs, &lacking, tell)),
+        Err(why) => why,
+    };
+    let shards = source.indexed().map_or(&[][..], |it| &it.index.shards[..]);
+    let Some(entry) = shards.iter().find(|entry| !entry.bucket.is_empty()) else {
+        let why = format!("{no_store}, and the backup does not record the bucket");
+        return match shards.iter().all(|entry| entry.objects == 0) {
+            true => Ok(ObjectCheck {
+                bad: Vec::new(),
+                unchecked: Some(why),
+            }),
+            false => Err(cannot_check(&why)),
+        };
+    };
+    match directly(packs, &entry.bucket).await {
+        Ok(lacking) => Ok(report(packs, &lacking, tell)),
+        Err(error) => Err(cannot_check(&format!(
+            "{no_store}, and {} cannot be read from here ({error})",
+            entry.bucket
+        ))),
+    }
+}
+
+/// Fails unless the cluster has every object of the backup that it has just taken.
+#[postino_boxed::boxed]
+pub(in crate::backup) async fn check_for_series(
+    source: &Source,
+    nodes: &Nodes,
+    tell: &Tell,
+) -> Result<(), BackupError> {
+    let (packs, endpoints) = (Needs::of(source).await?.in_bucket, nodes.endpoints());
+    if packs.is_empty() {
+        return Ok(());
+    }
+    let lacking = match through_stores(&packs, &nodes.channels, &endpoints).await? {
+        Ok(lacking) => Ok(lacking),
+        Err(_) => through_pins(&packs, nodes).await,
+    };
+    let lacking = lacking.map_err(BackupError::node(
+        "the backup's objects cannot be checked, so nothing is pruned",
+    ))?;
+    match report(&packs, &lacking, tell).loss() {
+        None => Ok(()),
+        Some(loss) => Err(BackupError::Refused(format!(
+            "{} is written, but {loss}; nothing is pruned, because an earlier backup may have that \
+             mail. postino cluster verify lists the messages",
+            source.summary().location
+        ))),
+    }
+}
+
+fn cannot_check(why: &str) -> BackupError {
+    BackupError::Refused(format!(
+        "the backup needs objects in the cluster's bucket, which cannot be checked: {why}; use a \
+         store that has the [object_storage] settings, or --skip-objects"
+    ))
+}
+
+fn report(packs: &[Pack], lacking: &Lacking, tell: &Tell) -> ObjectCheck {
+    let mut bad = Vec::new();
+    for (position, state) in &lacking.problems {
+        let object = BadObject::new(&lacking.url, &packs[*position], state);
+        object.tell(tell);
+        bad.push(object);
+    }
+    if bad.is_empty() {
+        let line = format!("{} objects are in {}", packs.len(), lacking.url);
+        tell(Told::Line(&line));
+    }
+    ObjectCheck {
+        bad,
+        unchecked: None,
+    }
+}
+
+/// The inner error says why no store could try. If one has a bucket that it cannot read, a check from here
+/// would hide that.
+async fn through_stores(
+    packs: &[Pack],
+    channels: &Channels,
+    endpoints: &[String],
+) -> Result<Result<Lacking, String>, BackupError> {
+    let (mut why, mut failure) = ("no store was named".to_owned(), None);
+    for endpoint in endpoints {
+        let checked = async { Store::new(channels, endpoint)?.check(packs).await };
+        match checked.await {
+            Ok(lacking) if !lacking.url.is_empty() => return Ok(Ok(lacking)),
+            Ok(_) => why = format!("{endpoint} has no object_storage.url"),
+            Err(status) if status.code() == Code::FailedPrecondition => {
+                let what = format!("{endpoint} cannot check the backup's objects");
+                failure = Some(BackupError::node(what)(status));
+            }
+            Err(status) if is_unknown_method(&status) => {
+                why = format!("{endpoint} runs an earlier release, or denies the call");
+            }
+            Err(status) => why = format!("{endpoint} does not answer ({})", status.message()),
+        }
+    }
+    failure.map_or(Ok(Err(why)), Err)
+}
+
+async fn directly(packs: &[Pack], url: &str) -> Result<Lacking, BucketError> {
+    let parsed: BucketUrl = url.parse()?;
+    let bucket = Bucket::open(&parsed, &Access::from_environment())?;
+    // In a bucket that does not exist, every object looks missing. Only a listing fails.
+    bucket.list("probe").try_next().await?;
+    let mut requests = Vec::new();
+    for pack in packs {
+        let (bucket, name) = (bucket.clone(), object_name(pack));
+        requests.push(async move { bucket.size(&name).await }.boxed());
+    }
+    let sizes: Vec<Option<u64>> = stream::iter(requests)
+        .buffered(AT_ONCE)
+        .try_collect()
+        .await?;
+    let mut problems = Vec::new();
+    for (position, (pack, size)) in packs.iter().zip(sizes).enumerate() {
+        match size {
+            None => problems.push((position, "missing".to_owned())),
+            Some(size) if size != pack.size => problems.push((position, "damaged".to_owned())),
+            Some(_) => {}
+        }
+    }
+    let url = url.to_owned();
+    Ok(Lacking { url, problems })
+}
+
+/// For stores of 0.2.0, which check only the objects of their own rows. Those include all that a backup
+/// has pinned.
+async fn through_pins(packs: &[Pack], nodes: &Nodes) -> Result<Lacking, Status> {
+    let endpoint = nodes.endpoints().into_iter().next().unwrap_or_default();
+    let mut client = BucketClient::new(channel(&nodes.channels, &endpoint)?);
+    let mut shards: Vec<u32> = packs.iter().map(|pack| pack.shard).collect();
+    shards.dedup();
+    let mut bad = HashMap::new();
+    for shard in shards {
+        let mut request = VerifyPacksRequest {
+            shard,
+            from: 0,
+            quick: true,
+        };
+        loop {
+            let mut call = Request::new(request);
+            call.set_timeout(Duration::from_secs(600));
+            let page = client.verify_packs(call).await?.into_inner();
+            for problem in page.problems {
+                bad.insert(problem.object, problem.state);
+            }
+            if page.next == 0 {
+                break;
+            }
+            request.from = page.next;
+        }
+    }
+    // A URL ends with the three parts of the object's name.
+    let url = bad.keys().find_map(|object| object.rsplitn(4, '/').nth(3));
+    let mut lacking = Lacking {
+        url: url.unwrap_or("the cluster's bucket").to_owned(),
+        problems: Vec::new(),
+    };
+    for (position, pack) in packs.iter().enumerate() {
+        if let Some(state) = bad.remove(&format!("{}/{}", lacking.url, object_name(pack))) {
+            lacking.problems.push((position, state));
+        }
+    }
+    Ok(lacking)
+}
