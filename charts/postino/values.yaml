@@ -378,7 +378,7 @@ rspamd:
 # ---- Storage ---------------------------------------------------------------------------------
 
 # Moves old message bodies from the store volumes to an S3-compatible bucket. Backups do not contain these bodies, so
-# turn on the bucket's versioning or replication.
+# turn on the bucket's versioning or replication, or backup.withObjects.
 objectStorage:
   # s3://BUCKET or s3://BUCKET/PREFIX. Empty: all bodies stay on the volumes.
   url: ""
@@ -450,6 +450,8 @@ backup:
     days: 0
   # Whether each new backup is read back. In a bucket, bodies that earlier backups wrote are checked by size only.
   verify: true
+  # Copy the bodies in objectStorage into each backup, so that it needs no bucket. Each full backup downloads them all.
+  withObjects: false
   # The timeout of one run. The next run resumes an unfinished backup.
   deadlineSeconds: 21600
   resources:

@@ -224,6 +224,11 @@ class Backups(Played):
         self.assertEqual(calls[1], "backup create s3://b/p --series --full-every 1 --no-verify --keep 1 --keep-for 30d "
                                    "--key-file /new --previous-key-file /old --previous-key-file /older --endpoint b")
 
+    def test_objects_are_copied_only_on_request(self):
+        for value, flag in (("yes", " --with-objects"), ("no", "")):
+            self.assertEqual(self.backup(WITH_OBJECTS=value)[1][-2],
+                             f"backup create /backups --series --full-every 7{flag} --keep 14 --endpoint b")
+
     def test_only_a_failed_backup_fails_the_job(self):
         for failing, code in (("prune", 0), ("list", 0), ("create", 1)):
             done, calls = self.backup(FAILING=failing)

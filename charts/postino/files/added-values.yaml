@@ -29,6 +29,7 @@ values:
       stsEndpoint: ''
       url: ''
       virtualHosted: false
+    withObjects: false
   console:
     enabled: false
     from: []

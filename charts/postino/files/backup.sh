@@ -7,6 +7,7 @@
 # KEEP_COUNT   this many of the newest backups are kept
 # KEEP_DAYS    and all that are at most this many days old
 # VERIFY       yes: the new backup is read back
+# WITH_OBJECTS yes: the bodies in object storage are copied into the backup
 # BACKUPS      a directory or s3://BUCKET/PREFIX [/backups]
 # KEY_FILES    the master keys, separated by spaces; the current one is first
 #
@@ -40,6 +41,7 @@ keep=(--keep "$KEEP_COUNT")
 [ "$KEEP_DAYS" -eq 0 ] || keep+=(--keep-for "${KEEP_DAYS}d")
 series=(--series --full-every "$((INCREMENTS + 1))")
 [ "$VERIFY" = yes ] || series+=(--no-verify)
+[ "${WITH_OBJECTS:-no}" != yes ] || series+=(--with-objects)
 
 # Pruning first lets a lower backup.keep free a full volume.
 postino backup prune "$root" "${keep[@]}" --endpoint "$member" || say "pruning failed; the backup is taken anyway"

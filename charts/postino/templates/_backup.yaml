@@ -33,6 +33,7 @@ spec:
                 "INCREMENTS" ($backup.increments | int | toString)
                 "KEEP_COUNT" ($backup.keep.count | int | toString)
                 "KEEP_DAYS" ($backup.keep.days | int | toString)
+                "WITH_OBJECTS" (ternary "no" "yes" (empty $backup.withObjects))
                 "VERIFY" (ternary "yes" "no" $backup.verify))) | nindent 10 }}
 {{- if not (or $backup.persistence.existingClaim (include "postino.bucket" (list . "backup.bucket") | fromJson)) }}
 ---

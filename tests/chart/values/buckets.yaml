@@ -10,6 +10,7 @@ objectStorage:
   age: 7d
 encryption: {existingSecret: keys, key: key-2, previousKeys: [key]}
 backup:
+  withObjects: true
   enabled: true
   bucket:
     url: s3://mail-backups
