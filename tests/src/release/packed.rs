@@ -14,6 +14,8 @@ use super::system::append;
 use super::{BACKUP, CONTENTS, Origin, System, unpack};
 use crate::bucket::S3;
 use crate::letter::letter;
+use crate::process::binary;
+use crate::program::run;
 use crate::status::list;
 use crate::wait::{seconds, until};
 use crate::{ALICE, BOB};
@@ -102,6 +104,20 @@ async fn until_moved(system: System<'_>, bodies: u64) -> Result<()> {
     .await
 }
 
+/// A store checks the backup's objects. Without one, a backup of 0.2.0 passes with a warning.
+async fn verify_backup(system: System<'_>, backup: &Path) -> Result<()> {
+    let path = &*backup.to_string_lossy();
+    let checked = system.admin(&["backup", "verify", path]).await?;
+    ensure!(checked.contains("complete backup"), "{checked}");
+    if fs::read_to_string(backup.join("manifest.json"))?.contains("\"0.2.0\"") {
+        let binary = binary()?.display().to_string();
+        let alone = run("env", &["-i", &binary, "backup", "verify", path]).await?;
+        ensure!(alone.stderr.contains("not checked"), "{}", alone.stderr);
+        ensure!(!alone.success()?.contains("complete"));
+    }
+    Ok(())
+}
+
 /// Uploads the objects of an archive, and reads their mail through a store.
 pub async fn check(archive: &Path, origin: Origin, s3: &S3) -> Result<()> {
     let files = unpack(archive).await?;
@@ -133,7 +149,10 @@ pub async fn check(archive: &Path, origin: Origin, s3: &S3) -> Result<()> {
                 "the backup has no pin: {status}"
             );
         }
-        Origin::Backup => drop(system.run("bucket adopt").await?),
+        Origin::Backup => {
+            verify_backup(system, &directory.join(BACKUP)).await?;
+            system.run("bucket adopt").await?;
+        }
     }
     until_moved(system, then.bodies).await?;
     running.cluster.down().await

@@ -5,6 +5,7 @@ mod client;
 mod damage;
 mod deletion;
 mod drill;
+mod objects;
 mod outages;
 mod providers;
 mod reading;
