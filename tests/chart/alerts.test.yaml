@@ -687,6 +687,17 @@ tests:
         alertname: PostinoBucketPinOld
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
 
+  - name: a clone is confirmed
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_bucket_copy_shards{namespace="post",pod="mail-postino-store-0"}', values: 0x9 3x9 0x10}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: PostinoBucketCopy}
+      - eval_time: 18m
+        alertname: PostinoBucketCopy
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+      - {eval_time: 25m, alertname: PostinoBucketCopy}
+
   - name: a restored cluster adopts late, and two stores are not encrypted
     interval: 5m
     evaluation_interval: 30m

@@ -36,6 +36,8 @@ pub const BUCKET: &str = "mail";
 pub const KEY_ID: &str = "POSTINOTESTKEY";
 /// The secret of that key.
 pub const SECRET: &str = "postino/test+secret";
+/// Part of the name of each object that records a shard's owner.
+pub const OWNER: &str = "/owner/";
 /// The key that creates the bucket, as `ID:SECRET`.
 const ADMIN: &str = "POSTINOTESTADMIN:postino-admin-secret";
 /// The parts of the server. Each has an HTTP port and a gRPC port.
@@ -174,8 +176,21 @@ impl S3 {
         Ok(Bucket::open(&self.url(prefix).parse()?, &access)?)
     }
 
-    /// The objects below `prefix`, sorted. Their names include the prefix.
+    /// The objects below `prefix`, sorted, without [`Self::owner_records`]. Their names include the prefix.
     pub async fn list(&self, prefix: &str) -> Result<Vec<Entry>> {
+        let mut entries = self.list_all(prefix).await?;
+        entries.retain(|entry| !entry.name.contains(OWNER));
+        Ok(entries)
+    }
+
+    /// The objects below `prefix` that record a shard's owner.
+    pub async fn owner_records(&self, prefix: &str) -> Result<Vec<Entry>> {
+        let mut entries = self.list_all(prefix).await?;
+        entries.retain(|entry| entry.name.contains(OWNER));
+        Ok(entries)
+    }
+
+    async fn list_all(&self, prefix: &str) -> Result<Vec<Entry>> {
         let mut entries: Vec<Entry> = self.objects("")?.list(prefix).try_collect().await?;
         entries.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(entries)

@@ -8,6 +8,7 @@
 pub mod bucket;
 pub mod certificate;
 pub mod cluster;
+pub mod copies;
 pub mod dav;
 pub mod dns;
 pub mod faults;

@@ -222,6 +222,14 @@ groups:
           summary: 'this restored cluster has not adopted the objects of the original'
           description: 'It never deletes them, so deleted mail stays in the bucket. Run postino bucket adopt once the original cluster is gone for good.'
           runbook_url: '{{ $runbooks }}/PostinoBucketNotAdopted.md'
+      - alert: PostinoBucketCopy
+        expr: sum by (namespace) (postino_store_bucket_copy_shards{ {{- $pods -}} }) > 0
+        for: 5m
+        labels: {severity: critical, release: {{ $release }}}
+        annotations:
+          summary: 'this cluster is a clone, or was rolled back'
+          description: 'Another copy owns the objects in the bucket, so this one moves and deletes nothing. Run postino bucket adopt only once the other copy is gone for good.'
+          runbook_url: '{{ $runbooks }}/PostinoBucketCopy.md'
   - name: postino-queue
     rules:
       - alert: PostinoQueueUnworked

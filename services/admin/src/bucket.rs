@@ -1,6 +1,7 @@
 //! `postino bucket`: the message bodies in object storage.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use clap::Subcommand;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -13,6 +14,7 @@ use postino_proto::admin::v1::{
 };
 use serde::Serialize;
 use serde_json::json;
+use tokio::time::{Instant, sleep};
 
 use super::target::{ANSWER, Target, patiently};
 use super::{AdminError, output};
@@ -33,8 +35,8 @@ pub enum BucketAction {
         /// The backup's id, from "bucket status".
         backup: String,
     },
-    /// Let a restored cluster delete the objects that it shares with the original. Run it only
-    /// once the original cluster is gone for good.
+    /// Let a restored cluster, a clone or a rolled-back cluster delete the objects that it shares with the
+    /// original. Run it only once the original cluster is gone for good.
     Adopt,
 }
 
@@ -49,6 +51,8 @@ struct Totals {
     pinned_bytes: u64,
     deletable_bytes: u64,
     foreign_bytes: u64,
+    /// Whether another copy of the cluster owns the objects.
+    copy: bool,
     pins: Vec<Pin>,
     errors: Vec<String>,
 }
@@ -64,7 +68,10 @@ struct Pin {
 #[postino_boxed::boxed(local)]
 pub async fn run(action: BucketAction, target: Target) -> Result<(), AdminError> {
     let channel = target.reach(&target.endpoint()?)?.0;
-    let (client, totals) = (BucketClient::new(channel.clone()), totals(channel).await?);
+    let (client, totals) = (
+        BucketClient::new(channel.clone()),
+        totals(channel.clone()).await?,
+    );
     match action {
         BucketAction::Status => show(&totals, target.json),
         BucketAction::Unpin { backup } => {
@@ -82,7 +89,10 @@ pub async fn run(action: BucketAction, target: Target) -> Result<(), AdminError>
         BucketAction::Adopt => {
             let adopt = async |request| client.clone().adopt(request).await;
             patiently(ANSWER, AdoptRequest {}, adopt).await?;
+            until_confirmed(channel).await?;
             let sentence = match totals.foreign_bytes {
+                0 if totals.copy => "this copy now owns the objects; backups that were taken after it \
+                     was copied are no longer protected. Run postino cluster verify, and take a new backup".to_owned(),
                 0 => "this cluster owns all its objects already".to_owned(),
                 bytes => format!(
                     "adopted {} of objects; backups of the original cluster that are newer than \
@@ -91,11 +101,20 @@ pub async fn run(action: BucketAction, target: Target) -> Result<(), AdminError>
                     HumanBytes(bytes)
                 ),
             };
-            let result = json!({ "adopted_bytes": totals.foreign_bytes });
+            let result = json!({ "adopted_bytes": totals.foreign_bytes, "was_copy": totals.copy });
             output::done(target.json, &sentence, &result);
             Ok(())
         }
     }
+}
+
+/// Waits until the leaders have noticed a confirmation, so that the next status shows it.
+async fn until_confirmed(channel: Channel) -> Result<(), AdminError> {
+    let deadline = Instant::now() + ANSWER;
+    while totals(channel.clone()).await?.copy && Instant::now() < deadline {
+        sleep(Duration::from_millis(250)).await;
+    }
+    Ok(())
 }
 
 async fn totals(channel: Channel) -> Result<Totals, AdminError> {
@@ -124,6 +143,7 @@ fn sum(shards: Vec<ShardPacks>) -> Totals {
         totals.pinned_bytes += shard.pinned_bytes;
         totals.deletable_bytes += shard.deletable_bytes;
         totals.foreign_bytes += shard.foreign_bytes;
+        totals.copy |= shard.copy;
         pins.extend(shard.pins.into_iter().map(|pin| (pin.backup.clone(), pin)));
         let error = match shard.error {
             error if error.is_empty() && shard.url != totals.url => {

@@ -109,7 +109,10 @@ impl Storage {
         let (read, expunged) = churned?;
         let requests = self.s3.proxy.take_requests();
         let passed = requests.iter().filter(|request| request.fault.is_none());
-        let count = |method| passed.clone().filter(|it| it.method == method).count();
+        let packs = passed
+            .clone()
+            .filter(|it| !it.key.contains(crate::bucket::OWNER));
+        let count = |method| packs.clone().filter(|it| it.method == method).count();
         let outcome = Outcome {
             requests: (requests.len(), requests.len() - passed.clone().count()),
             objects: (count("PUT"), count("DELETE")),

@@ -133,6 +133,8 @@ pub async fn check(archive: &Path, origin: Origin, s3: &S3) -> Result<()> {
     let builder = s3
         .with_settings(STORES.builder(), PREFIX)
         .set("object_storage.age", "36500d");
+    // The stores of 0.2.0 do not know their volumes. Later ones find that they were copied.
+    let is_copy = directory.join("store-1/db/volume").exists();
     let running = match origin {
         Origin::Data => STORES.open(builder, &directory, files).await?,
         Origin::Backup => Running::restore(builder, &directory.join(BACKUP), files).await?,
@@ -143,6 +145,9 @@ pub async fn check(archive: &Path, origin: Origin, s3: &S3) -> Result<()> {
     system.run("cluster verify").await?;
     match origin {
         Origin::Data => {
+            if is_copy {
+                system.run("bucket adopt").await?;
+            }
             let status = system.json("bucket status").await?;
             ensure!(
                 list(&status, "pins").len() == 1,

@@ -93,14 +93,14 @@ impl Job<'_> {
 
     /// Compares a listing with the packs: reports missing objects, and deletes those without a row. A former
     /// leader can finish an upload after its pack is forgotten.
-    pub(crate) async fn sweep(&self, before: &Survey) -> Result<(), Status> {
+    pub(crate) async fn sweep(&mut self, before: &Survey) -> Result<(), Status> {
         let directory = frame::directory(&before.claims.cluster, self.group.shard().get());
         let listed = self.link.list(&directory).await.map_err(refused)?;
         // A pack's row precedes its object, so this has every listed pack that is not forgotten.
         let after = self.packs.survey(self.group).await?;
         let is_forgotten = |id| id <= after.last_pack && after.find(id).is_none();
         for entry in &listed {
-            if frame::id_in(&entry.name).is_some_and(is_forgotten) {
+            if frame::id_in(&entry.name).is_some_and(is_forgotten) && self.renew(&after).await? {
                 self.link.delete(&entry.name).await.map_err(refused)?;
             }
         }

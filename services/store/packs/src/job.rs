@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use tonic::Status;
 
 use crate::link::Link;
+use crate::owner::Ownership;
 use crate::policy::{Fate, Policy};
 use crate::survey::Survey;
 use crate::walk::{Marks, Walk};
@@ -32,6 +33,7 @@ pub(crate) struct Job<'a> {
     pub(crate) packs: &'a Packs,
     pub(crate) group: &'a Group,
     pub(crate) link: &'a Link,
+    pub(crate) ownership: Ownership,
     policy: Policy,
     marks: Marks,
     marked_at: Instant,
@@ -61,19 +63,20 @@ impl Packs {
             packs: self,
             group,
             link: &link,
+            ownership: Ownership::default(),
             policy,
             marks: Marks::new(),
             marked_at: Instant::now(),
             walked: None,
             swept_at: None,
         };
-        let (interval, mut retry) = (Duration::from_millis(policy.interval), RETRY);
+        let (interval, mut retry) = (job.interval(), RETRY);
         loop {
             let outcome = job.pass().await;
             job.publish(&outcome).await;
             let pause = if outcome.is_ok() { interval } else { retry };
             retry = outcome.map_or((retry * 2).min(interval), |()| RETRY);
-            sleep(pause).await;
+            job.rest(pause).await;
         }
     }
 }
@@ -90,6 +93,11 @@ impl Job<'_> {
         self.packs.shards()
     }
 
+    /// Between two passes.
+    pub(crate) fn interval(&self) -> Duration {
+        Duration::from_millis(self.policy.interval)
+    }
+
     pub(crate) async fn propose(&self, command: Kind) -> Result<Answer, Status> {
         Ok(self
             .shards()
@@ -99,17 +107,23 @@ impl Job<'_> {
     }
 
     async fn pass(&mut self) -> Result<(), Status> {
+        self.check_volumes().await?;
         if let Some(outage) = self.link.outage() {
             return Err(Status::failed_precondition(format!(
                 "object storage: {outage}"
             )));
         }
+        self.check_history().await?;
         let survey = self.packs.survey(self.group).await?;
         self.close(&survey.with(Fate::Open, &self.policy)).await?;
         self.check_bucket(&survey).await?;
+        self.record_progress(&survey).await?;
         let repaired = self.repair_moved(&survey).await;
         // A bucket that forbids deleting must not stop mail from moving.
         let cleaned = self.clean(&survey).await;
+        if self.ownership.is_copy {
+            return cleaned;
+        }
         self.move_old(survey.index).await.and(cleaned).and(repaired)
     }
 
@@ -148,14 +162,17 @@ impl Job<'_> {
                 Some(_) => {}
             }
         }
-        self.delete(&survey.with(Fate::Delete, &self.policy))
-            .await?;
+        let dead = survey.with(Fate::Delete, &self.policy);
         let (mut old, bad) = (
             survey.with(Fate::Rewrite, &self.policy),
             self.link.bad(shard),
         );
         old.retain(|pack| !bad.contains(&pack.id));
-        self.rewrite(&old).await?;
+        let has_work = !dead.is_empty() || !old.is_empty();
+        if has_work && self.renew(survey).await? {
+            self.delete(&dead).await?;
+            self.rewrite(&old).await?;
+        }
         self.rewrite_damaged(survey).await?;
         let interval = Duration::from_millis(self.policy.sweep_interval);
         if survey.last_pack > 0 && self.swept_at.is_none_or(|at| at.elapsed() >= interval) {
@@ -220,5 +237,6 @@ impl Job<'_> {
             *known = survey.summary(&self.policy);
         }
         known.error = error;
+        known.copy = self.ownership.is_copy;
     }
 }

@@ -6,6 +6,7 @@
 //! and backups.
 //!
 //! `lost` and `rescue` deal with bodies that cannot be read.
+//! `owner`, `record`, `volumes` and `lineage` tell the cluster from its copies.
 
 mod absences;
 mod cache;
@@ -13,16 +14,20 @@ mod cleaner;
 mod config;
 mod frame;
 mod job;
+mod lineage;
 mod link;
 mod lost;
 mod metrics;
 mod objects;
+mod owner;
 mod policy;
 mod reader;
+mod record;
 mod rescue;
 mod service;
 mod survey;
 mod verify;
+mod volumes;
 mod walk;
 mod writer;
 
@@ -34,12 +39,14 @@ use postino_proto::admin::v1::ShardPacks;
 use postino_store_cluster::shards::Shards;
 use postino_types::{Opaque, ShardId};
 use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
 
 pub use config::ObjectStorageConfig;
 use link::Link;
 pub use objects::open_frame;
 use policy::Policy;
 use reader::Reader;
+use volumes::Volumes;
 
 /// A node's part in object storage. Clones share it.
 #[derive(Clone)]
@@ -56,6 +63,9 @@ struct Inner {
     writing: Semaphore,
     /// What the last pass over each led shard found.
     surveys: Mutex<BTreeMap<ShardId, ShardPacks>>,
+    /// What the nodes answered last, and when.
+    volumes: tokio::sync::Mutex<Option<(Instant, Volumes)>>,
+    started: Instant,
 }
 
 /// The bucket, and the rules for it.
@@ -77,6 +87,8 @@ impl Packs {
                 storage: watch::Sender::new(None),
                 writing: Semaphore::new(1),
                 surveys: Mutex::default(),
+                volumes: tokio::sync::Mutex::default(),
+                started: Instant::now(),
             }),
         }
     }

@@ -170,7 +170,11 @@ impl Link {
     }
 
     pub(crate) async fn put(&self, pack: &Pack, content: Bytes) -> Result<(), BucketError> {
-        let put = self.bucket.put(&frame::name(pack), content).await;
+        self.put_named(&frame::name(pack), content).await
+    }
+
+    pub(crate) async fn put_named(&self, name: &str, content: Bytes) -> Result<(), BucketError> {
+        let put = self.bucket.put(name, content).await;
         self.count(Operation::Put, &put);
         put
     }

@@ -44,7 +44,12 @@ impl Packs {
             (
                 "postino_store_bucket_failing_shards",
                 "Shards that this node leads, and whose last pass of moving and deleting failed",
-                sum(|it| (!it.error.is_empty()).into()),
+                sum(|it| (!it.error.is_empty() && !it.copy).into()),
+            ),
+            (
+                "postino_store_bucket_copy_shards",
+                "Shards that this node leads, and whose objects another copy of the cluster owns",
+                sum(|it| it.copy.into()),
             ),
             (
                 "postino_store_bucket_oldest_pin_seconds",

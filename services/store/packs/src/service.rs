@@ -22,7 +22,7 @@ use crate::reader::Run;
 use crate::{ObjectStorageConfig, Packs, Storage, frame, lock};
 
 /// Shards that are asked at once.
-const AT_ONCE: usize = 32;
+pub(crate) const AT_ONCE: usize = 32;
 /// The timeout of a forwarded `VerifyPacks`, which may download a large object.
 const VERIFYING: Duration = Duration::from_secs(600);
 /// The longest id and location of a backup, in bytes.
@@ -51,6 +51,7 @@ impl Bucket for Packs {
                 let outage = storage.link.outage();
                 let surveys = lock(&self.inner.surveys);
                 let failure = surveys.get(&group.shard()).map(|it| it.error.clone());
+                sums.copy = surveys.get(&group.shard()).is_some_and(|it| it.copy);
                 sums.error = outage.or(failure).unwrap_or_default();
             }
             None if survey.packs.is_empty() => {}
@@ -98,7 +99,22 @@ impl Bucket for Packs {
     async fn adopt(&self, _: Request<AdoptRequest>) -> Result<Response<AdoptResponse>, Status> {
         self.on_mail_shards(Kind::AdoptPacks(AdoptPacksCommand {}))
             .await?;
+        self.confirm().await?;
         Ok(Response::new(AdoptResponse {}))
+    }
+
+    async fn mark_history(
+        &self,
+        request: Request<MarkHistoryRequest>,
+    ) -> Result<Response<MarkHistoryResponse>, Status> {
+        let group = self.mail_group(request.get_ref().shard)?;
+        if !group.is_leader() {
+            let request = self.shards().forwarded(&group, request)?;
+            return self.leader(&group)?.mark_history(request).await;
+        }
+        Ok(Response::new(
+            self.mark(&group, request.into_inner()).await?,
+        ))
     }
 
     async fn read_packed(
@@ -158,6 +174,14 @@ impl Bucket for Packs {
         self.discard(request.into_inner()).await?;
         Ok(Response::new(DiscardLostResponse {}))
     }
+}
+
+/// Whether the shard's level is too low for a command, or its leader is of a release without it.
+pub(crate) fn is_unsupported(status: &Status) -> bool {
+    matches!(
+        status.code(),
+        Code::FailedPrecondition | Code::InvalidArgument
+    ) && Fault::of(status).is_none()
 }
 
 /// Groups the bodies of a request, which may have `limit` bytes together.
@@ -229,15 +253,7 @@ impl Packs {
 
     async fn on_shard(&self, group: Group, command: Kind) -> Result<(), Status> {
         match self.shards().propose_anywhere(group.shard(), command).await {
-            // The shard's level is too low, or its leader is of a release without the command.
-            Err(status)
-                if matches!(
-                    status.code(),
-                    Code::FailedPrecondition | Code::InvalidArgument
-                ) && Fault::of(&status).is_none() =>
-            {
-                Ok(())
-            }
+            Err(status) if is_unsupported(&status) => Ok(()),
             outcome => outcome.map(drop),
         }
     }

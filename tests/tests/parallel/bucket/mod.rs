@@ -2,6 +2,7 @@
 
 mod backups;
 mod client;
+mod copies;
 mod damage;
 mod deletion;
 mod drill;

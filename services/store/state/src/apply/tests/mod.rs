@@ -17,6 +17,7 @@ mod groups;
 mod holding;
 mod itip;
 mod levels;
+mod lineage;
 mod mailboxes;
 mod moving;
 mod names;
