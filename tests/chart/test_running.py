@@ -185,13 +185,15 @@ class Running(unittest.TestCase):
         os.makedirs(f"{backups}/lost+found")
         shutil.unpack_archive(f"{chart.TOP}/tests/releases/4ed8eb14.tar.gz", f"{scratch}/release")
         os.rename(f"{scratch}/release/backup", f"{backups}/{released}")
-        for verify, wanted in (("no", [(True, False), (False, False)]), ("yes", [(False, False), (False, True)])):
+        for verify, wanted in (("no", [(True, False), (False, False)]), ("yes", [(True, False), (False, False), (False, True)])):
             log = self.script("backup", self.processes, STORES=" ".join(self.processes.stores), BACKUPS=backups, INCREMENTS="6",
                         KEEP_COUNT="2", KEEP_DAYS="0", VERIFY=verify)
             self.assertEqual("holds a verified backup" in log, verify == "yes")
             listed = json.loads(binary.run("backup", "list", backups, "--json"))
             self.assertEqual([(one["name"] == released, one["incremental"]) for one in listed], wanted)
         os.rmdir(f"{backups}/lost+found")
+        # The released backup is of another cluster, so it is never pruned.
+        shutil.rmtree(f"{backups}/{released}")
         self.assertEqual(len(os.listdir(backups)), 2)
         return backups
 

@@ -60,7 +60,7 @@ pub enum RetentionAction {
 }
 
 /// Refuses `6m`: read as minutes where months were meant, it would empty the mailboxes.
-fn age(text: &str) -> Result<Duration, String> {
+pub(crate) fn age(text: &str) -> Result<Duration, String> {
     let number = text.trim().strip_suffix('m');
     if let Some(count) = number.and_then(|number| number.parse::<u32>().ok()) {
         let (days, seconds) = (u64::from(count) * 30, u64::from(count) * 60);

@@ -55,9 +55,9 @@ pub mod backup {
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
 
     pub use postino_store_cluster::backup::{
-        BackupError, Listed, Location, Manifest, Page, Retention, Series, ShardFile, ShardReader,
-        Source, State, Summary, Tell, Told, create, create_at, expired, list, prune, restore,
-        verify,
+        BackupError, Listed, Location, Manifest, Page, Pruning, Retention, Series, ShardFile,
+        ShardReader, Source, State, Summary, Tell, Told, create, create_at, expired, list, prune,
+        restore, verify,
     };
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
 use postino_config::Duration;
-use postino_store::backup::{self, Location, Objects, Retention, Series};
+use postino_store::backup::{self, Location, Objects, Pruning, Retention, Series};
 
 use super::verify::{Scope, verify};
 use super::{BackupAction, KeyArgs, PROGRESS, TELL, report};
@@ -37,7 +37,7 @@ pub enum BackupCommand {
         /// A directory or s3://BUCKET/PREFIX.
         root: PathBuf,
     },
-    /// Delete old backups. The newest complete one always stays.
+    /// Delete this cluster's old backups. The newest complete one always stays.
     #[non_exhaustive]
     Prune {
         /// A directory or s3://BUCKET/PREFIX.
@@ -45,6 +45,10 @@ pub enum BackupCommand {
         /// The retention rule.
         #[command(flatten)]
         keep: KeepArgs,
+        /// Also prune the backups of this cluster, and of its copies. Use it only once they are gone for
+        /// good. "backup list" shows the id. Can be repeated.
+        #[arg(long, value_name = "ID")]
+        cluster: Vec<String>,
         /// Only show what would be deleted.
         #[arg(long)]
         dry_run: bool,
@@ -85,7 +89,7 @@ pub struct KeepArgs {
     #[arg(long, value_name = "N")]
     keep: Option<u32>,
     /// Keep the backups that are at most this old, such as 30d.
-    #[arg(long, value_name = "DURATION")]
+    #[arg(long, value_name = "DURATION", value_parser = crate::retention::age)]
     keep_for: Option<Duration>,
 }
 
@@ -137,9 +141,16 @@ impl BackupCommand {
             Self::Prune {
                 root,
                 keep,
-                dry_run: true,
-            } => preview(&root, keep.rule(), &target).await,
-            Self::Prune { root, keep, .. } => prune(&root, keep.rule(), &target).await,
+                cluster,
+                dry_run,
+            } => {
+                let mut pruning = Pruning::new(Location::parse(&root)?, keep.rule());
+                (pruning.clusters, pruning.needs_cluster) = (cluster, target.is_named());
+                match dry_run {
+                    true => prune(&pruning, report::Prune::DryRun, &target).await,
+                    false => prune(&pruning, report::Prune::Done, &target).await,
+                }
+            }
         };
         PROGRESS.end();
         done
@@ -205,17 +216,16 @@ async fn list(root: &Path, target: &Target) -> Result<(), AdminError> {
     Ok(())
 }
 
-async fn preview(root: &Path, rule: Retention, target: &Target) -> Result<(), AdminError> {
-    let expired = backup::expired(&Location::parse(root)?, rule).await?;
-    report::pruned(target, &expired, report::Prune::DryRun);
-    Ok(())
-}
-
-async fn prune(root: &Path, rule: Retention, target: &Target) -> Result<(), AdminError> {
-    let root = Location::parse(root)?;
-    // A cluster is needed only to release pins, and `prune` fails if one stays.
-    let endpoints: Vec<String> = target.endpoint().into_iter().collect();
-    let pruned = backup::prune(&target.channels()?, &endpoints, &root, rule, TELL).await?;
-    report::pruned(target, &pruned, report::Prune::Done);
+async fn prune(pruning: &Pruning, mode: report::Prune, target: &Target) -> Result<(), AdminError> {
+    let endpoints = match target.endpoint() {
+        Err(error) if pruning.needs_cluster && pruning.clusters.is_empty() => return Err(error),
+        endpoint => Vec::from_iter(endpoint),
+    };
+    let channels = target.channels()?;
+    let names = match mode {
+        report::Prune::DryRun => pruning.preview(&channels, &endpoints, TELL).await?,
+        report::Prune::Done => pruning.run(&channels, &endpoints, TELL).await?,
+    };
+    report::pruned(target, &names, mode);
     Ok(())
 }

@@ -78,6 +78,7 @@ pub(super) fn list(target: &Target, backups: &[Listed]) {
         row["name"] = json!(backup.name);
         row["state"] = json!(backup.state);
         row["id"] = json!(backup.id);
+        row["cluster"] = json!(backup.cluster());
         row["time"] = json!(output::time(backup.time_ms));
         row["problem"] = json!(backup.problem);
         row
@@ -91,6 +92,7 @@ pub(super) fn list(target: &Target, backups: &[Listed]) {
         "bytes",
         "bucket_bytes",
         "id",
+        "cluster",
     ];
     output::rows(
         target.json,

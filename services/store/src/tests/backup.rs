@@ -348,7 +348,10 @@ fn unchanged(
             true
         }
         ("mailbox", _) => ![account, mailbox].contains(&key[8]),
-        ("email", _) => RowType::of(Family::Email, key) != Some(RowType::PackPin),
+        ("email", _) => !matches!(
+            RowType::of(Family::Email, key),
+            Some(RowType::PackPin | RowType::ShardHistory)
+        ),
         ("bodies", _) => value != "left over",
         _ => true,
     });

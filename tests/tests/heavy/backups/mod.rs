@@ -1,6 +1,7 @@
 //! Taking, listing and pruning backups of three stores.
 
 mod interrupted;
+mod owners;
 mod sealed;
 mod series;
 

@@ -22,7 +22,7 @@ fn own_bytes(backup: &Path) -> Result<u64> {
 }
 
 /// One field of each listed backup, separated by spaces.
-async fn column(cluster: &Cluster, root: &str, field: &str) -> Result<String> {
+pub(super) async fn column(cluster: &Cluster, root: &str, field: &str) -> Result<String> {
     let listed = backup(cluster, &format!("list {root}")).await?;
     let cells = listed
         .as_array()
@@ -32,7 +32,7 @@ async fn column(cluster: &Cluster, root: &str, field: &str) -> Result<String> {
     Ok(cells.collect::<Vec<_>>().join(" ").replace('"', ""))
 }
 
-fn location(result: &Value) -> Result<&str> {
+pub(super) fn location(result: &Value) -> Result<&str> {
     result["directory"].as_str().context("the location")
 }
 
@@ -99,7 +99,7 @@ async fn an_unchanged_cluster_costs_under_five_percent_and_a_series_keeps_its_ru
     // As if the newest had been killed during its check.
     let listed = column(&cluster, &root, "name").await?;
     let unchecked = Path::new(&root).join(listed.rsplit(' ').next().context("a name")?);
-    fs::write(unchecked.join("unverified"), "\n")?;
+    fs::rename(unchecked.join("checked"), unchecked.join("unverified"))?;
     let careful = backup(&cluster, &format!("prune {root} --keep 1 --dry-run")).await?;
     ensure!(
         careful["pruned"].as_array().map(Vec::len) == Some(1),

@@ -145,7 +145,8 @@ async fn a_rollback_is_found_with_a_key_that_cannot_delete() -> Result<()> {
     site.append_old(BOB, "INBOX", &old[1..]).await?;
     site.restart().await?;
     is_copy(&site, "rolled back").await?;
-    assert_eq!(back_up(&site, &root).await?, 0);
+    let refused = format!("{:?}", back_up(&site, &root).await);
+    ensure!(refused.contains("this cluster is a copy"), "{refused}");
     has_changed_nothing(&site);
 
     site.done(&["bucket", "adopt"]).await?;

@@ -6,6 +6,7 @@
 //! | complete   | `manifest.json`                           | the end of create              |
 //! | damaged    | a manifest, and the file `damaged`        | a failed check in a series     |
 //! | deleted    | `deleted.json`, whatever else is there    | prune                          |
+//! | archived   | the bucket refuses to read a mark         | a lifecycle rule               |
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -14,15 +15,20 @@ use std::time::UNIX_EPOCH;
 use serde::{Deserialize, Serialize};
 
 use super::destination::Draft;
-use super::index::Indexed;
+use super::index::{INDEX, Indexed};
 use super::manifest::{self, Manifest};
+use super::owner::Origin;
 use super::storage::Storage;
 use super::{BackupError, Location, Summary, blocking};
 
 pub(super) const DELETED: &str = "deleted.json";
+/// The [`Origin`] of a deleted backup. It is not in the tombstone, where 0.2.0 rejects unknown fields.
+pub(super) const ORIGIN: &str = "origin.json";
 pub(super) const DAMAGED: &str = "damaged";
-/// Written before the manifest of a backup in a series, and deleted after its check.
+/// Written before the manifest of a backup in a series.
 pub(super) const UNVERIFIED: &str = "unverified";
+/// Written after its check, since the credentials may not be able to delete [`UNVERIFIED`].
+pub(super) const CHECKED: &str = "checked";
 /// Marks an unfinished backup of formats 1 and 2.
 pub(super) const OLD_DRAFT: &str = "manifest.json.new";
 
@@ -41,6 +47,8 @@ pub enum State {
     Unreadable,
     /// It was pruned, but later backups need some of its objects, or its pin is not yet released.
     Deleted,
+    /// It is in a storage class that cannot be read at once. Prune never deletes it.
+    Archived,
 }
 
 /// The content of [`DELETED`].
@@ -71,6 +79,7 @@ pub struct Listed {
     pub problem: Option<String>,
     /// Whether its series was interrupted before the check ended.
     pub(super) is_unverified: bool,
+    pub(super) origin: Option<Origin>,
     pub(super) indexed: Option<Arc<Indexed>>,
     pub(super) draft: Option<Draft>,
     pub(super) tombstone: Option<Tombstone>,
@@ -91,6 +100,7 @@ pub(super) fn survey(root: &Storage) -> Result<Vec<Listed>, BackupError> {
         match listed.read(root.child(&name)) {
             Ok(true) => {}
             Ok(false) => continue,
+            Err(error) if error.is_archived() => listed = Listed::archived(root, &name)?,
             // Such as lost+found.
             Err(BackupError::Io { source, .. }) if source.kind() == ErrorKind::PermissionDenied => {
                 continue;
@@ -114,10 +124,26 @@ impl Listed {
             summary: None,
             problem: None,
             is_unverified: false,
+            origin: None,
             indexed: None,
             draft: None,
             tombstone: None,
         }
+    }
+
+    /// Only the name of its index tells its time.
+    fn archived(root: &Storage, name: &str) -> Result<Self, BackupError> {
+        let files = root.child(name).list("")?.into_iter();
+        let times = files.filter_map(|(file, _)| file.strip_prefix(INDEX)?.parse::<u64>().ok());
+        Ok(Self {
+            time_ms: times.max().unwrap_or(0),
+            ..Self::new(name, State::Archived)
+        })
+    }
+
+    /// The id of the cluster that it was taken of, if that is known.
+    pub fn cluster(&self) -> Option<&str> {
+        self.origin.as_ref().map(|origin| origin.cluster.as_str())
     }
 
     /// Returns false if the directory holds no backup.
@@ -130,6 +156,8 @@ impl Listed {
             let tombstone: Tombstone = serde_json::from_slice(&text).map_err(damaged)?;
             self.id = Some(tombstone.pin.clone()).filter(|id| !id.is_empty());
             (self.state, self.tombstone) = (State::Deleted, Some(tombstone));
+            let origin = storage.get(ORIGIN)?;
+            self.origin = origin.and_then(|text| serde_json::from_slice(&text).ok());
         } else if let Some(text) = manifest {
             let manifest = Manifest::parse(&text, &storage.path(manifest::NAME))?;
             let (manifest, indexed) = manifest.with_index(&storage)?;
@@ -145,11 +173,14 @@ impl Listed {
             } else {
                 State::Complete
             };
-            self.is_unverified = storage.get(UNVERIFIED)?.is_some();
+            self.is_unverified =
+                storage.get(UNVERIFIED)?.is_some() && storage.get(CHECKED)?.is_none();
+            self.origin = Some(Origin::of(&manifest, indexed.as_ref().map(|it| &it.index)));
             (self.id, self.time_ms) = (summary.id.clone(), summary.taken_ms);
             (self.summary, self.indexed) = (Some(summary), indexed.map(Arc::new));
         } else if let Some(draft) = draft? {
             (self.id, self.time_ms) = (Some(draft.id.clone()), draft.started_ms);
+            self.origin = Some(Origin::of_draft(&draft));
             (self.state, self.draft) = (State::Unfinished, Some(draft));
         } else if let Some(started_ms) = old_draft_ms(&storage) {
             (self.state, self.time_ms) = (State::Unfinished, started_ms);

@@ -25,6 +25,25 @@ pub(super) struct Progress {
     pub(super) upto: u64,
 }
 
+impl Progress {
+    /// Drops what is after a log entry.
+    fn until(mut self, index: u64) -> Self {
+        let kept = self.bodies.partition_point(|chunk| chunk.last <= index);
+        let dropped = self.bodies.split_off(kept);
+        let gap = dropped.first().map(|chunk| chunk.first.saturating_sub(1));
+        self.upto = self.upto.min(index).min(gap.unwrap_or(index));
+        self
+    }
+}
+
+/// More fields of the stored [`Progress`].
+#[derive(Clone, PartialEq, Message)]
+struct Writer {
+    /// The mark of the run that saved it.
+    #[prost(fixed64, tag = "3")]
+    mark: u64,
+}
+
 pub(super) struct Chunks {
     destination: Arc<Destination>,
     shard: u32,
@@ -43,6 +62,13 @@ impl Chunks {
             Some(earlier) => earlier.shard(shard)?,
             None => Inheritance::default(),
         };
+        let base = destination.earlier.as_ref();
+        let mark = base.map_or(0, |earlier| earlier.0.backup.index.mark);
+        let inherited = Progress {
+            bodies: inheritance.bodies,
+            upto: inheritance.upto,
+        };
+        let inherited = inherited.until(destination.lineage.shared_upto(shard, mark));
         let present = destination.storage.list(&Chunk::directory(shard))?;
         let mut chunks = Self {
             destination,
@@ -50,19 +76,16 @@ impl Chunks {
             present: present.into_iter().collect(),
             inherited: inheritance.chunks,
         };
-        let progress = match chunks
-            .saved()?
-            .filter(|saved| saved.upto >= inheritance.upto)
-        {
+        let progress = match chunks.saved()?.filter(|saved| saved.upto >= inherited.upto) {
             Some(saved) => saved,
             None => {
-                let adopted = inheritance
+                let adopted = inherited
                     .bodies
                     .into_iter()
                     .map(|chunk| chunks.adopt(chunk));
                 Progress {
                     bodies: adopted.collect::<Result<_, _>>()?,
-                    upto: inheritance.upto,
+                    upto: inherited.upto,
                 }
             }
         };
@@ -73,16 +96,23 @@ impl Chunks {
         format!("{PROGRESS}/{:04}", self.shard)
     }
 
-    /// The progress of an earlier run, unless it is damaged or names a lost file.
+    /// The progress of an earlier run, as far as the shard shares its history. `None` if it is damaged or
+    /// names a lost file.
     fn saved(&self) -> Result<Option<Progress>, BackupError> {
         let Destination {
             storage,
+            lineage,
             codec,
             home,
             ..
         } = &*self.destination;
         let name = self.progress_name();
-        let decode = |file: Bytes| codec.decode(&file, name.as_bytes()).and_then(parse).ok();
+        let decode = |file: Bytes| {
+            let content = codec.decode(&file, name.as_bytes()).ok()?;
+            let writer: Writer = parse(content.clone()).ok()?;
+            let progress: Progress = parse(content).ok()?;
+            Some(progress.until(lineage.shared_upto(self.shard, writer.mark)))
+        };
         let is_there = |chunk: &Chunk| {
             chunk.home != *home || self.present.get(&chunk.name(self.shard)) == Some(&chunk.size)
         };
@@ -92,11 +122,9 @@ impl Chunks {
 
     pub(super) fn save(&self, progress: &Progress) -> Result<(), BackupError> {
         let Destination { storage, codec, .. } = &*self.destination;
-        let name = self.progress_name();
-        storage.put(
-            &name,
-            codec.encode(&progress.encode_to_vec(), name.as_bytes()),
-        )
+        let (name, mark) = (self.progress_name(), self.destination.lineage.mark());
+        let content = [progress.encode_to_vec(), Writer { mark }.encode_to_vec()].concat();
+        storage.put(&name, codec.encode(&content, name.as_bytes()))
     }
 
     /// Makes a chunk of the earlier backup one of this backup.
@@ -210,5 +238,33 @@ impl Chunks {
         }
         entry.list = own;
         Ok((entry, garbage))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_ends_before_a_chunk_that_reaches_beyond_the_shared_history() {
+        let chunk = |(first, last)| Chunk {
+            first,
+            last,
+            ..Chunk::default()
+        };
+        let progress = Progress {
+            bodies: [(2, 10), (20, 30)].map(chunk).into(),
+            upto: 40,
+        };
+        for (index, expected) in [
+            (99, (2, 40)),
+            (35, (2, 35)),
+            (25, (1, 19)),
+            (15, (1, 15)),
+            (0, (0, 0)),
+        ] {
+            let kept = progress.clone().until(index);
+            assert_eq!((kept.bodies.len(), kept.upto), expected, "{index}");
+        }
     }
 }

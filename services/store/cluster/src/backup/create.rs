@@ -17,8 +17,10 @@ use super::catalog::UNVERIFIED;
 use super::cut::{self, Cut, Cuts};
 use super::destination::{Destination, Draft, Plan, Written};
 use super::earlier::Earlier;
+use super::lineage::Lineage;
 use super::nodes::{Nodes, on_any};
 use super::objects::{self, Objects};
+use super::owner::Owner;
 use super::pins::{Moment, pin};
 use super::storage::Storage;
 use super::transfer::Transfer;
@@ -101,12 +103,14 @@ pub async fn create_with(
     let mut nodes = Nodes::connect(channels, endpoint, &others, keys.is_some()).await?;
     let mut plan = Plan {
         storage,
+        lineage: Lineage::new(&nodes),
         earlier: None,
         keys,
         is_series: false,
     };
     if let Some(earlier) = earlier {
-        plan.earlier = open_earlier(Storage::open(earlier)?, &nodes, &plan, tell).await?;
+        let (earlier, owner) = (Storage::open(earlier)?, Owner::glance(&nodes).await);
+        plan.earlier = open_earlier(earlier, &nodes, &owner, &plan, tell).await?;
     }
     take(&mut nodes, plan, objects, tell).await
 }
@@ -115,11 +119,19 @@ pub async fn create_with(
 pub(super) async fn open_earlier(
     storage: Storage,
     nodes: &Nodes,
+    owner: &Owner,
     plan: &Plan,
     tell: &Tell,
 ) -> Result<Option<Earlier>, BackupError> {
     let (cluster, keys) = (nodes.cluster.to_string(), plan.keys.clone());
     let earlier = blocking(move || Earlier::open(storage, &cluster, keys.as_ref())).await?;
+    let earlier = earlier.and_then(|earlier| {
+        let backup = &earlier.0.backup;
+        match owner.objection(&backup.index) {
+            Some(why) => Err(format!("{} {why}", backup.storage.location())),
+            None => Ok(earlier),
+        }
+    });
     let notice = |why| tell(Told::Line(&format!("taking a full backup: {why}")));
     Ok(earlier.map_err(notice).ok())
 }
@@ -252,6 +264,7 @@ impl Run<'_> {
     /// Copies the bodies, and cuts the shards. Also returns whether the packs are pinned.
     #[postino_boxed::boxed]
     async fn cut(&mut self, nodes: &mut Nodes) -> Result<(Cuts, bool), BackupError> {
+        self.destination.lineage.begin(nodes).await?;
         let began = Instant::now();
         let mut bodies_after = self.copy_bodies(nodes).await?;
         if began.elapsed() >= CATCH_UP {
@@ -261,10 +274,9 @@ impl Run<'_> {
         let cuts = cut::take(nodes, &bodies_after).await;
         let cuts = cuts.map_err(BackupError::node("the shards could not be snapshotted"))?;
         let is_closed = self.pin(nodes, Moment::AfterCut).await?;
-        (self.tell)(Told::Line(&format!(
-            "{} shards are snapshotted",
-            cuts.shards.len()
-        )));
+        let count = cuts.shards.len();
+        self.destination.lineage.cover(nodes, count).await?;
+        (self.tell)(Told::Line(&format!("{count} shards are snapshotted")));
         Ok((cuts, is_open && is_closed))
     }
 

@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 use super::codec::Codec;
 use super::earlier::Earlier;
 use super::index::{self, CHUNKS, Chunk, INDEX, Index, ShardEntry, Volatile, VolatileRows};
+use super::lineage::Lineage;
 use super::manifest::{self, Manifest};
+use super::owner::shares_volume;
 use super::storage::{LOCK, Lock, PARTIAL, Storage};
 use super::{BackupError, catalog, random_id};
 
@@ -28,6 +30,9 @@ pub(super) const PROGRESS: &str = "progress";
 pub(super) struct Draft {
     pub(super) id: String,
     pub(super) cluster: String,
+    /// The volumes of its nodes.
+    #[serde(default)]
+    pub(super) volumes: Vec<String>,
     /// The run that owns it, and when that began.
     pub(super) run: String,
     pub(super) started_ms: u64,
@@ -77,6 +82,7 @@ impl Draft {
 /// What a run is asked for.
 pub(super) struct Plan {
     pub(super) storage: Storage,
+    pub(super) lineage: Lineage,
     pub(super) earlier: Option<Earlier>,
     pub(super) keys: Option<Keyring>,
     pub(super) is_series: bool,
@@ -98,6 +104,7 @@ pub(super) struct Written {
 pub(super) struct Destination {
     pub(super) storage: Storage,
     pub(super) draft: Draft,
+    pub(super) lineage: Lineage,
     pub(super) codec: Codec,
     pub(super) earlier: Option<Earlier>,
     /// The home of the chunks that it holds itself.
@@ -132,6 +139,14 @@ impl Destination {
             (None, Some(earlier)) => earlier.0.codec.clone(),
             (None, None) => Codec::new(keys),
         };
+        let volumes = plan.lineage.volumes.clone();
+        if known
+            .as_ref()
+            .is_some_and(|draft| !shares_volume(&draft.volumes, &volumes))
+        {
+            let what = "an unfinished backup of another copy of this cluster";
+            return Err(not_empty(&storage, what));
+        }
         let earlier = plan
             .earlier
             .filter(|earlier| earlier.0.codec.matches(&codec));
@@ -149,6 +164,7 @@ impl Destination {
                 .as_ref()
                 .map_or_else(random_id, |draft| draft.id.clone()),
             cluster: cluster.to_owned(),
+            volumes,
             run: random_id(),
             started_ms: now_ms(),
             is_series: plan.is_series,
@@ -178,6 +194,7 @@ impl Destination {
             is_resumed: known.is_some(),
             storage,
             draft,
+            lineage: plan.lineage,
             codec,
             earlier,
             _lock: lock,
@@ -208,6 +225,8 @@ impl Destination {
             increments: self.draft.increments,
             key: self.draft.key.clone(),
             shards: shards.iter().map(|shard| shard.entry.clone()).collect(),
+            volumes: self.draft.volumes.clone(),
+            mark: self.lineage.mark(),
         };
         let volatile = Volatile {
             shards: shards.iter().map(|shard| shard.volatile.clone()).collect(),

@@ -68,6 +68,7 @@ impl Earlier {
                 kept.damage = Some(damage);
                 return Ok(kept);
             }
+            Err(error) if error.is_archived() => return Ok(kept),
             list => list?,
         };
         let mut homes: HashMap<&str, HashMap<String, u64>> = HashMap::new();

@@ -123,6 +123,12 @@ pub(super) struct Index {
     /// From shard 0 on.
     #[prost(message, repeated, tag = "7")]
     pub(super) shards: Vec<ShardEntry>,
+    /// The volumes of the cluster's nodes.
+    #[prost(string, repeated, tag = "11")]
+    pub(super) volumes: Vec<String>,
+    /// The mark that follows the cut in every mail shard's log; 0: there is none.
+    #[prost(fixed64, tag = "12")]
+    pub(super) mark: u64,
 }
 
 /// The few rows that differ in every backup, by shard. In chunks they would prevent reuse.

@@ -6,9 +6,9 @@
 //!
 //! | operation | modules |
 //! |---|---|
-//! | [`create_at`] | `create` drives; `nodes`, `cut`, `transfer` and `pins` call the stores; `writer`, `chunks` and `destination` write |
+//! | [`create_at`] | `create` drives; `nodes`, `cut`, `transfer`, `pins` and `lineage` call the stores; `writer`, `chunks` and `destination` write |
 //! | [`Source`] | `source`, `chunked`; `verify` and `references` check that every body is there |
-//! | [`list`], [`prune()`], [`Series`] | `catalog`, `retention`, `prune`, `series` |
+//! | [`list`], [`prune()`], [`Series`] | `catalog`, `retention`, `prune`, `series`; `owner` and `pruning` say whose backups may go |
 //! | [`check_objects`] | `objects`, which also copies the objects of packs into a backup and back |
 //! | [`restore()`] | `restore`; `renew` says which rows change |
 //!
@@ -29,12 +29,15 @@ mod earlier;
 mod error;
 mod file;
 mod index;
+mod lineage;
 mod location;
 mod manifest;
 mod nodes;
 mod objects;
+mod owner;
 mod pins;
 mod prune;
+mod pruning;
 mod reading;
 mod references;
 mod renew;
@@ -57,6 +60,7 @@ pub use location::Location;
 pub use manifest::{Manifest, ShardFile};
 pub use objects::{BadObject, Copies, ObjectCheck, Objects, check_objects};
 pub use prune::{expired, prune};
+pub use pruning::Pruning;
 pub(crate) use renew::{Renewal, epoch_of};
 pub use restore::{Restored, Skip, restore, restore_from};
 pub use retention::Retention;

@@ -142,6 +142,12 @@ impl Nodes {
         self.live.iter().map(|node| node.endpoint.clone()).collect()
     }
 
+    /// The ids of their volumes.
+    pub(super) fn volumes(&self) -> Vec<String> {
+        let volumes = self.live.iter().map(|node| node.status.volume.clone());
+        volumes.filter(|volume| !volume.is_empty()).collect()
+    }
+
     /// The number of mail shards, as far as the nodes know.
     pub(super) fn shard_count(&self) -> u32 {
         let identities = self

@@ -11,38 +11,38 @@ use postino_client::Channels;
 use postino_clock::now_ms;
 use tonic::Code;
 
-use super::catalog::{self, DAMAGED, DELETED, Listed, OLD_DRAFT, State, Tombstone, UNVERIFIED};
+use super::catalog::{
+    self, CHECKED, DAMAGED, DELETED, Listed, OLD_DRAFT, ORIGIN, State, Tombstone, UNVERIFIED,
+};
 use super::destination::{DRAFT, PROGRESS};
 use super::index::{CHUNKS, INDEX};
 use super::objects::UNPINNED;
+use super::owner::Owner;
 use super::retention::{Locks, Retention};
 use super::storage::{LOCK, PARTIAL, Storage};
-use super::{BackupError, Location, Tell, Told, blocking, in_parallel, manifest, pins};
+use super::{BackupError, Location, Pruning, Tell, Told, blocking, in_parallel, manifest, pins};
 
-/// The names of the backups that [`prune`] would delete.
+/// The names of the backups that [`prune`] would delete without a running cluster.
 #[postino_boxed::boxed]
 pub async fn expired(root: &Location, rule: Retention) -> Result<Vec<String>, BackupError> {
-    let root = Storage::open(root)?;
-    let all = blocking(move || select(&root, rule)).await?;
-    Ok(all.into_iter().map(|backup| backup.name).collect())
+    let pruning = Pruning::new(root.clone(), rule);
+    pruning.expired(None, &|_| {}).await
 }
 
-fn select(root: &Storage, rule: Retention) -> Result<Vec<Listed>, BackupError> {
+/// Those of one owner's backups that the rule does not keep.
+pub(super) fn select(root: &Storage, own: &[Listed], rule: Retention) -> Vec<Listed> {
     let locks = if root.is_bucket() {
         Locks::Missing
     } else {
         Locks::Available
     };
-    let all = catalog::survey(root)?;
-    Ok(rule
-        .expired(&all, locks, now_ms())
-        .into_iter()
-        .cloned()
-        .collect())
+    let expired = rule.expired(own, locks, now_ms());
+    expired.into_iter().cloned().collect()
 }
 
 /// Deletes the backups below `root` that the rule does not keep, and returns their names. Their pins are
-/// released at one of `endpoints`, which may be empty if the cluster has no bodies in a bucket.
+/// released at one of `endpoints`, which may be empty if the cluster has no bodies in a bucket. The backups
+/// of other clusters stay; see [`Pruning`].
 #[postino_boxed::boxed]
 pub async fn prune(
     channels: &Channels,
@@ -51,15 +51,28 @@ pub async fn prune(
     rule: Retention,
     tell: &Tell,
 ) -> Result<Vec<String>, BackupError> {
-    let root = Storage::open(root)?;
-    let storage = root.clone();
-    let deleted = blocking(move || bury_expired(&storage, rule)).await?;
+    let pruning = Pruning::new(root.clone(), rule);
+    pruning.run(channels, endpoints, tell).await
+}
+
+/// Prunes the backups of one owner.
+#[postino_boxed::boxed]
+pub(super) async fn delete(
+    channels: &Channels,
+    endpoints: &[String],
+    root: Storage,
+    rule: Retention,
+    owner: Owner,
+    tell: &Tell,
+) -> Result<Vec<String>, BackupError> {
+    let (storage, of) = (root.clone(), owner.clone());
+    let deleted = blocking(move || bury_expired(&storage, rule, &of)).await?;
     for name in &deleted {
         tell(Told::Line(&format!("deleting {name}")));
     }
     let storage = root.clone();
     let mut failure = None;
-    for (name, mut tombstone, is_swept) in blocking(move || sweep_all(&storage)).await? {
+    for (name, mut tombstone, is_swept) in blocking(move || sweep_all(&storage, &owner)).await? {
         let storage = root.child(&name);
         let was_pinned = !tombstone.pin.is_empty();
         if was_pinned {
@@ -76,7 +89,10 @@ pub async fn prune(
             }
         }
         let close = move || match is_swept {
-            true => storage.delete(DELETED).map(|()| storage.remove_if_empty()),
+            true => {
+                storage.delete(ORIGIN)?;
+                storage.delete(DELETED).map(|()| storage.remove_if_empty())
+            }
             false if was_pinned => write_tombstone(&storage, &tombstone),
             false => Ok(()),
         };
@@ -91,11 +107,20 @@ fn write_tombstone(storage: &Storage, tombstone: &Tombstone) -> Result<(), Backu
     storage.sync("")
 }
 
-fn bury_expired(root: &Storage, rule: Retention) -> Result<Vec<String>, BackupError> {
+fn bury_expired(
+    root: &Storage,
+    rule: Retention,
+    owner: &Owner,
+) -> Result<Vec<String>, BackupError> {
     let mut deleted = Vec::new();
-    let mut expired = select(root, rule)?;
+    let (own, _) = owner.divide(catalog::survey(root)?);
+    let mut expired = select(root, &own, rule);
     // The unfinished ones first: one that turns out to be running keeps its bases.
     expired.sort_by_key(|backup| backup.state != State::Unfinished);
+    // Credentials that may not delete must not leave a tombstone on an intact backup. A bucket has no lock file.
+    if let Some(first) = expired.first().filter(|_| root.is_bucket()) {
+        root.child(&first.name).delete(LOCK)?;
+    }
     let mut bases = Vec::new();
     for backup in expired {
         let storage = root.child(&backup.name);
@@ -117,14 +142,22 @@ fn bury_expired(root: &Storage, rule: Retention) -> Result<Vec<String>, BackupEr
                 !is_unpinned && summary.bucket_bytes + summary.object_bytes > 0
             }),
         };
-        if let Err(error) = write_tombstone(&storage, &tombstone) {
+        let origin = backup.origin;
+        let bury = || {
+            if let Some(origin) = &origin {
+                let text = serde_json::to_vec(origin).expect("plain values");
+                storage.put(ORIGIN, text.into())?;
+            }
+            write_tombstone(&storage, &tombstone)
+        };
+        if let Err(error) = bury() {
             // A full disk must not prevent the prune that would free it.
             if !is_disk_full(&error) {
                 return Err(error);
             }
             storage.delete(manifest::NAME)?;
             sweep(&storage, &|_| false)?;
-            write_tombstone(&storage, &tombstone)?;
+            bury()?;
         }
         storage.delete(manifest::NAME)?;
         storage.sync("")?;
@@ -138,8 +171,8 @@ fn is_disk_full(error: &BackupError) -> bool {
     matches!(error, BackupError::Io { source, .. } if matches!(source.kind(), StorageFull | QuotaExceeded))
 }
 
-/// Deletes the files of all deleted backups. Returns each of these, and whether only its tombstone is left.
-fn sweep_all(root: &Storage) -> Result<Vec<(String, Tombstone, bool)>, BackupError> {
+/// Deletes the files of deleted backups. Returns each of these, and whether only its tombstone is left.
+fn sweep_all(root: &Storage, owner: &Owner) -> Result<Vec<(String, Tombstone, bool)>, BackupError> {
     let all = catalog::survey(root)?;
     let deleted = all.iter().filter(|backup| backup.state == State::Deleted);
     let deleted: HashSet<&str> = deleted.map(|backup| backup.name.as_str()).collect();
@@ -147,13 +180,21 @@ fn sweep_all(root: &Storage) -> Result<Vec<(String, Tombstone, bool)>, BackupErr
         return Ok(Vec::new());
     }
     let needed = needed(root, &all, &deleted)?;
+    let (own, _) = owner.divide(all.clone());
+    let own: HashSet<&String> = own.iter().map(|backup| &backup.name).collect();
     let mut swept = Vec::new();
     for backup in &all {
         let (name, Some(tombstone)) = (&backup.name, &backup.tombstone) else {
             continue;
         };
-        let is_needed = |file: &str| match &needed {
-            Some(needed) => needed.contains(&format!("{name}/{file}")),
+        // Only its owner can release the pin.
+        if !tombstone.pin.is_empty() && !own.contains(name) {
+            continue;
+        }
+        let taken_ms = backup.origin.as_ref().map_or(0, |origin| origin.taken_ms);
+        let known = needed.as_ref().filter(|it| taken_ms >= it.archived_ms);
+        let is_needed = |file: &str| match known {
+            Some(needed) => needed.chunks.contains(&format!("{name}/{file}")),
             None => file.starts_with(CHUNKS),
         };
         swept.push((
@@ -165,15 +206,26 @@ fn sweep_all(root: &Storage) -> Result<Vec<(String, Tombstone, bool)>, BackupErr
     Ok(swept)
 }
 
-/// The chunks in deleted backups that the others need, relative to the root. `None` while that is not
-/// known, because an unfinished backup builds on a deleted one.
+/// What the remaining backups need of the deleted ones.
+struct Needed {
+    /// Relative to the root.
+    chunks: HashSet<String>,
+    /// The time of the newest archived backup, which may need any chunk of the older ones.
+    archived_ms: u64,
+}
+
+/// `None` while that is not known, because an unfinished backup builds on a deleted one.
 fn needed(
     root: &Storage,
     all: &[Listed],
     deleted: &HashSet<&str>,
-) -> Result<Option<HashSet<String>>, BackupError> {
+) -> Result<Option<Needed>, BackupError> {
     let (mut needed, mut lists) = (HashSet::new(), HashSet::new());
+    let mut archived_ms = 0;
     for backup in all {
+        if backup.state == State::Archived {
+            archived_ms = archived_ms.max(backup.time_ms);
+        }
         let mut bases = backup.draft.iter().flat_map(|draft| &draft.bases);
         if bases.any(|base| deleted.contains(base.as_str())) {
             return Ok(None);
@@ -199,6 +251,10 @@ fn needed(
             let is_new = indexed.holds(&entry.list) || lists.insert((shard, entry.list.id.clone()));
             let list = match is_new.then(|| indexed.list(shard)).transpose() {
                 Err(BackupError::Damaged { .. }) if backup.state == State::Damaged => None,
+                Err(error) if error.is_archived() => {
+                    archived_ms = archived_ms.max(backup.time_ms);
+                    None
+                }
                 list => list?,
             };
             let chunks = list.iter().flat_map(|list| list.chunks());
@@ -209,7 +265,10 @@ fn needed(
             }
         }
     }
-    Ok(Some(needed))
+    Ok(Some(Needed {
+        chunks: needed,
+        archived_ms,
+    }))
 }
 
 /// Deletes a backup's files, except its tombstone and those that are needed. Returns whether none is needed.
@@ -238,6 +297,7 @@ fn is_backup_file(name: &str) -> bool {
         DAMAGED,
         UNVERIFIED,
         UNPINNED,
+        CHECKED,
         LOCK,
     ]
     .contains(&name)

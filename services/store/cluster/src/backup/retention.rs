@@ -35,7 +35,8 @@ impl Retention {
         self.keep.is_some() || self.keep_for.is_some()
     }
 
-    /// The backups to delete, of `all`, which is sorted by time.
+    /// The backups to delete, of `all`, which is sorted by time. Those dated in the future stay, and do
+    /// not count.
     pub(super) fn expired<'a>(
         &self,
         all: &'a [Listed],
@@ -59,14 +60,15 @@ impl Retention {
                     locks == Locks::Available && backup.draft.is_some() || age_ms > RUNNING_MS
                 }
                 State::Damaged => true,
-                State::Unreadable | State::Deleted => false,
+                State::Unreadable | State::Deleted | State::Archived => false,
             };
             if is_expired && newer > 0 {
                 expired.push(backup);
             } else if let Some(draft) = &backup.draft {
                 bases.extend(&draft.bases);
             }
-            newer += u32::from(backup.state == State::Complete && !backup.is_unverified);
+            let is_proven = backup.state == State::Complete && !backup.is_unverified;
+            newer += u32::from(is_proven && backup.time_ms <= now_ms);
         }
         expired.retain(|backup| !bases.contains(&&backup.name));
         expired.reverse();
@@ -130,6 +132,18 @@ mod tests {
                 "{states} {rule:?}"
             );
         }
+    }
+
+    #[test]
+    fn backups_from_the_future_neither_count_nor_expire() {
+        let backup = |day: u64| {
+            let mut backup = Listed::new(&day.to_string(), State::Complete);
+            backup.time_ms = day * DAY_MS;
+            backup
+        };
+        let all = [1, 2, 3, 7, 8, 9].map(backup);
+        let expired = Retention::new(Some(2), None).expired(&all, Locks::Available, 3 * DAY_MS);
+        assert_eq!(Vec::from_iter(expired.iter().map(|it| &it.name)), ["1"]);
     }
 
     #[test]

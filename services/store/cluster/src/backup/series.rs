@@ -4,11 +4,14 @@ use bytes::Bytes;
 use postino_client::Channels;
 use postino_seal::Keyring;
 
-use super::catalog::{self, DAMAGED, Listed, State, UNVERIFIED};
+use super::catalog::{self, CHECKED, DAMAGED, Listed, State, UNVERIFIED};
 use super::create::{open_earlier, take};
-use super::destination::Plan;
+use super::destination::{Draft, Plan};
+use super::lineage::Lineage;
 use super::nodes::Nodes;
 use super::objects::{Objects, check_for_series, unpin_if_copied};
+use super::owner::Owner;
+use super::pruning::report_kept;
 use super::storage::Storage;
 use super::verify::{self, Depth};
 use super::{BackupError, Location, Retention, Source, Summary, Tell, Told, blocking, prune};
@@ -60,32 +63,32 @@ impl Series {
         let root = Storage::open(&self.root)?;
         let storage = root.clone();
         let all = blocking(move || storage.make().and_then(|()| catalog::survey(&storage))).await?;
-        let unfinished = all
-            .iter()
-            .rev()
-            .take_while(|backup| backup.state != State::Complete);
-        let mut unfinished =
-            unfinished.filter_map(|backup| Some((&backup.name, backup.draft.as_ref()?)));
-        let unfinished = unfinished.find(|(_, draft)| draft.is_series);
-        let others = unfinished.map_or(&[][..], |(_, draft)| &draft.endpoints);
+        let others = unfinished(&all).map_or(&[][..], |(_, draft)| &draft.endpoints);
         let mut nodes = Nodes::connect(channels, endpoint, others, self.keys.is_some()).await?;
-        let cluster = nodes.cluster.to_string();
-        let resumed = unfinished
+        let (cluster, owner) = (nodes.cluster.to_string(), Owner::glance(&nodes).await);
+        let (mut own, others) = owner.divide(all.clone());
+        if self.retention.is_set() {
+            report_kept(&own, &others, tell);
+        }
+        let now_ms = postino_clock::now_ms();
+        own.retain(|backup| backup.time_ms <= now_ms);
+        let resumed = unfinished(&own)
             .filter(|(_, draft)| draft.codec(&root, &cluster, self.keys.as_ref()).is_ok());
         let (name, base) = match resumed {
             Some((name, draft)) => (name.clone(), draft.bases.last()),
-            None => (unused(name, &all), self.base(&all)),
+            None => (unused(name, &all), self.base(&own)),
         };
         let mut plan = Plan {
             storage: root.child(&name),
+            lineage: Lineage::new(&nodes),
             earlier: None,
             keys: self.keys.clone(),
             is_series: true,
         };
         if let Some(base) = base {
-            match open_earlier(root.child(base), &nodes, &plan, tell).await {
+            match open_earlier(root.child(base), &nodes, &owner, &plan, tell).await {
                 Ok(earlier) => plan.earlier = earlier,
-                Err(error @ BackupError::Io { .. }) => return Err(error),
+                Err(error @ BackupError::Io { .. }) if !error.is_archived() => return Err(error),
                 Err(error) => tell(Told::Line(&format!("{base} cannot be the base: {error}"))),
             }
         }
@@ -108,14 +111,9 @@ impl Series {
         unpin_if_copied(&nodes, &root.child(&name), &backup, tell).await;
         let pruned = match self.retention.is_set() {
             true => {
-                prune(
-                    channels,
-                    &nodes.endpoints(),
-                    &self.root,
-                    self.retention,
-                    tell,
-                )
-                .await?
+                let (owner, endpoints) = (Owner::ask(&nodes).await?, nodes.endpoints());
+                owner.may_prune()?;
+                prune::delete(channels, &endpoints, root, self.retention, owner, tell).await?
             }
             false => Vec::new(),
         };
@@ -152,6 +150,14 @@ impl Series {
     }
 }
 
+/// The newest backup of a series that was interrupted since the last complete one.
+fn unfinished(all: &[Listed]) -> Option<(&String, &Draft)> {
+    let newest = all.iter().rev();
+    let recent = newest.take_while(|backup| backup.state != State::Complete);
+    let mut drafts = recent.filter_map(|backup| Some((&backup.name, backup.draft.as_ref()?)));
+    drafts.find(|(_, draft)| draft.is_series)
+}
+
 /// Reads a new backup back, unless `depth` is `None`, and records the result in it.
 fn check(
     backup: &Source,
@@ -162,13 +168,19 @@ fn check(
 ) -> Result<(), BackupError> {
     let checked = depth.map_or(Ok(()), |depth| verify::read_all(backup, depth, tell));
     let checked = checked.and(objects);
-    if let Err(damage @ BackupError::Damaged { .. }) = &checked {
+    if let Err(damage) = &checked
+        && (matches!(damage, BackupError::Damaged { .. }) || damage.is_archived())
+    {
         storage.put(DAMAGED, Bytes::from(format!("{damage}\n")))?;
         tell(Told::Line(
             "the next backup of the series will be a full one",
         ));
     }
-    checked.and_then(|()| storage.delete(UNVERIFIED))
+    checked?;
+    storage.put(CHECKED, "\n".into())?;
+    // For 0.2.0, which knows only this file.
+    let _ = storage.delete(UNVERIFIED);
+    Ok(())
 }
 
 /// `name`, with a number if a backup has it already.

@@ -172,6 +172,7 @@ impl Run {
         let earlier = earlier.map(|path| Earlier::open(storage(path), CLUSTER, keys));
         let plan = Plan {
             storage: storage(directory),
+            lineage: Default::default(),
             earlier: earlier.transpose()?.and_then(Result::ok),
             keys: keys.cloned(),
             is_series: false,

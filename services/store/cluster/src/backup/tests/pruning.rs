@@ -83,7 +83,13 @@ async fn a_running_backup_keeps_its_base_and_an_abandoned_one_waits_for_its_pin(
     let (root, rows) = (root.path(), [email(1), body(1, 10)]);
     take(&root.join("base"), None, None, &rows, 1);
     let running = Run::begin(&root.join("slow"), Some(&root.join("base")), None).unwrap();
-    take(&root.join("later"), None, None, &rows, u64::MAX / 2);
+    take(
+        &root.join("then"),
+        None,
+        None,
+        &rows,
+        postino_clock::now_ms(),
+    );
     assert_eq!(keep(root, 1).await.unwrap(), [""; 0]);
 
     drop(running);
@@ -93,7 +99,7 @@ async fn a_running_backup_keeps_its_base_and_an_abandoned_one_waits_for_its_pin(
             pinned.to_string().contains("its pin is not released"),
             "{pinned}"
         );
-        assert_eq!(files(&root.join("slow")), ["deleted.json"]);
+        assert_eq!(files(&root.join("slow")), ["deleted.json", "origin.json"]);
         assert!(!root.join("base").exists());
     }
     assert!(Run::begin(&root.join("slow"), None, None).is_err());
@@ -118,4 +124,21 @@ async fn a_prune_that_crashed_after_the_tombstone_is_completed() {
     keep(root, 5).await.unwrap();
     assert_eq!(states(root).await, [("b".to_owned(), State::Complete)]);
     assert!(!root.join("a").exists());
+}
+
+#[tokio::test]
+async fn backups_from_the_future_do_not_displace_the_newest() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, rows) = (root.path(), [email(1), body(1, 10)]);
+    let now_ms = postino_clock::now_ms();
+    for (name, taken_ms) in [
+        ("a", 1),
+        ("b", now_ms),
+        ("c", 2 * now_ms),
+        ("d", 3 * now_ms),
+    ] {
+        take(&root.join(name), None, None, &rows, taken_ms);
+    }
+    assert_eq!(keep(root, 2).await.unwrap(), [""; 0]);
+    assert_eq!(keep(root, 1).await.unwrap(), ["a"]);
 }
