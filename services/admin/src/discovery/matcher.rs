@@ -1,4 +1,4 @@
-//! Tests a message against a query. Text matches as in IMAP's SEARCH.
+//! Tests a message against a query. Text matches as in IMAP's SEARCH, but whatever its spacing.
 
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::ops::RangeInclusive;
@@ -21,7 +21,7 @@ pub(super) struct Matcher {
 impl Matcher {
     /// Whether a message with this header matches; `None` if that depends on the rest.
     pub(super) fn header(&self, header: &[u8]) -> Option<bool> {
-        let mut scanner: TextScanner<'_> = self.needles.iter().map(|it| (it, None)).collect();
+        let mut scanner = text_scanner(self.needles.iter());
         scanner.header(header);
         match scanner.found().contains(&Some(false)) {
             true => Some(false),
@@ -36,7 +36,7 @@ impl Matcher {
         each_chunk(&mut *message, |chunk| structure.feed(chunk))?;
         let email = keep(structure.finish()).email;
         let needles = self.needles.iter().filter(|it| !it.is_in_fields());
-        let mut scanner: TextScanner<'_> = needles.map(|it| (it, None)).collect();
+        let mut scanner = text_scanner(needles);
         for passage in passages(&email) {
             if scanner.wants_passage(&passage) {
                 message.seek(SeekFrom::Start(passage.range.start))?;
@@ -49,6 +49,10 @@ impl Matcher {
         }
         Ok(!scanner.found().contains(&None))
     }
+}
+
+fn text_scanner<'a>(needles: impl Iterator<Item = &'a Needle>) -> TextScanner<'a> {
+    TextScanner::from_iter(needles.map(|it| (it, None))).ignoring_spacing()
 }
 
 /// The header of a message, and whether its end was found.

@@ -57,7 +57,7 @@ pub struct Query {
 
 /// Refuses a blank text, which would match all mail.
 fn text(text: &str) -> Result<String, &'static str> {
-    match text.trim() {
+    match text.trim_matches(|it: char| it.is_whitespace() || it == '>') {
         "" => Err("the text is empty"),
         _ => Ok(text.to_owned()),
     }
@@ -133,13 +133,13 @@ impl Query {
             let places = fields.iter().map(|name| Place::Field((*name).to_owned()));
             needles.extend(
                 text.as_ref()
-                    .map(|text| Needle::new(text, places.collect())),
+                    .map(|text| Needle::phrase(text, places.collect())),
             );
         }
         needles.extend(
             self.text
                 .iter()
-                .map(|text| Needle::new(text, vec![Place::Anywhere])),
+                .map(|text| Needle::phrase(text, vec![Place::Anywhere])),
         );
         Ok(Matcher {
             dates: first..=last,

@@ -16,6 +16,7 @@ mod html;
 pub mod markup;
 mod passage;
 mod scanner;
+mod spacing;
 #[cfg(test)]
 mod tests;
 

@@ -3,6 +3,7 @@
 
 use memchr::memmem::Finder;
 
+use super::spacing::collapse_spacing;
 use super::{
     Passage, PassageReader, Scope, casemap, push_casemap, push_field_text, remove_accents,
 };
@@ -54,6 +55,16 @@ impl Needle {
         Self { finder, places }
     }
 
+    /// A needle for a scanner that is [`TextScanner::ignoring_spacing`].
+    #[doc(hidden)]
+    pub fn phrase(text: &str, places: Vec<Place>) -> Self {
+        // In the message, a leading `>` may follow white space.
+        let mut text = casemap(text).trim_start_matches('>').to_owned();
+        collapse_spacing(&mut text);
+        let finder = Finder::new(&text).into_owned();
+        Self { finder, places }
+    }
+
     /// Finds the needle in casemapped text.
     pub fn finder(&self) -> &Finder<'static> {
         &self.finder
@@ -83,6 +94,7 @@ pub struct TextScanner<'a> {
     /// The casemapped text that is being searched.
     text: String,
     ignores_accents: bool,
+    ignores_spacing: bool,
 }
 
 /// Takes each needle with what an index already knows about it.
@@ -94,6 +106,7 @@ impl<'a> FromIterator<(&'a Needle, Option<bool>)> for TextScanner<'a> {
             found,
             text: String::new(),
             ignores_accents: false,
+            ignores_spacing: false,
         }
     }
 }
@@ -103,6 +116,15 @@ impl<'a> TextScanner<'a> {
     #[must_use]
     pub fn ignoring_accents(mut self) -> Self {
         self.ignores_accents = true;
+        self
+    }
+
+    /// Takes line breaks, runs of spaces and quote marks for one space. The needles must come from
+    /// [`Needle::phrase`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ignoring_spacing(mut self) -> Self {
+        self.ignores_spacing = true;
         self
     }
 
@@ -182,6 +204,9 @@ impl<'a> TextScanner<'a> {
     fn search(&mut self, is_here: impl Fn(&Place) -> bool) {
         if self.ignores_accents {
             remove_accents(&mut self.text);
+        }
+        if self.ignores_spacing {
+            collapse_spacing(&mut self.text);
         }
         for (needle, found) in self.needles.iter().zip(&mut self.found) {
             if found.is_none() && needle.places.iter().any(&is_here) {

@@ -83,3 +83,34 @@ fn only_undecided_needles_need_the_message() {
     assert_eq!(scanner.found(), [Some(false), Some(true), Some(false)]);
     assert!(!all.iter().any(|passage| scanner.wants_passage(passage)));
 }
+
+#[test]
+fn a_phrase_is_found_across_spacing_and_chunks() {
+    let far = format!("project{}falcon", " \r\n".repeat(50));
+    for (query, body, expected) in [
+        ("project falcon", "the Project\r\nFalcon", true),
+        ("project falcon", "project \t falcon", true),
+        ("project falcon", "> > project\r\n> > falcon", true),
+        ("project falcon", far.as_str(), true),
+        ("project  falcon", "project falcon", true),
+        ("> x > 5", "a\r\n> x > 5", true),
+        ("project falcon", "projectfalcon", false),
+        ("project falcon", "project>falcon", false),
+        ("project falcon", "project x falcon", false),
+    ] {
+        let message = format!("Subject: s\r\n\r\n{body}\r\n");
+        let mut structure = Scanner::new(Limits::default());
+        structure.feed(message.as_bytes());
+        let email = keep(structure.finish()).email;
+        let passage = passages(&email)[1];
+        let octets = &message.as_bytes()[passage.range.start as usize..];
+        let needle = Needle::phrase(query, vec![Place::Body]);
+        for size in [1, 3, 1000] {
+            let mut scanner = TextScanner::from_iter([(&needle, None)]).ignoring_spacing();
+            let mut scan = scanner.stream(&passage);
+            octets.chunks(size).for_each(|it| scan.feed(it));
+            scan.finish();
+            assert_eq!(scanner.found()[0].is_some(), expected, "{body:?} {size}");
+        }
+    }
+}
