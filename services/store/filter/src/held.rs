@@ -1,4 +1,5 @@
-//! Hidden copies for accounts on legal hold, of mail that they submit or only forward.
+//! Hidden copies for accounts on legal hold, of mail that they or their delegates submit, or that they only
+//! forward.
 //!
 //! Each copy is committed on its account's shard before the message is accepted. It is no recipient
 //! of the envelope, so no DSN, queue listing or tracking event shows it. If the acceptance then fails,
@@ -54,11 +55,12 @@ impl HeldCopies {
         forwarders.dedup_by_key(|it| it.account);
         let forwarded = |account| (account, copy(HeldCopy::Forwarded, String::new()));
         let mut copies: Vec<_> = forwarders.into_iter().map(forwarded).collect();
-        if let Some(submission) = submission.filter(|it| it.is_held) {
+        if let Some(submission) = submission.filter(|it| !it.held.is_empty()) {
             let field =
                 |to: &String| format!("X-Envelope-To: {}\r\n", to.replace(char::is_control, ""));
             let fields = submission.recipients.iter().map(field).collect();
-            copies.push((submission.account, copy(HeldCopy::Submitted, fields)));
+            let submitted = copy(HeldCopy::Submitted, fields);
+            copies.extend(submission.held.iter().map(|it| (*it, submitted.clone())));
         }
         let reverse_path = envelope.reverse_path.clone();
         Self {

@@ -31,7 +31,8 @@ pub(super) fn recorded() -> Recorded {
 /// A message that an account, or its script, has written.
 pub struct Submission {
     pub(super) account: Account,
-    pub(super) is_held: bool,
+    /// The accounts on legal hold among the submitter and the author that it sends for.
+    pub(super) held: Vec<Account>,
     /// The addresses in `RCPT`.
     pub(super) recipients: BTreeSet<String>,
     /// False for automatic replies, read receipts and redirects.
@@ -77,12 +78,22 @@ impl FilterService {
         let Some(entry) = entry else {
             return Ok(None);
         };
+        let account = Account {
+            account: entry.account,
+            shard: entry.shard,
+        };
+        let mut held = Vec::from_iter(entry.held.then_some(account));
+        if let Some(grant) = origin.grant.as_ref().filter(|it| it.owner != entry.account) {
+            let found = self.everywhere.cached_login_account(grant.owner).await;
+            let found = found.map_err(|error| Status::unavailable(error.to_string()))?;
+            held.extend(found.entry.filter(|it| it.held).map(|owner| Account {
+                account: owner.account,
+                shard: owner.shard,
+            }));
+        }
         Ok(Some(Submission {
-            account: Account {
-                account: entry.account,
-                shard: entry.shard,
-            },
-            is_held: entry.held,
+            account,
+            held,
             recipients: envelope
                 .recipients
                 .iter()
