@@ -87,6 +87,11 @@ impl Catalog for MailboxService {
         if special_use.is_some_and(|number| SpecialUse::try_from(number).is_err()) {
             return Err(Status::invalid_argument("the special use is not known"));
         }
+        if let Some(edit) = request.edit.as_ref().filter(|_| !request.importing)
+            && let Some(refusal) = self.refusal_by_rule(&group, account, edit).await?
+        {
+            return Ok(Response::new(refusal));
+        }
         let destroys = request.edit.as_ref().is_some_and(|edit| edit.destroy);
         let command = Kind::EditMailbox(EditMailboxCommand {
             account,

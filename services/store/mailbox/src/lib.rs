@@ -21,6 +21,7 @@ mod push;
 mod read_stream;
 mod reads;
 mod recovery;
+mod retention;
 mod sharing;
 mod snooze;
 mod steps;

@@ -200,6 +200,7 @@ impl MailboxService {
     ) -> Result<DeleteMailboxResponse, Status> {
         let (group, account) = accounts::of(&self.shards, request.account)?;
         let name = convert::mailbox_name(&request.name)?;
+        self.check_deletable(&group, account, name.clone()).await?;
         let command = DeleteMailboxCommand { account, name };
         let kind = self.attributed(Kind::DeleteMailbox(command)).await?;
         self.shards.propose(&group, kind, None).await?;

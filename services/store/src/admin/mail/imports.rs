@@ -51,6 +51,7 @@ impl Imports for MailAdmin {
         request: Request<EditMailboxRequest>,
     ) -> Result<Response<EditMailboxResponse>, Status> {
         let mut request = request.into_inner();
+        request.importing = true;
         if let Some(edit) = &mut request.edit {
             edit.remove_emails = false;
         }
