@@ -400,6 +400,18 @@ tests:
         alertname: PostinoQueueOverdue
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
 
+  - name: erasure is paused since a restore, and then resumed
+    interval: 5m
+    evaluation_interval: 5m
+    input_series:
+      - {series: 'postino_store_erasure_paused{namespace="post",pod="mail-postino-store-0"}', values: 1x300 0x12}
+    alert_rule_test:
+      - {eval_time: 23h, alertname: PostinoErasurePaused}
+      - eval_time: 25h
+        alertname: PostinoErasurePaused
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 26h, alertname: PostinoErasurePaused}
+
   - name: remote mail is held since a restore
     interval: 1m
     input_series:

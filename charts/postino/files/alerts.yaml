@@ -262,6 +262,15 @@ groups:
           summary: 'messages are over 15 minutes overdue for a delivery attempt'
           description: 'The queue is overloaded or not running, or remote mail is held after a restore.'
           runbook_url: '{{ $runbooks }}/PostinoQueueOverdue.md'
+      - alert: PostinoErasurePaused
+        # Only the leader of shard 0 reports it. The range bridges elections.
+        expr: max by (namespace) (max_over_time(postino_store_erasure_paused{ {{- $pods -}} }[10m])) > 0
+        for: 1d
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'erasure has been paused since a restore'
+          description: 'Retention rules do not apply, and deleted mail does not expire, until postino retention resume.'
+          runbook_url: '{{ $runbooks }}/PostinoErasurePaused.md'
       - alert: PostinoQueueGrows
         expr: |
           sum by (namespace) (postino_store_queue_letters{ {{- $pods -}} }) > 5000

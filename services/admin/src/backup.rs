@@ -81,11 +81,12 @@ pub async fn restore(
     PROGRESS.end();
     let cluster = cluster?;
     let sentence = format!(
-        "cluster {cluster} is restored, with {} nodes; outbound mail is held until: postino queue \
+        "cluster {cluster} is restored, with {} nodes; its queued mail is held until: postino queue \
          release",
         members.len()
     );
     let result = json!({ "cluster": cluster, "nodes": members, "remote_held": true });
     output::done(target.json, &sentence, &result);
+    output::aside(&postino_transfer::restore::ERASURE_PAUSED);
     Ok(())
 }

@@ -94,8 +94,10 @@ struct GroupRow {
     last_index: u64,
     applied_index: u64,
     halted: String,
-    /// Restored, and sends nothing to other servers yet.
+    /// Restored, and still holds the messages that were queued in the backup.
     remote_held: bool,
+    /// Restored, and erases nothing yet; only for shard 0.
+    erasure_paused: bool,
 }
 
 pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
@@ -133,6 +135,9 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
     output::line(&format_args!("node {} of cluster {id}", identity.node_id));
     if groups.iter().any(|group| group.remote_held) {
         output::line(&HELD);
+    }
+    if groups.iter().any(|group| group.erasure_paused) {
+        output::line(&postino_transfer::restore::ERASURE_PAUSED);
     }
     match overview {
         Ok(overview) => tables(overview),
@@ -335,6 +340,7 @@ fn group_row(group: Group) -> GroupRow {
         applied_index: group.applied_index,
         halted: group.halted,
         remote_held: group.remote_held,
+        erasure_paused: group.erasure_paused,
     }
 }
 

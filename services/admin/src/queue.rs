@@ -19,7 +19,8 @@ use super::target::Target;
 use super::{AdminError, output};
 
 /// What `queue list` and `cluster status` say after a restore.
-pub(crate) const HELD: &str = "after a restore, outbound mail is held until: postino queue release";
+pub(crate) const HELD: &str =
+    "after a restore, the backup's outbound mail is held until: postino queue release";
 
 /// Recipients that a line of `queue list` names.
 const NAMED: usize = 3;
@@ -62,8 +63,8 @@ pub enum QueueAction {
     /// Keep messages in the queue, without attempts and without expiry, until they are released.
     #[command(arg_required_else_help = true)]
     Hold(Selection),
-    /// End the hold of the selected messages. Without a selection: after a restore, let messages for other
-    /// servers leave.
+    /// End the hold of the selected messages. Without a selection: release the messages that are held
+    /// since a restore.
     Release(Selection),
     /// Deliver queued messages to another next hop, and try them now.
     Reroute {

@@ -5,8 +5,9 @@ use postino_client::AdminClient;
 use postino_config::Duration;
 use postino_proto::admin::v1::{
     ExpiredMailbox, ListRetentionRequest, PreviewRetentionRequest, RemoveRetentionRequest,
-    SetRetentionRequest,
+    ResumeErasureRequest, SetRetentionRequest,
 };
+use postino_transfer::restore::ERASURE_PAUSED;
 use postino_types::Domain;
 use serde_json::{Value, json};
 
@@ -57,6 +58,9 @@ pub enum RetentionAction {
         /// The domain.
         domain: Domain,
     },
+    /// After a restore, let retention rules apply and deleted mail and removed accounts expire again.
+    /// First add the legal holds that are newer than the backup.
+    Resume,
 }
 
 /// Refuses `6m`: read as minutes where months were meant, it would empty the mailboxes.
@@ -126,6 +130,14 @@ async fn act(action: RetentionAction, admin: &AdminClient, json: bool) -> Result
             };
             preview(admin, request, json).await?;
         }
+        RetentionAction::Resume => {
+            let answer = admin.resume_erasure(ResumeErasureRequest {}).await?;
+            let sentence = match answer.was_paused {
+                true => "erasure is resumed",
+                false => "erasure was not paused",
+            };
+            output::done(json, sentence, &json!({ "was_paused": answer.was_paused }));
+        }
     }
     Ok(())
 }
@@ -152,6 +164,9 @@ async fn list(admin: &AdminClient, domain: Option<Domain>, json: bool) -> Result
         }
         if page.next.is_empty() {
             output::rows(json, &["domain", "role", "age"], &rows);
+            if page.erasure_paused {
+                output::aside(&ERASURE_PAUSED);
+            }
             return Ok(());
         }
         request.after = page.next;

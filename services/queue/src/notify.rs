@@ -139,6 +139,7 @@ impl Notifier {
             let original = self.original(id, letter, &envelope).await?;
             let facts = Facts {
                 id,
+                letter,
                 envelope: &envelope,
                 author: &author,
                 to: &to,
@@ -218,7 +219,10 @@ impl Notifier {
         reported: &[Reported<'_>],
         original: &Returned,
     ) -> Vec<u8> {
-        let expiry_ms = self.schedule.expiry_ms(facts.envelope.accepted_ms);
+        let expiry_ms = |r: &Reported<'_>| {
+            let history = crate::record::history(facts.letter, r.attempted.recipient);
+            self.schedule.expiry_ms(history.accepted_ms)
+        };
         let addresses: Vec<EmailAddress> = reported
             .iter()
             .map(|r| named(r.recipient, &self.hostname))
@@ -237,7 +241,7 @@ impl Notifier {
                 address,
                 action: match reported.decision {
                     Decision::Deferred { .. } => Action::Delayed {
-                        will_retry_until: seconds(expiry_ms),
+                        will_retry_until: seconds(expiry_ms(reported)),
                     },
                     Decision::Delivered | Decision::Bounced(_) => Action::Failed,
                 },
@@ -319,6 +323,7 @@ impl Notifier {
 
 struct Facts<'a> {
     id: QueueId,
+    letter: &'a Letter,
     envelope: &'a Envelope,
     author: &'a Domain,
     to: &'a EmailAddress,

@@ -15,6 +15,7 @@ use crate::dkim::author;
 use crate::notify::is_temporary;
 use crate::outcome::Attempted;
 use crate::ports::{CallError, Routing, Store};
+use crate::record::history;
 
 /// Precedes the new queue id in the result of a recipient that was submitted again.
 pub(crate) const QUEUED_AS: &str = "queued as ";
@@ -136,6 +137,11 @@ pub(crate) async fn resubmit(
             .await?
             .into();
         new.email = Some(describe(&mut envelope, &new.message));
+    }
+    // Time on hold must not shorten the new message's lifetime.
+    if let Some(&index) = indexes.first() {
+        let aged_from_ms = history(letter, index).accepted_ms.min(now_ms());
+        envelope.accepted_ms = envelope.accepted_ms.max(aged_from_ms);
     }
     new.envelope = Some(resolved(envelope, recipients));
     Ok((results, Some(new)))

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use postino_clock::now_ms;
 use postino_store_db::{Db, Family};
 use postino_store_raft::{GroupStatus, RaftNode, label};
-use postino_store_state::model::Rows;
 use postino_store_state::model::directory::{self, ControlRow};
+use postino_store_state::model::{Rows, restored};
 use postino_telemetry::metric::{Durations, Exposition};
 use postino_types::ShardId;
 
@@ -56,6 +56,7 @@ pub(crate) fn write(services: &Services, to: &mut Exposition) {
     scrubs(context, to);
     queue(context, to);
     backup(db, to);
+    erasure(context, to);
 }
 
 fn count(count: usize) -> u64 {
@@ -331,6 +332,21 @@ fn backup(db: &Db, to: &mut Exposition) {
             "Time of the last complete backup; 0 if there is none",
         )
         .put(&[], seconds(control.backup_ms));
+    }
+}
+
+/// Only from the leader of shard 0, since other nodes may have outdated rows.
+fn erasure(context: &Jobs, to: &mut Exposition) {
+    let db = context.shards.db();
+    let space = db.space(ShardId::CONTROL);
+    if context.shards.led(ShardId::CONTROL).is_ok()
+        && let Ok(is_paused) = space.and_then(|space| restored::is_erasure_paused(db, space))
+    {
+        to.gauge(
+            "postino_store_erasure_paused",
+            "1 while expiry and retention rules are paused after a restore",
+        )
+        .put(&[], u64::from(is_paused));
     }
 }
 

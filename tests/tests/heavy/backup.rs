@@ -178,17 +178,18 @@ async fn a_backup_under_load_begins_clusters_of_other_sizes() -> Result<()> {
     Ok(())
 }
 
-/// What is for elsewhere stays, old or new, through a crash, until it is released.
+/// The backup's outbound mail stays, through a crash, until it is released. New mail leaves at once.
 async fn held_until_released(cluster: &Cluster, far: &Postfix) -> Result<()> {
     assert!(is_held(cluster).await?);
     cluster.kill("store-1").await?;
     cluster.start("store-1").await?;
     submit(cluster, FAR).await?;
-    until_only_held(cluster, 2).await?;
+    far.wait_letters(1).await?;
+    until_only_held(cluster, 1).await?;
     assert!(is_held(cluster).await?);
     let listed = cluster.command(&["queue", "list"]).await?;
     assert!(listed.stderr.contains("queue release"), "{}", listed.stderr);
-    assert_eq!(far.letters().len(), 0);
+    assert_eq!(far.letters().len(), 1);
     cluster.command(&["queue", "release"]).await?.success()?;
     far.wait_letters(2).await?;
     cluster.until_queue_is_empty(seconds(60)).await?;

@@ -155,5 +155,6 @@ fn take_in(
         renewal.row(family, key, value)
     })?;
     renewal.complete(db)?;
+    renewal.record(db, "")?;
     Ok(())
 }

@@ -13,6 +13,7 @@ use postino_store_db::DbError;
 use postino_store_db::identity::{Identity, IdentityError};
 use postino_store_raft::{GroupStatus, MembershipError, NodeAddress, RaftNode};
 use postino_store_state::levels;
+use postino_store_state::model::restored::is_erasure_paused;
 use postino_store_state::model::spool::is_remote_held;
 use postino_types::{NodeId, ShardId};
 use tonic::{Request, Response, Status};
@@ -109,15 +110,19 @@ impl Formation for Cluster {
     }
 }
 
-/// The shards that send nothing to other servers since they were restored, as far as this node has
-/// their rows.
+/// The shards that hold something back since they were restored, as far as this node has their rows:
+/// erasure for shard 0, queued messages for the others.
 async fn held_shards(node: &RaftNode) -> Result<HashSet<u32>, Status> {
     let db = node.db().clone();
-    let shards = node.groups().into_iter().skip(1).map(|group| group.shard());
+    let shards = node.groups().into_iter().map(|group| group.shard());
     let look = move || {
         let mut held = HashSet::new();
         for shard in shards {
-            if is_remote_held(&db, db.space(shard)?)? {
+            let is_held = match shard.is_control() {
+                true => is_erasure_paused(&db, db.space(shard)?)?,
+                false => is_remote_held(&db, db.space(shard)?)?,
+            };
+            if is_held {
                 held.insert(shard.get());
             }
         }
@@ -156,7 +161,9 @@ impl Cluster {
             let mut members = group.voters.iter().chain(&group.learners);
             // Rows of a replica that moved away stay on the disk until it is let go.
             let here = members.any(|member| member.id == node.identity().node.get());
-            group.remote_held = here && held.contains(&group.shard);
+            let is_held = here && held.contains(&group.shard);
+            group.remote_held = is_held && group.shard != 0;
+            group.erasure_paused = is_held && group.shard == 0;
         }
         answer.groups = groups;
         let verdicts = postino_store_raft::judge(&node.sightings()).into_iter();

@@ -4,8 +4,8 @@ use postino_proto::mail::v1::{Envelope, TraceContext};
 use postino_proto::store::v1::Letter;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::convert::email_content;
-use postino_store_state::model::Rows;
 use postino_store_state::model::spool::{self, LetterRow};
+use postino_store_state::model::{Rows, restored};
 use postino_types::QueueId;
 use prost::Message;
 
@@ -28,8 +28,9 @@ pub(crate) fn read(
         trace: Some(trace),
         email: email_content(&row.email)?,
         recipients: spool::recipient_states(rows, space, id)?,
-        remote_held: spool::is_remote_held(rows, space)?,
+        remote_held: false,
     };
+    restored::show_hold(rows, space, id, &mut letter)?;
     suspensions::mark(&mut letter, &spool::suspension_list(rows, space)?);
     Ok(Some(letter))
 }

@@ -336,6 +336,15 @@ fn unchanged(
         }
         // Where the audit log counts its records after a gap.
         ("directory", 210) => false,
+        ("directory", _) if key.ends_with(b"erasure-paused") => false,
+        ("spool", spool::RECIPIENT) => {
+            let state = postino_proto::store::v1::RecipientState {
+                restored_ms: 0,
+                ..decode(value.clone()).unwrap()
+            };
+            *value = encode(&state);
+            true
+        }
         ("directory", tag) => {
             ![directory::NODE, directory::REPLICAS, directory::AUDIT].contains(&tag)
         }

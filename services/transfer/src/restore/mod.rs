@@ -24,6 +24,10 @@ const BUCKET: &str = "old message bodies are in object storage: every store need
     [object_storage] settings of the original cluster. Once that cluster is gone for good, run: \
     postino bucket adopt";
 
+/// What `restore`, `cluster status` and `retention list` say during the pause.
+#[doc(hidden)]
+pub const ERASURE_PAUSED: &str = "after a restore, erasure is paused; add the legal holds that the backup lacks, then run: postino retention resume";
+
 /// The arguments of `postino restore`.
 #[derive(Debug, Args)]
 pub struct RestoreCommand {
@@ -106,7 +110,7 @@ impl RestoreCommand {
         PROGRESS.end();
         let restored = restored?;
         let sentence = format!(
-            "cluster {} is restored, with {} nodes; outbound mail is held until: postino queue \
+            "cluster {} is restored, with {} nodes; its queued mail is held until: postino queue \
              release",
             restored.cluster,
             members.len()
@@ -115,6 +119,7 @@ impl RestoreCommand {
             "cluster": restored.cluster,
             "nodes": members,
             "remote_held": true,
+            "erasure_paused": true,
             "object_storage": restored.has_packs,
             "objects_checked": restored.objects.unchecked.is_none(),
             "missing_objects": restored.objects.bad,
@@ -124,6 +129,7 @@ impl RestoreCommand {
             output::bad_news();
         }
         output::done(self.target.json, &sentence, &result);
+        output::aside(&format_args!("postino: {ERASURE_PAUSED}"));
         output::warnings(restored.objects.warning().as_slice());
         // With all of its objects from the backup, it has nothing to adopt.
         let summary = source.summary();

@@ -38,6 +38,7 @@ async fn objects_stay_for_backups_and_for_the_original_cluster() -> Result<()> {
     restored
         .until_status("a pack is foreign", is_foreign)
         .await?;
+    restored.done(&["retention", "resume"]).await?;
     restored.expunge(BOB, "INBOX", "1:*").await?;
     a_later_pack_comes_and_goes(&restored, &pinned).await?;
 

@@ -262,6 +262,7 @@ async fn restore(site: &Site, alice: &User, bob: &User) -> Result<()> {
         Some(Reason::NotFound)
     );
     site.run(&["hold", "lift", ALICE]).await?;
+    site.run(&["retention", "resume"]).await?;
     let is_erased = async || (alice.deleted().await.ok()?.1 == 0).then_some(());
     until("the held objects expire", seconds(60), is_erased).await
 }

@@ -2,7 +2,9 @@
 
 mod clock;
 mod removed_accounts;
+mod restored;
 mod retention;
+mod safeguards;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::cluster::Builder;

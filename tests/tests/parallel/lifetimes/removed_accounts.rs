@@ -61,6 +61,7 @@ async fn a_removed_account_comes_back_until_it_is_purged() -> Result<()> {
     refused(&cluster, &format!("account remove {ALICE}"), "legal hold").await?;
     done(&cluster, &restore).await?;
     assert_eq!(login(&cluster, BOB).await?.messages("INBOX").await?, inbox);
+    done(&cluster, "retention resume").await?;
     a_shorter_period_erases_it(&cluster).await?;
     cluster.down().await
 }

@@ -17,6 +17,7 @@
 //! The number of shards comes from the backup: queue-ids name the shard of their letter, the
 //! directory that of an account. The number of nodes is free, since shards move between nodes.
 
+mod aftermath;
 mod boundary;
 mod catalog;
 mod chunked;

@@ -10,8 +10,8 @@
 //! | mailboxes                    | new UIDVALIDITYs, since UIDs were given since that are not here|
 //! | messages in INBOX            | store the POP3 UIDLs that they had                             |
 //! | counters of ids and states   | jump ahead, and earlier states are no longer valid: see `ids`  |
-//! | the shard                    | a new epoch; no hold; nothing leaves for other servers until   |
-//! |                              | released                                                       |
+//! | queued recipients            | on hold until released: see `aftermath`                        |
+//! | the shard                    | a new epoch; no hold for a backup                              |
 //!
 //! All else stays as it is: marks of accepted and of filed letters above all, so that what comes a
 //! second time is known.
@@ -27,6 +27,7 @@ use postino_store_state::model::spool::{self, BodyPart, LeaseRow, ShardRow};
 use postino_store_state::model::{Rows, decode, directory, encode, layout, packs};
 use postino_types::ShardId;
 
+use super::aftermath;
 use super::references::place;
 use ids::Ids;
 pub(crate) use ids::epoch_of;
@@ -34,6 +35,7 @@ pub(crate) use ids::epoch_of;
 /// Changes the rows of one shard, as they come in their order.
 pub(crate) struct Renewal {
     shard: ShardId,
+    now_ms: u64,
     ids: Ids,
     /// Bodies of uploads.
     dropped: HashSet<(u64, u32)>,
@@ -44,6 +46,7 @@ impl Renewal {
     pub(crate) fn new(shard: ShardId, now_ms: u64) -> Self {
         Self {
             shard,
+            now_ms,
             ids: Ids::new(now_ms),
             dropped: HashSet::new(),
         }
@@ -67,6 +70,14 @@ impl Renewal {
             batch.put(Family::Spool, key, row);
         }
         db.write(batch)
+    }
+
+    /// Pauses erasure and audits the restore, once shard 0 is seeded. `backup` is empty if it is not known.
+    pub(crate) fn record(&self, db: &Db, backup: &str) -> Result<(), DbError> {
+        match self.shard.is_control() && self.ids.epoch != 0 {
+            true => aftermath::record_restore(db, backup, self.now_ms),
+            false => Ok(()),
+        }
     }
 
     /// What becomes of a row; `None` leaves it out.
@@ -101,7 +112,18 @@ impl Renewal {
             (Family::Spool, Some(&spool::SHARD)) => {
                 let (mut row, mut extension) = spool::decode_shard(value)?;
                 self.ids.shard(&mut row, &mut extension);
+                if self.ids.epoch != 0 {
+                    (extension.marks_restored, extension.released_ms) = (true, 0);
+                }
                 Ok(Some(spool::encode_shard(&self.renewed(row), &extension)))
+            }
+            (Family::Spool, Some(&spool::RECIPIENT)) if self.ids.epoch != 0 => {
+                aftermath::hold_recipient(key, value).map(Some)
+            }
+            (Family::Mailbox, _)
+                if self.ids.epoch != 0 && aftermath::is_pending_invitation(key) =>
+            {
+                aftermath::hold_replies(self.ids.of_account(key, value)?).map(Some)
             }
             (Family::Directory, Some(&directory::CONTROL)) => self.ids.control(value).map(Some),
             (Family::Mailbox, _) => self.ids.of_account(key, value).map(Some),

@@ -133,6 +133,7 @@ impl Cluster {
             let voters = assignment.voters(shard);
             seed_among(&db, &*machine, &seed, &voters, parts, &mut renew)?;
             renewal.complete(&db)?;
+            renewal.record(&db, &assignment.plan.backup)?;
             let mut batch = db.batch();
             if shard.is_control() {
                 record_placement(&db, &assignment, &mut batch)?;

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use postino_client::StoreClient;
 use postino_clock::now_ms;
-use postino_proto::store::v1::ExpireKeptCommand;
 use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::{ExpireKeptCommand, RecordKind};
 use postino_store_cluster::ExpiryClock;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_raft::Group;
 use postino_store_request::leadership::shared_ticks;
 use postino_store_state::model::recovery;
+use postino_store_state::model::restored::ERASURE_PAUSED;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
@@ -20,13 +22,34 @@ const ACCOUNTS: usize = 64;
 /// While messages wait to expire, the clock is stored this often. A new leader has to catch up on the rest.
 const CHECKPOINT_MS: u64 = 3_600_000;
 
+/// The pause of erasure after a restore, which shard 0 records.
+#[derive(Default)]
+struct Pause {
+    client: Option<StoreClient>,
+    /// A pause begins only with a new cluster, so its absence is final.
+    is_over: bool,
+}
+
+impl Pause {
+    async fn holds(&mut self, shards: &Shards) -> Result<bool, Status> {
+        if self.is_over {
+            return Ok(false);
+        }
+        let client = self.client.get_or_insert_with(|| shards.client());
+        let record = client.record(RecordKind::Cluster, ERASURE_PAUSED).await?;
+        self.is_over = record.is_none();
+        Ok(!self.is_over)
+    }
+}
+
 /// Erases the shard's expired deleted mail. Runs for as long as this node leads the shard.
 #[postino_boxed::boxed]
 pub async fn expire_kept(shards: &Shards, group: &Group) {
     let (mut ticks, mut clock) = (shared_ticks(INTERVAL), ExpiryClock::default());
+    let mut pause = Pause::default();
     loop {
         let began = Instant::now();
-        match expire_page(shards, group, &mut clock).await {
+        match expire_page(shards, group, &mut clock, &mut pause).await {
             // Leaves half of the shard's time to other commands.
             Ok(true) => {
                 sleep(began.elapsed()).await;
@@ -46,6 +69,7 @@ async fn expire_page(
     shards: &Shards,
     group: &Group,
     clock: &mut ExpiryClock,
+    pause: &mut Pause,
 ) -> Result<bool, Status> {
     let stored = shards.look_small(group.shard(), |snapshot, space| {
         recovery::clock(snapshot, space).map_err(broken)
@@ -66,7 +90,10 @@ async fn expire_page(
     let accounts = shards.look_small(group.shard(), move |snapshot, space| {
         recovery::due(snapshot, space, before_ms, size_limit, ACCOUNTS).map_err(broken)
     });
-    let accounts = accounts.await?;
+    let mut accounts = accounts.await?;
+    if !accounts.is_empty() && pause.holds(shards).await? {
+        accounts.clear();
+    }
     let is_due = !accounts.is_empty();
     if is_due || clock_ms.saturating_sub(stored_ms) >= CHECKPOINT_MS {
         let command = Kind::ExpireKept(ExpireKeptCommand {

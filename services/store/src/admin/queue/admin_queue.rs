@@ -131,30 +131,44 @@ pub(in crate::admin) async fn retry(context: &QueueAdmin, queue_id: String) -> R
     };
     let mut letters = 0;
     for group in groups {
-        let request = RetryNowRequest {
-            shard: group.shard().get(),
-            queue_id: queue_id.clone(),
-        };
-        let response = match group.is_leader() {
-            true => context.spool.retry_now(Request::new(request)).await?,
-            false => {
-                let request = context.shards.onward(request);
-                spool_of(context, &group)?.retry_now(request).await?
-            }
-        };
-        letters += response.into_inner().letters;
+        letters += retry_shard(context, &group, queue_id.clone()).await?;
     }
     Ok(letters)
+}
+
+/// Makes one message of a shard due now, or all if `queue_id` is empty.
+pub(super) async fn retry_shard(
+    context: &QueueAdmin,
+    group: &Group,
+    queue_id: String,
+) -> Result<u64, Status> {
+    let request = RetryNowRequest {
+        shard: group.shard().get(),
+        queue_id,
+    };
+    let response = match group.is_leader() {
+        true => context.spool.retry_now(Request::new(request)).await?,
+        false => {
+            let request = context.shards.onward(request);
+            spool_of(context, group)?.retry_now(request).await?
+        }
+    };
+    Ok(response.into_inner().letters)
 }
 
 /// Lets what is held since a restore leave for other servers, and has the queue try all letters.
 pub(in crate::admin) async fn release(context: &QueueAdmin) -> Result<u64, Status> {
     for group in mail_groups(context)? {
-        let release = Kind::ReleaseRemote(ReleaseRemoteCommand {});
-        let shard = group.shard();
-        context.shards.propose_anywhere(shard, release).await?;
+        release_shard(context, &group).await?;
     }
     retry(context, String::new()).await
+}
+
+/// Ends a shard's hold after a restore, if it has one.
+pub(super) async fn release_shard(context: &QueueAdmin, group: &Group) -> Result<(), Status> {
+    let release = Kind::ReleaseRemote(ReleaseRemoteCommand {});
+    let committed = context.shards.propose_anywhere(group.shard(), release);
+    committed.await.map(drop)
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use postino_client::NAMED_LETTERS;
 use postino_clock::now_ms;
 use postino_proto::admin::v1::queue_control_server::QueueControl;
 use postino_proto::admin::v1::{
-    ControlMessagesRequest, ControlMessagesResponse, SurveyQueueRequest, SurveyQueueResponse,
-    SuspendDeliveryResponse, SuspensionRequest,
+    ControlMessagesRequest, ControlMessagesResponse, QueueFilter, SurveyQueueRequest,
+    SurveyQueueResponse, SuspendDeliveryResponse, SuspensionRequest,
 };
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
@@ -32,6 +32,7 @@ struct Control<'a> {
     action: ControlAction,
     next_hop: String,
     filter: LetterFilter,
+    is_release_of_all: bool,
 }
 
 impl Control<'_> {
@@ -77,11 +78,32 @@ impl Control<'_> {
             let page = admin_queue::page(self.context, &group, after_queue_id).await?;
             if let Some(last) = page.letters.last() {
                 let mut changed = self.propose(shard, &page.letters).await?;
+                if self.is_release_of_all {
+                    count_unmarked(&page.letters, &self.filter, &mut changed);
+                }
                 changed.next_after.clone_from(&last.queue_id);
                 return Ok(changed);
             }
         }
         Ok(ControlMessagesResponse::default())
+    }
+
+    /// A page of `queue release --all`, which also ends the shards' hold after a restore.
+    async fn release_all(&self, after: &str) -> Result<ControlMessagesResponse, Status> {
+        let changed = self.page(after).await?;
+        if !changed.next_after.is_empty() {
+            return Ok(changed);
+        }
+        for group in admin_queue::mail_groups(self.context)? {
+            // A shard that an earlier release restored can only release its messages together.
+            let left = admin_queue::page(self.context, &group, String::new()).await?;
+            let is_held = left.letters.iter().any(|letter| letter.remote_held);
+            admin_queue::release_shard(self.context, &group).await?;
+            if is_held {
+                admin_queue::retry_shard(self.context, &group, String::new()).await?;
+            }
+        }
+        Ok(changed)
     }
 
     fn select(&self, letter: &Letter) -> Option<RemovedLetter> {
@@ -123,6 +145,20 @@ impl Control<'_> {
     }
 }
 
+/// Adds the messages that only the release of their whole shard lets go.
+fn count_unmarked(
+    letters: &[Letter],
+    filter: &LetterFilter,
+    changed: &mut ControlMessagesResponse,
+) {
+    for letter in letters.iter().filter(|letter| letter.remote_held) {
+        if !changed.queue_ids.contains(&letter.queue_id) {
+            changed.queue_ids.push(letter.queue_id.clone());
+            changed.recipients += filter.recipients(letter).len() as u64;
+        }
+    }
+}
+
 /// Applies an action to those recipients of a shard's messages that pass the filter.
 pub(in crate::admin) async fn apply(
     context: &QueueAdmin,
@@ -135,6 +171,7 @@ pub(in crate::admin) async fn apply(
         action,
         next_hop: String::new(),
         filter,
+        is_release_of_all: false,
     };
     control.propose(shard, letters).await
 }
@@ -149,14 +186,23 @@ async fn control(
         let why = format!("{:?}: {why}", request.next_hop);
         return Err(Status::invalid_argument(why));
     }
+    // The filter that stands for `--all`.
+    let all = QueueFilter {
+        older_than_ms: 1,
+        ..QueueFilter::default()
+    };
     let control = Control {
         context,
         action,
+        is_release_of_all: action == ControlAction::Release && request.filter == Some(all),
         next_hop: request.next_hop,
         filter: LetterFilter::at(request.filter, now_ms())?,
     };
     let changed = match (request.queue_ids.is_empty(), control.filter.is_empty()) {
         (false, true) => control.named(&request.queue_ids).await?,
+        (true, false) if control.is_release_of_all => {
+            control.release_all(&request.after_queue_id).await?
+        }
         (true, false) => control.page(&request.after_queue_id).await?,
         _ => {
             return Err(Status::invalid_argument(
@@ -236,6 +282,7 @@ impl QueueControl for QueueAdmin {
             action: ControlAction::Resume,
             next_hop: String::new(),
             filter: suspension(&request)?,
+            is_release_of_all: false,
         };
         if request.after_queue_id.is_empty() {
             suspensions::set(self, &control.filter, SuspensionStep::BeginResume).await?;

@@ -16,7 +16,7 @@ use postino_store_cluster::ExpiryClock;
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
 use postino_store_raft::Group;
-use postino_store_state::model::{Rows, account_status, last_u64, records};
+use postino_store_state::model::{Rows, account_status, last_u64, records, restored};
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -113,6 +113,9 @@ fn next_purge(
     space: Space,
     before_ms: u64,
 ) -> Result<Option<ChangeAccountStatusCommand>, DbError> {
+    if restored::is_erasure_paused(rows, space)? {
+        return Ok(None);
+    }
     match account_status::oldest_removed(rows, space)? {
         Some((removed_ms, id)) if removed_ms < before_ms => Ok(Some(ChangeAccountStatusCommand {
             version: account_status::find(rows, space, id)?.version,

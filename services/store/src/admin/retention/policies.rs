@@ -13,7 +13,8 @@ use postino_proto::admin::v1::retention_server::Retention;
 use postino_proto::admin::v1::{
     DomainRetention, ListRetentionRequest, ListRetentionResponse, PreviewRetentionRequest,
     PreviewRetentionResponse, PreviewShardRequest, RemoveRetentionRequest, RemoveRetentionResponse,
-    RetentionRule, SetRetentionRequest, SetRetentionResponse,
+    ResumeErasureRequest, ResumeErasureResponse, RetentionRule, SetRetentionRequest,
+    SetRetentionResponse,
 };
 use postino_proto::store::v1::{PutRecordRequest, Record, RecordKind};
 use postino_store_cluster::control_or_forward;
@@ -22,7 +23,7 @@ use postino_store_db::{DbError, Space};
 use postino_store_raft::Group;
 use postino_store_request::lookup::existing_domain;
 use postino_store_request::records::SharedRecords;
-use postino_store_state::model::{Rows, records};
+use postino_store_state::model::{Rows, records, restored};
 use postino_types::ShardId;
 use prost::Message;
 use tonic::{Request, Response, Status};
@@ -61,6 +62,13 @@ impl DirectoryAdmin {
         let version = record.version;
         let rules = decode(record).map_err(broken)?.rules;
         Ok((DomainRetention { domain, rules }, version))
+    }
+
+    pub(super) async fn is_erasure_paused(&self, group: &Group) -> Result<bool, Status> {
+        let read = self.shards.read(group, |snapshot, space| {
+            restored::is_erasure_paused(snapshot, space).map_err(broken)
+        });
+        read.await
     }
 
     /// Replaces or removes the rule for a role.
@@ -136,6 +144,7 @@ impl Retention for DirectoryAdmin {
                 .domains
                 .extend((!stored.rules.is_empty()).then_some(stored));
         }
+        found.erasure_paused = self.is_erasure_paused(&group).await?;
         found.clock_ms = self.clock_ms.load(Ordering::Relaxed);
         Ok(Response::new(found))
     }
@@ -151,6 +160,23 @@ impl Retention for DirectoryAdmin {
         }
         let page = preview::of_domain(self, tried, request.after);
         page.await.map(Response::new)
+    }
+
+    async fn resume_erasure(
+        &self,
+        request: Request<ResumeErasureRequest>,
+    ) -> Result<Response<ResumeErasureResponse>, Status> {
+        let (group, _) = control_or_forward!(self, request, retention_at.resume_erasure);
+        let was_paused = self.is_erasure_paused(&group).await?;
+        if was_paused {
+            let delete = PutRecordRequest {
+                kind: RecordKind::Cluster.into(),
+                key: restored::ERASURE_PAUSED.to_owned(),
+                ..PutRecordRequest::default()
+            };
+            SharedRecords(self.shards.clone()).put(delete).await?;
+        }
+        Ok(Response::new(ResumeErasureResponse { was_paused }))
     }
 
     async fn preview_shard(

@@ -96,7 +96,7 @@ impl DirectoryAdmin {
             _ => status,
         })?;
         let period_ms = self.period_ms();
-        if period_ms == 0 {
+        if period_ms == 0 && !self.is_erasure_paused(group).await? {
             return self.erase(group, text).await.map(|()| 0);
         }
         let remove = command(entry.account, StatusChange::Remove);

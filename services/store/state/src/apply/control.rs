@@ -53,7 +53,10 @@ fn control_letter(
     let (mut changed, mut due_ms) = (0, NEVER_MS);
     for mut state in spool::recipient_states(&commit.rows, space, &id)? {
         let is_selected = is_chosen(letter, &state) && !state.cancelled;
-        if is_selected && change(&mut state, command, commit.stamp_ms()) {
+        let is_released = is_selected
+            && command.action() == ControlAction::Release
+            && super::restored::release(commit, &mut state);
+        if (is_selected && change(&mut state, command, commit.stamp_ms())) || is_released {
             changed += 1;
             let key = spool::recipient(space, &id, state.recipient);
             commit.put(Family::Spool, key, &state);

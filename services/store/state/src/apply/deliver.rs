@@ -142,6 +142,7 @@ impl<'a> Filing<'a> {
             source: destination.itip.clone(),
             trace: self.trace.clone(),
             delivered_ms: commit.stamp_ms(),
+            restored: destination.restored && commit.shard.level() >= levels::RESTORES,
         };
         if scheduling::add(commit, target.account, &row)? {
             match self.email == Some(email) {
@@ -274,6 +275,9 @@ impl<'a> Filing<'a> {
         }
         for message in &plan.messages {
             self.send(commit, message, &mut edits)?;
+            if target.destination.as_ref().is_some_and(|it| it.restored) {
+                super::restored::inherit(commit, &queue_id(&message.queue_id)?)?;
+            }
             report.queued.push(message.queue_id.clone());
         }
         filter::record(commit, target.account, plan)?;

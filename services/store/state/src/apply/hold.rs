@@ -67,6 +67,9 @@ pub(super) fn check(commit: &Commit<'_>) -> Outcome<()> {
 
 /// Lets letters leave for other servers. There may be nothing to let go.
 pub(super) fn release_remote(commit: &mut Commit<'_>) -> Outcome {
+    if commit.shard.remote_held && commit.shard.level() >= crate::levels::RESTORES {
+        commit.extension.released_ms = commit.stamp_ms();
+    }
     commit.shard.remote_held = false;
     Ok(Answer::Done(Done {}))
 }

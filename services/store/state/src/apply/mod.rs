@@ -56,6 +56,7 @@ mod recovery;
 mod relocate;
 mod remove;
 mod restore;
+mod restored;
 mod runs;
 mod samples;
 mod schedule;
@@ -90,6 +91,8 @@ pub(crate) use commit::{Commit, Rejection};
 pub use flags::unchanged_flags;
 use postino_store_db::{Db, Space};
 use postino_store_raft::{ApplyHalt, CommittedEntry, Machine, Progress};
+#[doc(hidden)]
+pub use restored::record_restore;
 
 /// The state of every shard of this node.
 pub struct Applier {

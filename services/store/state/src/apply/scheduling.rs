@@ -29,8 +29,14 @@ pub(super) fn is_processed(
 
 /// Carries out the plan of a change that has succeeded.
 pub(super) fn apply(commit: &mut Commit<'_>, account: u64, plan: SchedulingPlan) -> Outcome<()> {
+    let pending = match plan.processed {
+        0 => None,
+        key => scheduling::find(&commit.rows, commit.space(), account, key)?,
+    };
+    let is_restored = pending.is_some_and(|row| row.restored);
     for message in plan.messages {
-        if mark_of(commit, &queue_id(&message.queue_id)?)?.is_some() {
+        let id = queue_id(&message.queue_id)?;
+        if mark_of(commit, &id)?.is_some() {
             return Err(refuse(RefusalKind::Invalid, "the queue id is in use"));
         }
         let body = commit.take_source(Some(BodySource {
@@ -47,6 +53,9 @@ pub(super) fn apply(commit: &mut Commit<'_>, account: u64, plan: SchedulingPlan)
             ..AcceptCommand::default()
         };
         submit(commit, command, body)?;
+        if is_restored {
+            super::restored::inherit(commit, &id)?;
+        }
     }
     Ok(remove(commit, account, plan.processed)?)
 }

@@ -10,7 +10,7 @@ use postino_types::QueueId;
 
 use super::commit::{Commit, Outcome};
 use super::spool::{accept_letter, put_progress, queue_id};
-use super::{control, hold, lease, story};
+use super::{control, hold, lease, restored, story};
 use crate::model::Rows;
 use crate::model::spool::{self, LetterRow, ProgressRow, StoryRow};
 
@@ -60,8 +60,13 @@ fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> Outcome<()>
         return Ok(());
     }
     let told = story::told(commit, &moved, &settled.notifications);
+    let is_restored = moved.iter().any(|state| state.restored_ms > 0);
     for notification in settled.notifications {
+        let derived = queue_id(&notification.queue_id)?;
         accept_letter(commit, notification)?;
+        if is_restored {
+            restored::inherit(commit, &derived)?;
+        }
     }
     close_or_plan(commit, &id, &old, told)
 }

@@ -28,6 +28,7 @@
 //! | `epoch`     | Spool               | the random number of the last restore                   |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
+//! | `restored`  | Spool, Directory    | the queue's hold and the pause of erasure after a restore |
 //! | `grants`    | Directory           | administrators' grants                                  |
 //! | `groups`    | Directory           | groups, their members, and groups by member             |
 //! | `account_status` | Directory      | legal holds and removed accounts                        |
@@ -64,6 +65,8 @@ pub mod names;
 pub mod packs;
 pub mod records;
 pub mod recovery;
+#[doc(hidden)]
+pub mod restored;
 mod rows;
 pub(crate) mod runs;
 pub mod samples;

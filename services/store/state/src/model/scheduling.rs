@@ -15,7 +15,8 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Flow, Range, Rows, decode, last_u64};
 
-pub(crate) const PENDING: u8 = 135;
+#[doc(hidden)]
+pub const PENDING: u8 = 135;
 pub(super) const STATE: u8 = 136;
 pub(super) const BY_AGE: u8 = 137;
 
@@ -38,6 +39,9 @@ pub struct PendingRow {
     /// Unix milliseconds.
     #[prost(uint64, tag = "5")]
     pub delivered_ms: u64,
+    /// It comes from a backup, so its replies share the queue's hold. Feature level 10.
+    #[prost(bool, tag = "6")]
+    pub restored: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

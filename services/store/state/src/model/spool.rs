@@ -32,7 +32,8 @@ use super::{Range, Rows, decode, fixed};
 pub use super::email::BodyPart;
 
 pub const LETTER: u8 = 1;
-pub(super) const RECIPIENT: u8 = 2;
+#[doc(hidden)]
+pub const RECIPIENT: u8 = 2;
 pub(super) const DUE: u8 = 3;
 pub(super) const MARK: u8 = 4;
 pub(super) const PROGRESS: u8 = 5;
@@ -155,7 +156,7 @@ pub struct ShardRow {
     /// The last hold for the cut of a backup.
     #[prost(message, optional, tag = "8")]
     pub hold: Option<HoldRow>,
-    /// Restored from a backup: nothing leaves for other servers until somebody says so.
+    /// Restored from a backup, whose queued messages are not released yet.
     #[prost(bool, tag = "9")]
     pub remote_held: bool,
     /// No account below this one has a removed mailbox that is to be emptied.
@@ -348,7 +349,7 @@ pub fn suspension_list(rows: &impl Rows, space: Space) -> Result<SuspensionList,
     Ok(row.unwrap_or_default())
 }
 
-/// Whether letters for other servers must not leave.
+/// Whether the shard still holds the messages of a restore.
 pub fn is_remote_held(rows: &impl Rows, space: Space) -> Result<bool, DbError> {
     let row: Option<ShardRow> = rows.row(Family::Spool, shard(space))?;
     Ok(row.is_some_and(|row| row.remote_held))

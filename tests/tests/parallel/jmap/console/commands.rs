@@ -91,6 +91,7 @@ hold lift: DELETE /holds/{address}
 retention set: PUT /domains/{domain}/retention/{role}
 retention list: GET /domains/{domain}/retention
 retention remove: DELETE /domains/{domain}/retention/{role}
+retention resume: (a step of a restore, which has no route either)
 retention preview: GET /domains/{domain}/retention-preview
 share add: POST /shares/{address}
 share list: GET /shares, GET /shares/{address}

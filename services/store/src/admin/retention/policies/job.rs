@@ -39,13 +39,20 @@ struct Policy {
 }
 
 impl Policy {
-    /// Asks the control group's leader for the rules of a domain, or of all if it is empty.
+    /// Asks the control group's leader for the rules of a domain, or of all if it is empty. There are
+    /// none while erasure is paused.
     async fn read(admin: &DirectoryAdmin, domain: &str) -> Result<Self, Status> {
         let (mut rules, mut after) = (HashMap::new(), String::new());
         loop {
             let domain = domain.to_owned();
             let request = Request::new(ListRetentionRequest { domain, after });
             let page = admin.list_retention(request).await?.into_inner();
+            if page.erasure_paused {
+                return Ok(Self {
+                    rules: HashMap::new(),
+                    clock_ms: 0,
+                });
+            }
             rules.extend(page.domains.into_iter().map(|it| (it.domain, it.rules)));
             after = page.next;
             if after.is_empty() {

@@ -27,6 +27,7 @@ mod reaping;
 mod records;
 mod recovery;
 mod removing;
+mod restored;
 mod runs;
 mod samples;
 mod scheduling;

@@ -1,0 +1,89 @@
+//! The queue's hold after a restore (`model::restored`), and the rows that record the restore.
+
+use postino_proto::admin::v1::audit_event::Event;
+use postino_proto::admin::v1::{AuditAct, AuditEvent, AuditOutcome};
+use postino_proto::store::v1::{RecipientState, RecipientStatus, Record, RecordKind};
+use postino_store_db::{Db, DbError, Family};
+use postino_types::{QueueId, ShardId};
+
+use super::bulk_audit::Counts;
+use super::commit::{Commit, Outcome};
+use crate::model::directory::{self, ControlRow};
+use crate::model::restored::{self, ERASURE_PAUSED};
+use crate::model::{Rows, encode, records, spool};
+
+fn holds_marked(commit: &Commit<'_>) -> bool {
+    commit.shard.remote_held && commit.extension.marks_restored
+}
+
+/// Puts a message on hold that was made from one on hold: the original cluster may have sent it too.
+pub(super) fn inherit(commit: &mut Commit<'_>, id: &QueueId) -> Outcome<()> {
+    // A shard that was added after the restore begins its hold here.
+    let was_never_held = !commit.shard.remote_held && commit.extension.released_ms == 0;
+    if was_never_held && commit.shard.level() >= crate::levels::RESTORES {
+        (commit.shard.remote_held, commit.extension.marks_restored) = (true, true);
+    }
+    if !holds_marked(commit) {
+        return Ok(());
+    }
+    let space = commit.space();
+    for mut state in spool::recipient_states(&commit.rows, space, id)? {
+        restored::mark(&mut state, id);
+        let key = spool::recipient(space, id, state.recipient);
+        commit.put(Family::Spool, key, &state);
+    }
+    Ok(())
+}
+
+/// Releases one recipient, and makes it due. Returns whether it was on hold.
+pub(super) fn release(commit: &Commit<'_>, state: &mut RecipientState) -> bool {
+    let is_pending = state.status() == RecipientStatus::Pending;
+    if !(holds_marked(commit) && is_pending && state.restored_ms > 0) {
+        return false;
+    }
+    restored::unmark(state, commit.stamp_ms());
+    if !super::control::is_paused(state) {
+        let due_ms = super::schedule::earliest(state, commit.stamp_ms());
+        state.next_attempt_ms = state.next_attempt_ms.min(due_ms);
+    }
+    true
+}
+
+/// Pauses erasure, and adds `act` to the audit log. It writes to a replica of the control group that
+/// was just loaded and has not started, and depends only on its rows and the arguments.
+#[doc(hidden)]
+pub fn record_restore(db: &Db, now_ms: u64, act: AuditAct) -> Result<(), DbError> {
+    let (space, mut batch) = (db.space(ShardId::CONTROL)?, db.batch());
+    let name = records::name(RecordKind::Cluster.into(), ERASURE_PAUSED);
+    let pause = Record {
+        value: now_ms.to_be_bytes().to_vec().into(),
+        version: 1,
+        ..Record::default()
+    };
+    let key = records::record(space, &name);
+    batch.put(Family::Directory, key, encode(&pause));
+
+    let control: Option<ControlRow> = db.row(Family::Directory, directory::control(space))?;
+    let mut control = control.unwrap_or_default();
+    // Records must lie in the order of their numbers, also if this clock is behind the backup's.
+    let last = db.head(Family::Directory, &directory::audits(space).reverse())?;
+    let last = last.map(|(key, _)| directory::parse_audit(&key));
+    let at_ms = now_ms.max(last.transpose()?.map_or(0, |(at_ms, _)| at_ms));
+    for event in [Event::Asked(act), Event::Ended(AuditOutcome::default())] {
+        let event = AuditEvent {
+            act: now_ms,
+            event: Some(event),
+        };
+        control.last_audit += 1;
+        let key = directory::audit(space, at_ms, control.last_audit);
+        batch.put(Family::Directory, key, encode(&event));
+    }
+    let key = directory::control(space);
+    batch.put(Family::Directory, key, encode(&control));
+    let key = || space.key().u8(directory::BULK_COUNTS);
+    if let Some(mut counts) = db.row::<Counts>(Family::Directory, key())? {
+        counts.regular += 2;
+        batch.put(Family::Directory, key(), encode(&counts));
+    }
+    db.write_synced(batch)
+}
