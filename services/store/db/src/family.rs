@@ -232,8 +232,7 @@ impl Family {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Merging {
     Automatic,
-    /// For tests that must know which files there are.
-    #[cfg(any(test, feature = "faults"))]
+    /// For an overlay, and for tests that must know which files there are.
     Never,
 }
 

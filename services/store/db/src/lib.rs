@@ -44,6 +44,7 @@ pub mod identity;
 mod ingest;
 mod lookup;
 mod number;
+mod overlay;
 mod range;
 mod read;
 mod read_errors;
@@ -148,6 +149,14 @@ impl Db {
         encryption: Option<Encryption>,
     ) -> Result<Self, DbError> {
         let rocks = open_rocks(directory, settings, merging, encryption.as_ref())?;
+        Self::around(rocks, directory, encryption)
+    }
+
+    fn around(
+        rocks: rocksdb::DB,
+        directory: &Path,
+        encryption: Option<Encryption>,
+    ) -> Result<Self, DbError> {
         let synced = Synced::check(directory, &rocks)?;
         let db = Self {
             inner: Arc::new(Inner {

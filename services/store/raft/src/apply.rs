@@ -258,7 +258,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     done.map_err(io::Error::other)
 }
 
-fn committed(shard: ShardId, id: LogId, batch: Batch) -> CommittedEntry {
+pub(super) fn committed(shard: ShardId, id: LogId, batch: Batch) -> CommittedEntry {
     let commands = (0_u32..).zip(batch.commands).map(|(number, command)| {
         let body_len = command.body.len();
         CommittedCommand {

@@ -62,6 +62,7 @@ mod shipments;
 mod snapshot;
 mod standing;
 mod status;
+mod stopped;
 mod succession;
 mod sync;
 mod tail;
@@ -90,6 +91,8 @@ pub use snapshot::{
     unseed,
 };
 pub use status::{GroupStatus, Leadership, MemberProgress};
+#[doc(hidden)]
+pub use stopped::{Replayed, replay, term_at};
 
 #[cfg(test)]
 mod simulation;

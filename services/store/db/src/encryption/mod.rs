@@ -169,9 +169,23 @@ impl Db {
         settings: &DbSettings,
         keyring: &Keyring,
     ) -> Result<Self, DbError> {
+        Self::open_sealed(directory, keyring, &|encryption| {
+            Self::open_with(directory, settings, Merging::Automatic, encryption)
+        })
+    }
+
+    /// Whether the closed database in `directory` has a data key that `keyring` opens.
+    pub(crate) fn has_key(directory: &Path, keyring: Option<&Keyring>) -> Result<bool, KeyError> {
+        Ok(key_file::load(directory, keyring)?.is_some())
+    }
+
+    pub(crate) fn open_sealed(
+        directory: &Path,
+        keyring: &Keyring,
+        open: &dyn Fn(Option<Encryption>) -> Result<Self, DbError>,
+    ) -> Result<Self, DbError> {
         let is_new = !key_file::has_database(directory)?;
-        let encryption = Encryption::prepare(directory, keyring)?;
-        let db = Self::open_with(directory, settings, Merging::Automatic, Some(encryption))?;
+        let db = open(Some(Encryption::prepare(directory, keyring)?))?;
         let is_complete = is_new || (db.is_converting() && db.contains(Family::Meta, COMPLETE)?);
         match &db.inner.encryption {
             Some(encryption) if is_complete => encryption.complete(&db)?,

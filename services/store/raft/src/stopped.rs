@@ -1,0 +1,117 @@
+//! Reads the replica of a stopped store to the end of its log.
+//!
+//! A follower acknowledges an entry before it learns that the entry is committed. So the entries that it has not
+//! applied may be acknowledged mail, and without a quorum nobody can tell which are.
+
+use std::collections::BTreeSet;
+
+use openraft::EntryPayload;
+use postino_store_db::{Db, DbError, Family, KeyRange, Read, Space};
+use postino_types::{NodeId, ShardId};
+
+use super::address::NodeAddress;
+use super::apply::committed;
+use super::machine::{ApplyHalt, Machine, Progress};
+use super::release::{Place, removed_at};
+use super::snapshot::describe_state;
+use super::types::{LogId, StoredMembership};
+use super::{codec, rows};
+
+/// A replica after [`replay`].
+#[derive(Debug, Clone)]
+pub struct Replayed {
+    /// The last entry that the store itself had applied, which is committed.
+    pub applied: Place,
+    /// It was reset, and has not received again all that it had acknowledged.
+    pub is_mute: bool,
+    /// The last entry that the state includes now.
+    pub end: Place,
+    /// The entries that were replayed.
+    pub entries: u64,
+    /// Why later entries could not be applied.
+    pub failure: Option<String>,
+    /// The voters' ids: one set, or two during a change of members.
+    pub voters: Vec<BTreeSet<u64>>,
+    /// The members.
+    pub members: Vec<NodeAddress>,
+}
+
+/// How far a replay has come.
+struct Cursor {
+    last: Option<LogId>,
+    membership: StoredMembership,
+    entries: u64,
+}
+
+/// Applies all entries of the log that are not applied, committed or not. So `db` must be a copy that never
+/// joins its cluster again. `None` if it holds no replica of the shard. Blocks.
+pub fn replay(db: &Db, shard: ShardId, machine: &dyn Machine) -> Result<Option<Replayed>, DbError> {
+    let (view, space) = db.view(shard)?;
+    let state = describe_state(&view, space).map_err(DbError::corrupt)?;
+    let state = state.unwrap_or_default();
+    let mut cursor = Cursor {
+        last: state.last_log_id,
+        membership: state.last_membership,
+        entries: 0,
+    };
+    let applied = cursor.last.map(Place::from).unwrap_or_default();
+    let failure = apply_rest(db, space, machine, &mut cursor).err();
+    let Some(last) = cursor.last else {
+        return failure.map_or(Ok(None), |halt| Err(DbError::corrupt(halt)));
+    };
+    let membership = cursor.membership.membership();
+    let members = membership.nodes().map(|(id, node)| NodeAddress {
+        id: NodeId::new(*id),
+        endpoint: node.addr.clone(),
+    });
+    Ok(Some(Replayed {
+        applied,
+        is_mute: removed_at(db, shard)? > Place::from(last),
+        end: last.into(),
+        entries: cursor.entries,
+        failure: failure.map(|halt| halt.to_string()),
+        voters: membership.get_joint_config().clone(),
+        members: members.collect(),
+    }))
+}
+
+fn apply_rest(
+    db: &Db,
+    space: Space,
+    machine: &dyn Machine,
+    cursor: &mut Cursor,
+) -> Result<(), ApplyHalt> {
+    let next = |last: Option<LogId>| last.map_or(0, |id| id.index + 1);
+    let rest = KeyRange::prefix(space.key()).from(rows::log_key(space, next(cursor.last)));
+    for row in db.scan(Family::Log, rest) {
+        let entry = rows::decode_entry(&row?.value).map_err(ApplyHalt::new)?;
+        let id = entry.log_id;
+        // What is left of another leader's log after a snapshot was never committed.
+        if cursor.last.is_some_and(|last| id < last) {
+            break;
+        }
+        if id.index != next(cursor.last) {
+            return Err(ApplyHalt::new(format!("the log has a hole before {id}")));
+        }
+        let entries = match entry.payload {
+            EntryPayload::Normal(batch) => vec![committed(space.shard(), id, batch)],
+            EntryPayload::Membership(membership) => {
+                cursor.membership = StoredMembership::new(Some(id), membership);
+                Vec::new()
+            }
+            EntryPayload::Blank => Vec::new(),
+        };
+        let applied = codec::applied_out(Some(&id), &cursor.membership);
+        let progress = Progress::new(space, rows::encode(&applied));
+        machine.apply(space.shard(), entries, progress)?;
+        cursor.last = Some(id);
+        cursor.entries += 1;
+    }
+    Ok(())
+}
+
+/// The term of a log entry; `None` if it is purged or cannot be read.
+pub fn term_at(db: &Db, space: Space, index: u64) -> Option<u64> {
+    let row = db.get(Family::Log, rows::log_key(space, index)).ok()??;
+    Some(Place::from(rows::decode_entry(&row).ok()?.log_id).term)
+}
