@@ -161,7 +161,7 @@ fn leave_removed(
     Ok(removal)
 }
 
-fn indexes(commit: &Commit<'_>, id: u64, removal: &AccountRemoval) -> Outcome<[Key; 2]> {
+pub(super) fn indexes(commit: &Commit<'_>, id: u64, removal: &AccountRemoval) -> Outcome<[Key; 2]> {
     let (space, row) = (commit.space(), rows::former_row(removal)?);
     Ok([
         rows::by_time(space, removal.removed_ms, id),

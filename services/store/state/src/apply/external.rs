@@ -9,7 +9,7 @@ use postino_store_db::Family;
 use super::commit::{Commit, Outcome, refuse};
 use crate::model::{external, fixed, groups};
 
-const SOURCES: [ExternalSource; 3] = [
+pub(super) const SOURCES: [ExternalSource; 3] = [
     ExternalSource::Ldap,
     ExternalSource::Scim,
     ExternalSource::Oidc,

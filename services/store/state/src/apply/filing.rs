@@ -44,7 +44,7 @@ impl Opened {
     }
 
     /// Counts a message in.
-    fn count_in(&mut self, uid: u32, row: &MessageRow) {
+    pub(super) fn count_in(&mut self, uid: u32, row: &MessageRow) {
         let mailbox = &mut self.mailbox;
         if row.is_unseen() {
             // With none unseen, the floor may be anywhere below.
@@ -138,7 +138,7 @@ impl Commit<'_> {
     }
 
     /// Writes a message's row and what is found by its flags and mod-sequence.
-    fn put_message(&mut self, opened: &Opened, uid: u32, row: &MessageRow) {
+    pub(super) fn put_message(&mut self, opened: &Opened, uid: u32, row: &MessageRow) {
         let (space, account, id) = (self.space(), opened.account_id, opened.id);
         let key = message::message(space, account, id, uid);
         self.rows.put(Family::Mailbox, key, row.encode());

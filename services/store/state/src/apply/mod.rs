@@ -45,6 +45,8 @@ mod lineage;
 mod lost;
 mod mailbox;
 mod mailbox_edit;
+#[doc(hidden)]
+pub mod mend;
 mod metadata;
 mod names;
 mod overlay;

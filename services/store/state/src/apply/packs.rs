@@ -187,7 +187,7 @@ impl Commit<'_> {
     }
 
     /// Writes a pack, with the times of its first garbage and its tombstone.
-    fn put_pack(&mut self, mut pack: Pack) {
+    pub(super) fn put_pack(&mut self, mut pack: Pack) {
         if pack.lost && pack.live_bodies == 0 {
             let key = packs::pack(self.space(), pack.id);
             return self.rows.delete(Family::Email, key);

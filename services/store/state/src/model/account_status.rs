@@ -19,11 +19,11 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::directory::{self, AccountRow};
 use super::{Range, Rows, decode, last_u64};
 
-pub(super) const STATUS: u8 = 230;
-pub(super) const PENDING: u8 = 231;
-pub(super) const BY_TIME: u8 = 232;
-pub(super) const BY_ADDRESS: u8 = 233;
-pub(super) const DOMAIN_START: u8 = 234;
+pub(crate) const STATUS: u8 = 230;
+pub(crate) const PENDING: u8 = 231;
+pub(crate) const BY_TIME: u8 = 232;
+pub(crate) const BY_ADDRESS: u8 = 233;
+pub(crate) const DOMAIN_START: u8 = 234;
 pub(super) const APPLIED: u8 = 235;
 
 pub(crate) fn key(space: Space, account: u64) -> Key {

@@ -14,8 +14,8 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::{Range, Rows, last_u64};
 
 pub(super) const FORMER: u8 = 82;
-pub(super) const TARGET: u8 = 202;
-pub(super) const BACKFILL: u8 = 203;
+pub(crate) const TARGET: u8 = 202;
+pub(crate) const BACKFILL: u8 = 203;
 
 fn of_target(space: Space, target: &str) -> Key {
     space.key().u8(TARGET).text(&target.to_ascii_lowercase())

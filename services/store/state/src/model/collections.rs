@@ -39,7 +39,7 @@ pub(super) const PROPERTIES: u8 = 122;
 pub(super) const OBJECT: u8 = 123;
 pub(super) const DATA: u8 = 124;
 pub(super) const INDEX: u8 = 125;
-pub(super) const DELETION: u8 = 126;
+pub(crate) const DELETION: u8 = 126;
 
 /// The sequences of an account.
 #[derive(Clone, Copy, PartialEq, prost::Message)]

@@ -19,10 +19,10 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::{Range, Rows, last_u64};
 
 pub const EMAIL: u8 = 1;
-pub(super) const EMAIL_REFS: u8 = 2;
-pub(super) const BODY_REFS: u8 = 3;
-pub(super) const BODY_PIECES: u8 = 5;
-pub(super) const AHEAD: u8 = 6;
+pub(crate) const EMAIL_REFS: u8 = 2;
+pub(crate) const BODY_REFS: u8 = 3;
+pub(crate) const BODY_PIECES: u8 = 5;
+pub(crate) const AHEAD: u8 = 6;
 
 /// A stored email: its content, and where its octets are.
 #[derive(Clone, PartialEq, prost::Message)]

@@ -12,8 +12,8 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Range, Rows, last_u64};
 
-pub(super) const LINK: u8 = 96;
-pub(super) const BY_ID: u8 = 97;
+pub(crate) const LINK: u8 = 96;
+pub(crate) const BY_ID: u8 = 97;
 
 pub(crate) fn key(space: Space, principal: u64, source: ExternalSource) -> Key {
     space.key().u8(LINK).u64(principal).u8(source as u8)

@@ -19,7 +19,7 @@ use super::{Range, Rows, decode, last_u64};
 
 #[doc(hidden)]
 pub const GROUP: u8 = 88;
-pub(super) const MEMBER: u8 = 89;
+pub(crate) const MEMBER: u8 = 89;
 #[doc(hidden)]
 pub const MEMBERSHIP: u8 = 90;
 

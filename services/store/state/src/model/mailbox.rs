@@ -20,10 +20,10 @@ use super::keywords::KeywordSet;
 use super::{Range, Rows, decode, last_u32, last_u64};
 
 pub const MAILBOX: u8 = 3;
-pub(super) const NAME: u8 = 4;
+pub(crate) const NAME: u8 = 4;
 pub(super) const SUBSCRIBED: u8 = 5;
-pub(super) const DELETED: u8 = 7;
-pub(super) const RUN: u8 = 8;
+pub(crate) const DELETED: u8 = 7;
+pub(crate) const RUN: u8 = 8;
 pub(super) const CHANGED: u8 = 1;
 pub(super) const EXPUNGED: u8 = 2;
 

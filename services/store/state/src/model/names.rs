@@ -14,7 +14,7 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::directory::{self, AddressRow};
 use super::{Flow, Range, Rows, decode, last_u64};
 
-pub(super) const PROFILE: u8 = 80;
+pub(crate) const PROFILE: u8 = 80;
 pub(super) const RENAME: u8 = 81;
 
 pub fn profile_key(space: Space, account: u64) -> Key {

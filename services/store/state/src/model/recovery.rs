@@ -19,8 +19,8 @@ use super::{Flow, Range, Rows, account, decode, last_u64, spool};
 
 pub(crate) const KEPT: u8 = 44;
 pub(super) const STATE: u8 = 45;
-pub(super) const BY_AGE: u8 = 64;
-pub(super) const BY_SIZE: u8 = 65;
+pub(crate) const BY_AGE: u8 = 64;
+pub(crate) const BY_SIZE: u8 = 65;
 pub(super) const CLOCK: u8 = 66;
 
 /// A kept message. `KeptMessage` of the store's API describes the fields.

@@ -16,13 +16,13 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Flow, Range, Rows, decode};
 
-pub(super) const SUMMARY: u8 = 40;
-pub(super) const SAMPLE: u8 = 41;
-pub(super) const MESSAGE: u8 = 42;
-pub(super) const BY_LABEL: u8 = 43;
-pub(super) const BY_ACCOUNT: u8 = 44;
-pub(super) const SHARE: u8 = 45;
-pub(super) const DAY: u8 = 46;
+pub(crate) const SUMMARY: u8 = 40;
+pub(crate) const SAMPLE: u8 = 41;
+pub(crate) const MESSAGE: u8 = 42;
+pub(crate) const BY_LABEL: u8 = 43;
+pub(crate) const BY_ACCOUNT: u8 = 44;
+pub(crate) const SHARE: u8 = 45;
+pub(crate) const DAY: u8 = 46;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 /// The days for which corrections are counted.

@@ -17,7 +17,7 @@ use super::{Flow, Range, Rows, decode, last_u64};
 
 #[doc(hidden)]
 pub const PENDING: u8 = 135;
-pub(super) const STATE: u8 = 136;
+pub(crate) const STATE: u8 = 136;
 pub(super) const BY_AGE: u8 = 137;
 
 /// A pending message.

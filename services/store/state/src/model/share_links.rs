@@ -12,7 +12,7 @@ use postino_store_db::{DbError, Family, Key, Space};
 use super::{Range, Rows, decode, last_u64};
 
 pub(crate) const SHARE_LINK: u8 = 113;
-pub(super) const BY_AUDIENCE: u8 = 114;
+pub(crate) const BY_AUDIENCE: u8 = 114;
 
 /// What one principal has from one owner. A link with nothing has no row.
 #[derive(Clone, PartialEq, prost::Message)]

@@ -34,17 +34,17 @@ pub use super::email::BodyPart;
 pub const LETTER: u8 = 1;
 #[doc(hidden)]
 pub const RECIPIENT: u8 = 2;
-pub(super) const DUE: u8 = 3;
+pub(crate) const DUE: u8 = 3;
 pub(super) const MARK: u8 = 4;
-pub(super) const PROGRESS: u8 = 5;
+pub(crate) const PROGRESS: u8 = 5;
 pub const LEASE: u8 = 6;
 pub const UPLOAD: u8 = 7;
 pub const CHUNK: u8 = 8;
 pub const SHARD: u8 = 9;
 pub(super) const DOOMED: u8 = 10;
-pub(super) const STORY: u8 = 11;
-pub(super) const SUSPENSIONS: u8 = 50;
-pub(super) const FILED: u8 = 1;
+pub(crate) const STORY: u8 = 11;
+pub(crate) const SUSPENSIONS: u8 = 50;
+pub(crate) const FILED: u8 = 1;
 pub const APPENDED: u8 = 2;
 pub const APPENDED_AT: u8 = 3;
 

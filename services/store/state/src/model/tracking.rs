@@ -13,9 +13,9 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Range, Rows};
 
-pub(super) const HEAD: u8 = 20;
-pub(super) const SEGMENT: u8 = 21;
-pub(super) const BATCH: u8 = 22;
+pub(crate) const HEAD: u8 = 20;
+pub(crate) const SEGMENT: u8 = 21;
+pub(crate) const BATCH: u8 = 22;
 
 /// A part of the history with its own size limit. Cursors run through both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

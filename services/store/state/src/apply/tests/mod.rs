@@ -19,6 +19,7 @@ mod itip;
 mod levels;
 mod lineage;
 mod mailboxes;
+mod mending;
 mod moving;
 mod names;
 mod packs;

@@ -1,0 +1,122 @@
+//! Repairs the queue and the histories of a mail shard that has gaps.
+
+use std::collections::BTreeSet;
+
+use postino_proto::store::v1::{RecipientState, RecipientStatus};
+use postino_store_db::{DbError, Family};
+
+use super::{Findings, Shard};
+use crate::apply::spool::put_progress;
+use crate::model::spool::{self, LetterRow, ProgressRow};
+use crate::model::{Flow, Rows, decode, last_u32, records, tracking};
+
+pub(super) fn repair(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
+    drop_tracking(shard, findings)?;
+    for (family, tag, what) in [
+        (Family::Spool, spool::LETTER, "queued messages"),
+        (Family::Spool, spool::SUSPENSIONS, "the queue's suspensions"),
+        (Family::Spool, spool::STORY, "delivery histories"),
+        (Family::Directory, records::RECORD, "long SRS senders"),
+        (
+            Family::Dedupe,
+            spool::FILED,
+            "deduplication records, without which queued mail may arrive twice,",
+        ),
+    ] {
+        if shard.may_lack_tags(family, &[tag]) {
+            findings.lost(shard.number(), "", format!("{what} may be lost"));
+        }
+    }
+    let queue = [spool::LETTER, spool::RECIPIENT, spool::DUE, spool::PROGRESS];
+    if !shard.may_lack_tags(Family::Spool, &queue) {
+        return Ok(());
+    }
+    drop_orphans(shard, findings)?;
+    shard.clear_tags(Family::Spool, &[spool::DUE, spool::PROGRESS])?;
+    schedule(shard, findings)
+}
+
+/// Lists the queued messages whose deduplication records another shard has forgotten, while this one has not.
+pub(super) fn list_old(
+    shard: &Shard,
+    forgotten_ms: u64,
+    findings: &mut Findings,
+) -> Result<(), DbError> {
+    let own_ms = shard.row()?.map_or(0, |row| row.filed_forgotten_ms);
+    let letters = shard.tagged(spool::LETTER);
+    shard.db.visit(Family::Spool, &letters, &mut |key, _| {
+        let id = spool::parse_id(key)?;
+        if (own_ms..forgotten_ms).contains(&id.unix_millis()) {
+            let what = format!("the queued message {id} is so old that it may have been delivered");
+            findings.repaired(shard.number(), "", what);
+        }
+        Ok(Flow::Continue(()))
+    })
+}
+
+/// The history's head counts its rows, so it cannot do without some of them.
+pub(super) fn drop_tracking(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
+    let tags = [tracking::HEAD, tracking::SEGMENT, tracking::BATCH];
+    if shard.may_lack_tags(Family::Directory, &tags) {
+        shard.clear_tags(Family::Directory, &tags)?;
+        findings.lost(shard.number(), "", "the shard's tracking history is lost");
+    }
+    Ok(())
+}
+
+/// Deletes the recipients of messages whose own row is lost.
+fn drop_orphans(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
+    let mut lost = BTreeSet::new();
+    let recipients = shard.tagged(spool::RECIPIENT);
+    shard.each(Family::Spool, &recipients, &mut |commit, key, _| {
+        let id = spool::parse_story(&key)?;
+        let letter = spool::letter(shard.space, &id);
+        if commit.rows.get(Family::Spool, letter)?.is_none() {
+            commit.rows.delete_raw(Family::Spool, key);
+            lost.insert(id.to_string());
+        }
+        Ok(())
+    })?;
+    for id in lost {
+        let what = format!("the queued message {id} is lost");
+        findings.lost(shard.number(), "", what);
+    }
+    Ok(())
+}
+
+/// Writes the progress of each message. A recipient without a state is pending again.
+fn schedule(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
+    let (space, letters) = (shard.space, shard.tagged(spool::LETTER));
+    shard.each(Family::Spool, &letters, &mut |commit, key, value| {
+        let (id, letter): (_, LetterRow) = (spool::parse_id(&key)?, decode(value)?);
+        let (mut due, mut is_reset) = (Vec::new(), false);
+        for recipient in 0..letter.recipients {
+            let key = spool::recipient(space, &id, recipient);
+            let known: Option<RecipientState> = commit.rows.row(Family::Spool, key.clone())?;
+            is_reset |= known.is_none();
+            let state = known.unwrap_or_else(|| RecipientState {
+                recipient,
+                status: RecipientStatus::Pending.into(),
+                next_attempt_ms: commit.now_ms(),
+                ..RecipientState::default()
+            });
+            commit.put(Family::Spool, key, &state);
+            if state.status() == RecipientStatus::Pending {
+                due.push(state.next_attempt_ms);
+            }
+        }
+        let story = spool::story_of(space, &id).reverse();
+        let story = commit.rows.head(Family::Spool, &story)?;
+        let progress = ProgressRow {
+            due_ms: due.iter().copied().min().unwrap_or(0),
+            pending: u32::try_from(due.len()).unwrap_or(u32::MAX),
+            story: story.map_or(Ok(0), |(key, _)| last_u32(&key).map(|last| last + 1))?,
+        };
+        put_progress(commit, &id, None, progress);
+        if is_reset {
+            let what = format!("the queued message {id} is pending again for its recipients");
+            findings.repaired(shard.number(), "", what);
+        }
+        Ok(())
+    })
+}
