@@ -2,6 +2,7 @@
 
 mod command;
 mod report;
+mod salvage;
 mod verify;
 
 use std::path::{Path, PathBuf};
@@ -17,6 +18,7 @@ use super::{AdminError, output};
 
 pub use command::{BackupCommand, CreateArgs, KeepArgs};
 pub use postino_command::KeyArgs;
+pub use salvage::{RenewArgs, SalvageArgs};
 
 /// The first subcommands of `postino backup`. [`BackupCommand`] has all.
 #[derive(Debug, Subcommand)]

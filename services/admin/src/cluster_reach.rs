@@ -21,7 +21,13 @@ const OWN: Duration = Duration::from_secs(5);
 const PEER: Duration = Duration::from_secs(2);
 
 const START: &str = "start these stores, or check their gRPC port; runbook \
+    PostinoStoreShardsWithoutLeader. If their data is lost for good, stop the other stores, and \
+    run: postino backup salvage";
+const SALVAGE: &str = "if their volumes still exist, attach them again; otherwise stop the other \
+    stores, keep their data, and run: postino backup salvage; runbook \
     PostinoStoreShardsWithoutLeader";
+/// Why a store that answers is no member.
+const EMPTY: &str = "it has lost its data";
 const READ_LOGS: &str = "try again in a few seconds; then search the stores' logs for \"this node \
     is not healthy\"; runbook PostinoStoreShardsWithoutLeader";
 const ASK_ANOTHER: &str = "select another store with --endpoint; if none answers, check that they \
@@ -42,6 +48,8 @@ pub(super) struct Silent {
 pub(super) struct Outage {
     pub(super) error: AdminError,
     pub(super) silent: Vec<Silent>,
+    /// The members at whose address an empty store answers.
+    pub(super) emptied: Vec<Silent>,
     /// The faults of running stores, as the store that was asked sees them.
     causes: Vec<String>,
 }
@@ -54,9 +62,18 @@ impl Outage {
             None => format!("node {} ({})", store.node, store.endpoint),
         };
         let stores: Vec<String> = self.silent.iter().map(title).collect();
-        let what = match stores.is_empty() {
+        let emptied: Vec<String> = self.emptied.iter().map(title).collect();
+        let lists = [
+            ("unreachable stores", stores),
+            ("stores without data", emptied),
+        ];
+        let lists = lists.iter().filter(|(_, stores)| !stores.is_empty());
+        let lists: Vec<_> = lists
+            .map(|(what, all)| format!("{what}: {}", all.join(", ")))
+            .collect();
+        let what = match lists.is_empty() {
             true => "all known stores answer, but none as the leader of shard 0".to_owned(),
-            false => format!("unreachable stores: {}", stores.join(", ")),
+            false => lists.join("; "),
         };
         let what = match self.causes.is_empty() {
             true => what,
@@ -71,6 +88,7 @@ impl Outage {
 
     fn next(&self) -> &'static str {
         match self.silent.is_empty() {
+            _ if !self.emptied.is_empty() => SALVAGE,
             true => READ_LOGS,
             false => START,
         }
@@ -113,6 +131,7 @@ pub(super) async fn look(target: &Target, own: &StatusResponse) -> Result<Overvi
     let failed = |error| Outage {
         error,
         silent: Vec::new(),
+        emptied: Vec::new(),
         causes: causes(&own.verdicts),
     };
     let mut outage = match overview(&target.nodes().map_err(failed)?, OVERVIEW).await {
@@ -125,7 +144,14 @@ pub(super) async fn look(target: &Target, own: &StatusResponse) -> Result<Overvi
         (node, endpoint, answer)
     });
     for (node, endpoint, answer) in join_all(answers).await {
+        let store = |error: &str| Silent {
+            node,
+            name: name(own, node).map(str::to_owned),
+            endpoint: endpoint.to_owned(),
+            error: error.to_owned(),
+        };
         match answer {
+            Ok(peer) if peer.identity.is_none() => outage.emptied.push(store(EMPTY)),
             Ok(peer) if leads_directory(&peer, own) => {
                 let nodes = target.nodes_at(endpoint).map_err(failed)?;
                 if let Ok(overview) = overview(&nodes, OVERVIEW).await {
@@ -133,13 +159,12 @@ pub(super) async fn look(target: &Target, own: &StatusResponse) -> Result<Overvi
                 }
             }
             Ok(_) => {}
-            Err(status) => outage.silent.push(Silent {
-                node,
-                name: name(own, node).map(str::to_owned),
-                endpoint: endpoint.to_owned(),
-                error: status.message().to_owned(),
-            }),
+            Err(status) => outage.silent.push(store(status.message())),
         }
+    }
+    // The call may have been passed on to an empty store, whose advice to create a cluster is wrong here.
+    if outage.error.to_string().contains("belongs to no cluster") {
+        outage.error = Status::unavailable("the last leader has lost its data").into();
     }
     Err(outage)
 }
@@ -242,6 +267,7 @@ mod tests {
         let outage = Outage {
             error: Status::unavailable("no leader").into(),
             silent: Vec::new(),
+            emptied: Vec::new(),
             causes: causes(&verdicts),
         };
         let what = outage.problem().what;
@@ -256,6 +282,7 @@ mod tests {
         let error = AdminError::from(Outage {
             error: Status::permission_denied("not for ingress").into(),
             silent: Vec::new(),
+            emptied: Vec::new(),
             causes: Vec::new(),
         });
         assert_eq!(error.to_string(), "not for ingress");

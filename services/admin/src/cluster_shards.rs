@@ -28,6 +28,9 @@ pub enum ClusterCommand {
     },
     /// Erase the messages that `cluster verify` lists as lost. Try `restore --account` first.
     DiscardLost(DiscardLost),
+    /// Turn stopped stores into a new cluster with new ids. Use it on a clone, or after all stores
+    /// were rolled back to a snapshot.
+    Renew(crate::backup::RenewArgs),
 }
 
 /// Runs `postino cluster`.
@@ -36,6 +39,7 @@ pub async fn run(command: ClusterCommand, target: Target) -> Result<(), AdminErr
     let (count, wait) = match command {
         ClusterCommand::Nodes(action) => return cluster::run(action, target).await,
         ClusterCommand::DiscardLost(command) => return command.run(&target).await,
+        ClusterCommand::Renew(arguments) => return arguments.run(&target).await,
         ClusterCommand::Shards { count, wait } => (count, wait),
     };
     let client = GrowthClient::new(target.reach(&target.endpoint()?)?.0);

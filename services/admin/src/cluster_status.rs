@@ -103,7 +103,8 @@ struct GroupRow {
 pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
     let answer = cluster_reach::own_status(target).await?;
     let Some(identity) = &answer.identity else {
-        let sentence = "this node belongs to no cluster: postino cluster init, or cluster join";
+        let sentence = "this node belongs to no cluster: postino cluster init, or cluster join. If it \
+            has lost its data, do not create a cluster: ask another store for its status";
         let nothing = json!({ "identity": null, "groups": [] });
         output::done(target.json, sentence, &nothing);
         return Ok(());
@@ -127,7 +128,11 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
                 all["shards"] = json!(rows(overview.shards, shard_row));
                 all["moves"] = json!(rows(overview.moves, move_row));
             }
-            Err(outage) => all["unreachable"] = json!(outage.silent),
+            Err(outage) => {
+                all["unreachable"] = json!(outage.silent);
+                all["emptied"] = json!(outage.emptied);
+                all["next"] = json!(outage.problem().next);
+            }
         }
         output::done(true, "", &all);
         return Ok(());

@@ -9,6 +9,8 @@ pub mod input;
 mod knock;
 pub mod lock;
 #[doc(hidden)]
+pub mod losses;
+#[doc(hidden)]
 pub mod next_step;
 pub mod output;
 #[doc(hidden)]

@@ -223,7 +223,7 @@ pub(crate) enum Command {
     Import(ImportCommand),
     /// Copy accounts from another mail server.
     Migrate(MigrateCommand),
-    /// Create, verify, list or prune backups of all accounts, mail and queued messages.
+    /// Create, verify, list, prune or salvage backups of all accounts, mail and queued messages.
     Backup {
         #[command(subcommand)]
         action: BackupCommand,

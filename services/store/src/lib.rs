@@ -50,9 +50,12 @@ pub mod backup {
     pub use crate::extract::{Content, Contents, SavedAccount, SavedCollection, SavedMailbox};
     #[doc(hidden)]
     pub use postino_store_cluster::backup::{
-        BadObject, ObjectCheck, Objects, check_objects, create_with,
+        BadObject, ObjectCheck, Objects, RENEWING, Renewed, SalvageReport, ShardOrigin, Skipped,
+        check_objects, create_with, renew, salvage,
     };
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
+    #[doc(hidden)]
+    pub use postino_store_state::apply::mend::{Finding, Findings, LostMessage};
 
     pub use postino_store_cluster::backup::{
         BackupError, Listed, Location, Manifest, Page, Pruning, Retention, Series, ShardFile,

@@ -17,6 +17,7 @@ mod old_volume;
 mod recovery;
 mod restore;
 mod restore_account;
+mod salvage;
 mod sendmail;
 mod servers;
 mod shards;

@@ -173,7 +173,7 @@ impl Stores {
         Ok(())
     }
 
-    async fn command(&self, at: usize, arguments: &[&str]) -> Result<Output> {
+    pub(crate) async fn command(&self, at: usize, arguments: &[&str]) -> Result<Output> {
         let endpoint = &self.endpoints()[at];
         let binary = binary()?.display().to_string();
         let variables: Vec<&str> = self.environment.iter().map(String::as_str).collect();

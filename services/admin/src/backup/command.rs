@@ -8,7 +8,7 @@ use postino_config::Duration;
 use postino_store::backup::{self, Location, Objects, Pruning, Retention, Series};
 
 use super::verify::{Scope, verify};
-use super::{BackupAction, KeyArgs, PROGRESS, TELL, report};
+use super::{BackupAction, KeyArgs, PROGRESS, SalvageArgs, TELL, report};
 use crate::AdminError;
 use crate::target::Target;
 
@@ -18,6 +18,9 @@ use crate::target::Target;
 pub enum BackupCommand {
     /// Take a backup of a running cluster, or resume an interrupted one.
     Create(CreateArgs),
+    /// Write a backup from the directories of stopped stores, when the cluster has lost its quorum.
+    /// Exits with 1 if data is known to be lost; the backup is written all the same.
+    Salvage(SalvageArgs),
     /// Check that a backup is complete and unmodified. Needs no running system. Objects in the cluster's
     /// bucket are checked through the store that is named, or else with the AWS_* variables.
     #[non_exhaustive]
@@ -137,6 +140,7 @@ impl BackupCommand {
                 };
                 verify(&backup, &keys, scope, &target).await
             }
+            Self::Salvage(arguments) => arguments.run(&target).await,
             Self::List { root } => list(&root, &target).await,
             Self::Prune {
                 root,

@@ -51,7 +51,7 @@ pub(super) fn describe(what: &str, summary: &Summary) -> (String, Value) {
     (sentence, figures(summary))
 }
 
-fn figures(summary: &Summary) -> Value {
+pub(super) fn figures(summary: &Summary) -> Value {
     json!({
         // As text: a path need not be UTF-8.
         "directory": summary.location.to_string(),
@@ -62,6 +62,7 @@ fn figures(summary: &Summary) -> Value {
         "mail_shards": summary.shard_count,
         "encrypted": summary.is_encrypted,
         "incremental": summary.is_incremental,
+        "salvaged": summary.is_salvaged,
         "rows": summary.rows,
         "bytes": summary.bytes,
         "earlier_bytes": summary.earlier_bytes,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use postino_ingress::{RatesConfig, RecipientLimits};
+use postino_store::backup::RENEWING;
 use postino_store::{Readiness, StartOptions, Store};
 
 use crate::demo;
@@ -37,6 +38,10 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     let channels = process.channels.clone();
     let max_message = channels.max_message();
     let directory = process.data.path().join(DIRECTORY);
+    anyhow::ensure!(
+        !directory.with_file_name(RENEWING).exists(),
+        "postino cluster renew was interrupted on this data directory; repeat it"
+    );
     let mut options = StartOptions::default();
     options.keyring = process.keyring.clone();
     options.recovery = process.config.recovery.clone();

@@ -45,7 +45,7 @@ impl KnownCount {
         self.lock().0
     }
 
-    fn ready(&self) -> u32 {
+    pub(crate) fn ready(&self) -> u32 {
         self.lock().1
     }
 

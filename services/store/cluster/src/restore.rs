@@ -6,6 +6,7 @@
 //! `planned` loads only this node's replicas. The rest of this file serves the older `Backup/Restore`,
 //! which puts all shards on one node.
 
+mod offline;
 mod planned;
 mod progress;
 

@@ -12,7 +12,8 @@ use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use clap::Args;
-use postino_store::backup::{Location, Skip, Source, Tell, Told, restore_from};
+use postino_command::losses;
+use postino_store::backup::{Location, Skip, Skipped, Source, Tell, Told, restore_from};
 use postino_types::{EmailAddress, MailboxName};
 use serde_json::json;
 
@@ -46,6 +47,9 @@ pub struct RestoreCommand {
     /// Do not check that the cluster's bucket has the objects that the backup needs.
     #[arg(long, conflicts_with = "account")]
     skip_objects: bool,
+    /// Restore what is intact of a damaged backup, and list the losses. Exits with 1 if there are any.
+    #[arg(long, conflicts_with = "account")]
+    skip_damaged: bool,
     /// Restore only this account, into the running cluster. Nothing is deleted or overwritten. An
     /// account that was removed is created again, and its lost messages are repaired.
     #[arg(long, value_name = "ADDRESS")]
@@ -104,9 +108,15 @@ impl RestoreCommand {
         members.extend(self.nodes);
         let mut skip = Skip::default();
         (skip.verification, skip.space_check) = (self.no_verify, self.no_space_check);
-        skip.objects = self.skip_objects;
+        (skip.objects, skip.damaged) = (self.skip_objects, self.skip_damaged);
         let channels = self.target.channels()?;
-        let restored = restore_from(&channels, source, &members, skip, TELL).await;
+        let (intact, skipped) = match self.skip_damaged {
+            true => source.skip_damaged(self.keys.keyring()?, TELL).await?,
+            false => (source.clone(), Skipped::default()),
+        };
+        // That has read the whole backup.
+        skip.verification |= self.skip_damaged;
+        let restored = restore_from(&channels, &intact, &members, skip, TELL).await;
         PROGRESS.end();
         let restored = restored?;
         let sentence = format!(
@@ -115,7 +125,7 @@ impl RestoreCommand {
             restored.cluster,
             members.len()
         );
-        let result = json!({
+        let mut result = json!({
             "cluster": restored.cluster,
             "nodes": members,
             "remote_held": true,
@@ -124,11 +134,17 @@ impl RestoreCommand {
             "objects_checked": restored.objects.unchecked.is_none(),
             "missing_objects": restored.objects.bad,
         });
+        if self.skip_damaged {
+            result["damaged_files"] = json!(skipped.files);
+            losses::add(&mut result, &skipped.findings);
+        }
         let loss = restored.objects.loss();
         if loss.is_some() {
             output::bad_news();
         }
         output::done(self.target.json, &sentence, &result);
+        output::warnings(&skipped.files);
+        let complete = losses::show(self.target.json, &skipped.findings);
         output::aside(&format_args!("postino: {ERASURE_PAUSED}"));
         output::warnings(restored.objects.warning().as_slice());
         // With all of its objects from the backup, it has nothing to adopt.
@@ -142,6 +158,6 @@ impl RestoreCommand {
             ));
             return Err(AdminError::Shown);
         }
-        Ok(())
+        complete
     }
 }

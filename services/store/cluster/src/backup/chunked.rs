@@ -28,6 +28,7 @@ pub(super) enum Scope<'a> {
 }
 
 /// A backup of format 3 with its key.
+#[derive(Clone)]
 pub(super) struct Unlocked {
     pub(super) backup: Indexed,
     pub(super) codec: Codec,
@@ -42,6 +43,13 @@ impl Unlocked {
             codec,
             volatile,
         })
+    }
+
+    /// How many rows of a shard are in no chunk.
+    pub(super) fn volatile_rows(&self, shard: u32) -> u64 {
+        let pages = self.volatile.shards.get(shard as usize).into_iter();
+        let pages = pages.flat_map(|rows| &rows.pages);
+        pages.map(|page| page.rows.len() as u64).sum()
     }
 }
 

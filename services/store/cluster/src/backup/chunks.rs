@@ -121,6 +121,10 @@ impl Chunks {
     }
 
     pub(super) fn save(&self, progress: &Progress) -> Result<(), BackupError> {
+        // A running cluster may have other bodies at the log indexes of a salvage.
+        if self.destination.is_salvage {
+            return Ok(());
+        }
         let Destination { storage, codec, .. } = &*self.destination;
         let (name, mark) = (self.progress_name(), self.destination.lineage.mark());
         let content = [progress.encode_to_vec(), Writer { mark }.encode_to_vec()].concat();

@@ -28,8 +28,10 @@ use super::{BackupError, Location, Manifest, Source, Tell, Told, asked, blocking
 
 /// How many cuts may be lost while they are read.
 const CUTS: u32 = 5;
-/// How often in a row a cut may fail. The pauses add up to 100 s, in which a store can restart.
-const ATTEMPTS: u32 = 23;
+/// How long cuts may fail in a row. A store can restart in that time.
+const OUTAGE: Duration = Duration::from_secs(90);
+const NO_QUORUM: &str = "if stores are lost for good and a shard has no quorum, stop the others \
+    and run: postino backup salvage";
 const PAUSE: Duration = Duration::from_secs(1);
 /// If the bodies took this long, those that came meanwhile are copied before the cut too.
 const CATCH_UP: Duration = Duration::from_secs(60);
@@ -226,7 +228,7 @@ impl Run<'_> {
         &mut self,
         nodes: &mut Nodes,
     ) -> Result<(u64, Vec<Written>), BackupError> {
-        let (mut lost, mut attempts) = (0, 0);
+        let (mut lost, mut attempts, mut failing) = (0, 0, None);
         loop {
             let error = match self.cut(nodes).await {
                 Ok((cuts, is_pinned)) => match self.read_all(nodes, cuts.shards).await {
@@ -245,15 +247,18 @@ impl Run<'_> {
                         return Ok((cuts.taken_ms, shards.await?));
                     }
                     Err(error) => {
-                        (lost, attempts) = (lost + 1, 0);
+                        (lost, attempts, failing) = (lost + 1, 0, None);
                         error
                     }
                 },
                 Err(error) => error,
             };
             attempts += 1;
-            if !is_temporary(&error) || lost >= CUTS || attempts >= ATTEMPTS {
+            if !is_temporary(&error) || lost >= CUTS {
                 return Err(error);
+            }
+            if failing.get_or_insert_with(Instant::now).elapsed() >= OUTAGE {
+                return Err(BackupError::Refused(format!("{error}; {NO_QUORUM}")));
             }
             (self.tell)(Told::Line(&format!("{error}; retrying with new snapshots")));
             sleep(PAUSE * attempts.min(5)).await;

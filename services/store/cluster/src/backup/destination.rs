@@ -112,6 +112,8 @@ pub(super) struct Destination {
     /// The name of `earlier`, if its chunks stay where they are.
     pub(super) lender: Option<String>,
     pub(super) is_resumed: bool,
+    /// Its rows come from stopped stores.
+    pub(super) is_salvage: bool,
     _lock: Lock,
 }
 
@@ -192,6 +194,7 @@ impl Destination {
             home: name.map(|(_, name)| name).unwrap_or_default(),
             lender: sibling.filter(|_| storage.is_bucket()),
             is_resumed: known.is_some(),
+            is_salvage: false,
             storage,
             draft,
             lineage: plan.lineage,
@@ -222,6 +225,7 @@ impl Destination {
             home: self.home.clone(),
             cluster: self.draft.cluster.clone(),
             taken_ms,
+            is_salvaged: self.is_salvage,
             increments: self.draft.increments,
             key: self.draft.key.clone(),
             shards: shards.iter().map(|shard| shard.entry.clone()).collect(),

@@ -51,6 +51,9 @@ impl Earlier {
             )));
         }
         let backup = Unlocked::new(Indexed::read(storage, &manifest)?, keys)?;
+        if backup.backup.index.is_salvaged {
+            return Ok(Err(format!("{location} was salvaged")));
+        }
         Ok(match keys.is_some() && !backup.codec.is_sealed() {
             true => Err(format!("{location} is not encrypted")),
             false => Ok(Self(Arc::new(backup))),

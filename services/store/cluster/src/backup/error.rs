@@ -17,7 +17,7 @@ pub enum BackupError {
         source: std::io::Error,
     },
     /// A file is not what the backup wrote.
-    #[error("{} is damaged: {what}; take another backup, or another copy of this one", .path.display())]
+    #[error("{} is damaged: {what}; take another backup, or another copy of this one; restore --skip-damaged restores the rest", .path.display())]
     Damaged {
         /// Which one.
         path: PathBuf,

@@ -11,6 +11,8 @@
 //! An id is the hash of the content. The index and the lists hold only ids, sizes and log positions,
 //! so that list and prune need no key. The seal of the volatile rows authenticates them.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use postino_proto::raft::v1::SnapshotRows;
 use postino_seal::{Keyring, SealError};
@@ -129,6 +131,9 @@ pub(super) struct Index {
     /// The mark that follows the cut in every mail shard's log; 0: there is none.
     #[prost(fixed64, tag = "12")]
     pub(super) mark: u64,
+    /// It was read from stopped stores, and may have log entries that were never committed.
+    #[prost(bool, tag = "14")]
+    pub(super) is_salvaged: bool,
 }
 
 /// The few rows that differ in every backup, by shard. In chunks they would prevent reuse.
@@ -208,10 +213,13 @@ impl Index {
 }
 
 /// A backup of format 3, as far as it can be read without a key. Its methods block.
+#[derive(Clone)]
 pub(super) struct Indexed {
     pub(super) storage: Storage,
     pub(super) index: Index,
     file: IndexFile,
+    /// The lists that replace the stored ones, by shard: only their intact chunks.
+    pub(super) lists: BTreeMap<u32, ChunkList>,
 }
 
 impl Indexed {
@@ -235,6 +243,7 @@ impl Indexed {
             storage,
             index,
             file,
+            lists: BTreeMap::new(),
         })
     }
 
@@ -266,6 +275,9 @@ impl Indexed {
     }
 
     pub(super) fn list(&self, shard: u32) -> Result<ChunkList, BackupError> {
+        if let Some(list) = self.lists.get(&shard) {
+            return Ok(list.clone());
+        }
         self.chunk(
             &Codec::PLAIN,
             shard,

@@ -11,6 +11,7 @@
 //! | [`list`], [`prune()`], [`Series`] | `catalog`, `retention`, `prune`, `series`; `owner` and `pruning` say whose backups may go |
 //! | [`check_objects`] | `objects`, which also copies the objects of packs into a backup and back |
 //! | [`restore()`] | `restore`; `renew` says which rows change |
+//! | without a quorum, or with damage | `salvage` reads stopped stores; `restore::in_place` renews them; `damaged` skips files |
 //!
 //! How the cuts of the shards fit together is in `apply/hold.rs`.
 //!
@@ -25,6 +26,7 @@ mod chunks;
 mod codec;
 mod create;
 mod cut;
+mod damaged;
 mod destination;
 mod earlier;
 mod error;
@@ -45,6 +47,7 @@ mod renew;
 mod restore;
 mod retention;
 mod rows;
+mod salvage;
 mod series;
 mod source;
 mod storage;
@@ -55,6 +58,8 @@ mod writer;
 
 pub use catalog::{Listed, State, list};
 pub use create::{create, create_at, create_with};
+#[doc(hidden)]
+pub use damaged::Skipped;
 pub use error::BackupError;
 pub use file::Reader;
 pub use location::Location;
@@ -63,9 +68,13 @@ pub use objects::{BadObject, Copies, ObjectCheck, Objects, check_objects};
 pub use prune::{expired, prune};
 pub use pruning::Pruning;
 pub(crate) use renew::{Renewal, epoch_of};
+#[doc(hidden)]
+pub use restore::in_place::{RENEWING, Renewed, renew};
 pub use restore::{Restored, Skip, restore, restore_from};
 pub use retention::Retention;
 pub use rows::Page;
+#[doc(hidden)]
+pub use salvage::{SalvageReport, ShardOrigin, salvage};
 pub use series::Series;
 pub use source::{ShardReader, Source};
 pub use summary::Summary;

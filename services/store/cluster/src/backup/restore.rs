@@ -6,6 +6,7 @@
 //! node (`first_node`).
 
 mod first_node;
+pub(super) mod in_place;
 mod nodes;
 mod placing;
 mod plan;

@@ -1,6 +1,6 @@
 //! Reading a finished backup of any format.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use postino_proto::admin::v1::ShardHead;
@@ -8,7 +8,8 @@ use postino_seal::Keyring;
 use postino_store_db::{BodyId, Family};
 
 use super::chunked::{ChunkRows, Scope, Unlocked};
-use super::index::{Chunk, Indexed};
+use super::damaged::{Mended, MendedRows};
+use super::index::{Chunk, ChunkList, Indexed};
 use super::manifest::{Manifest, ShardFile};
 use super::objects::Rehoming;
 use super::references::{self, References};
@@ -22,6 +23,8 @@ use super::{BackupError, Location, Summary, Tell, blocking};
 pub struct Source {
     storage: Storage,
     manifest: Arc<Manifest>,
+    /// After [`Self::skip_damaged`].
+    mended: Option<Arc<Mended>>,
     /// `None` in formats 1 and 2.
     chunked: Option<Arc<Unlocked>>,
     /// In a restore that has uploaded the backup's objects.
@@ -43,6 +46,7 @@ impl Source {
         Ok(Self {
             storage,
             manifest: Arc::new(manifest),
+            mended: None,
             chunked: chunked.transpose()?,
             rehoming: None,
         })
@@ -136,6 +140,31 @@ impl Source {
         })
     }
 
+    /// The same backup with other lists of chunks.
+    pub(super) fn with_lists(mut self, lists: BTreeMap<u32, ChunkList>) -> Self {
+        if let Some(chunked) = &mut self.chunked {
+            Arc::make_mut(chunked).backup.lists = lists;
+        }
+        self
+    }
+
+    pub(super) fn with_mended(mut self, mended: Mended) -> Self {
+        self.mended = Some(Arc::new(mended));
+        self
+    }
+
+    /// Tells apart the backups of one cluster and time whose rows differ. Empty for an ordinary one.
+    pub(super) fn edition(&self) -> String {
+        let index = self.indexed().map(|backup| &backup.index);
+        let salvaged = index.filter(|index| index.is_salvaged);
+        let salvaged = salvaged.map(|index| format!("/salvaged-{}", index.id));
+        let mended = self
+            .mended
+            .iter()
+            .map(|it| format!("/mended-{}", it.digest));
+        salvaged.into_iter().chain(mended).collect()
+    }
+
     /// The rows as they are stored. Formats 1 and 2 give all, whatever the scope is.
     pub(super) fn rows(&self, shard: u32, scope: Scope<'_>) -> Result<Rows, BackupError> {
         let Some(file) = self.manifest.shards.get(shard as usize) else {
@@ -143,6 +172,11 @@ impl Source {
                 "the backup has no shard {shard}"
             )));
         };
+        if let Some(mended) = &self.mended
+            && let Some(rows) = mended.rows(shard, scope)?
+        {
+            return Ok(Rows::Mended(Box::new(rows)));
+        }
         Ok(match (&self.chunked, &self.storage) {
             (Some(source), _) => Rows::Chunks(Box::new(ChunkRows::open(source, shard, scope)?)),
             (None, Storage::Directory(path)) => {
@@ -163,6 +197,7 @@ impl Source {
 pub(super) enum Rows {
     Files(Box<ShardRows>),
     Chunks(Box<ChunkRows>),
+    Mended(Box<MendedRows>),
 }
 
 impl Rows {
@@ -170,6 +205,7 @@ impl Rows {
         match self {
             Self::Files(rows) => rows.head(),
             Self::Chunks(rows) => rows.head(),
+            Self::Mended(rows) => rows.head(),
         }
     }
 
@@ -177,6 +213,7 @@ impl Rows {
         match self {
             Self::Files(rows) => rows.next(),
             Self::Chunks(rows) => rows.next(),
+            Self::Mended(rows) => rows.next(),
         }
     }
 
@@ -184,6 +221,7 @@ impl Rows {
         match self {
             Self::Files(rows) => rows.damaged(what),
             Self::Chunks(rows) => rows.damaged(what),
+            Self::Mended(rows) => rows.damaged(what),
         }
     }
 }

@@ -24,6 +24,8 @@ pub struct Summary {
     pub is_encrypted: bool,
     /// Whether it reuses files of an earlier backup.
     pub is_incremental: bool,
+    /// Whether it was read from stopped stores.
+    pub is_salvaged: bool,
     /// Its rows.
     pub rows: u64,
     /// The size of the files with rows that it wrote itself.
@@ -52,6 +54,7 @@ impl Summary {
             shard_count: manifest.shard_count,
             is_encrypted: index.is_some_and(|index| !index.key.is_empty()),
             is_incremental: manifest.earlier_bytes() > 0,
+            is_salvaged: index.is_some_and(|index| index.is_salvaged),
             rows,
             bytes,
             earlier_bytes: manifest.earlier_bytes(),

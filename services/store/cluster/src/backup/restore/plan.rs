@@ -15,16 +15,21 @@ const WITH_EPOCH: &str = "+epoch";
 
 /// What a plan needs to know of a backup.
 pub(super) struct Backup {
-    name: String,
+    pub(super) name: String,
     /// Bytes of each shard, from 0.
-    sizes: Vec<u64>,
+    pub(super) sizes: Vec<u64>,
 }
 
 impl Backup {
     pub(super) fn of(source: &Source) -> Self {
         let shards = 0..=source.shard_count();
         Self {
-            name: format!("{}/{}", source.cluster(), source.taken_ms()),
+            name: format!(
+                "{}/{}{}",
+                source.cluster(),
+                source.taken_ms(),
+                source.edition()
+            ),
             sizes: shards.map(|shard| source.shard_bytes(shard)).collect(),
         }
     }

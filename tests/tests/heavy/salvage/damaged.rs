@@ -1,0 +1,78 @@
+//! `restore --skip-damaged`, with one bit flipped in each file of a backup in turn.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use postino_tests::status::list;
+use postino_tests::{ALICE, BOB, Postino};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::{append, files};
+use crate::restore::Stores;
+
+/// The messages of an account's INBOX, without the CR of their lines.
+async fn exported(stores: &Stores, address: &str, to: &Path) -> Result<Vec<Vec<u8>>> {
+    let export = ["export", address, &to.to_string_lossy()];
+    stores.command(0, &export).await?.success()?;
+    let mut all = files(&to.join("cur"))?;
+    all.append(&mut files(&to.join("new"))?);
+    Ok(all.into_values().map(without_cr).collect())
+}
+
+fn without_cr(mut message: Vec<u8>) -> Vec<u8> {
+    message.retain(|byte| *byte != b'\r');
+    message
+}
+
+#[tokio::test]
+async fn each_damaged_file_costs_only_what_the_report_names() -> Result<()> {
+    let directory = TempDir::new()?;
+    let backup = directory.path().join("backup").display().to_string();
+    let server = Postino::builder().set("store.shards", 2).start().await?;
+    let mut mail = Vec::new();
+    for address in [ALICE, BOB] {
+        mail.push((address, without_cr(append(server.imap(), address).await?)));
+    }
+    server.done(&["backup", "create", &backup]).await?;
+    drop(server);
+
+    // Alice's shard and the directory. Bob's mail is never affected.
+    let mut chunks = files(&Path::new(&backup).join("chunks/0001"))?;
+    chunks.append(&mut files(&Path::new(&backup).join("chunks/0000"))?);
+    let (mut intact, mut listed) = (0, 0);
+    for (number, (path, content)) in chunks.iter().enumerate() {
+        let mut damaged = content.clone();
+        damaged[content.len() / 2] ^= 1;
+        fs::write(path, damaged)?;
+        let stores = Stores::new(1).await?;
+        if number == 0 {
+            let refused = stores.command(0, &["restore", &backup]).await?;
+            assert!(refused.code == 1 && refused.stderr.contains("--skip-damaged"));
+        }
+        let restore = ["restore", &backup, "--skip-damaged", "--json"];
+        let output = stores.command(0, &restore).await?;
+        let report: Value = serde_json::from_slice(&output.stdout).context(output.stderr)?;
+        assert_eq!(list(&report, "damaged_files").len(), 1, "{report}");
+        let losses = [list(&report, "losses"), list(&report, "lost")].concat();
+        assert_eq!(output.code, i32::from(!losses.is_empty()), "{report}");
+        listed += list(&report, "lost").len();
+        for (address, message) in &mail {
+            if *address == ALICE && losses.iter().any(|it| it["account"] == ALICE) {
+                continue;
+            }
+            let to = directory.path().join(format!("{number}-{address}"));
+            let found = exported(&stores, address, &to).await;
+            assert!(
+                found.with_context(|| report.to_string())? == [message.clone()],
+                "{report}"
+            );
+            intact += usize::from(*address == ALICE);
+        }
+        fs::write(path, content)?;
+    }
+    // Only the chunks with her mailboxes, her email and its body cost her mail. The last two name the message.
+    assert_eq!((chunks.len() - intact, listed), (3, 2));
+    Ok(())
+}
