@@ -14,6 +14,7 @@
 #        bench.sh sieve [--messages N]                 delivery with filters: see bench/sieve.py
 #        bench.sh spam [--messages N] [ROW…]           the spam filter beside bogofilter: see bench/spam.py
 #        bench.sh recovery [--baseline DIR]            deleting with and without recovery: see bench/recovery.py
+#        bench.sh salvage [--messages N]               backup salvage at two sizes: see bench/salvage.py
 #        bench.sh ldap [--users FEW MANY]              the directory sync at two sizes: see bench/ldap.py
 #        bench.sh dav [--events N]                     CalDAV beside Radicale: see bench/dav.py
 #        bench.sh web [--messages N]                   web mail beside Roundcube: see bench/web.py
@@ -37,7 +38,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(mail|cluster|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|ldap|dav|web)$ ]]; then
+if [[ ${1:-} =~ ^(mail|cluster|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi
