@@ -142,11 +142,12 @@ impl Objects {
         let client = BucketClient::new(target.reach(&target.endpoint()?)?.0);
         let progress = Progress::new(Unit::Octets, 0);
         let mail = stream::iter(shards.iter().filter(|shard| **shard > 0));
-        let checks = mail.map(async |&shard| {
-            let mut found = check_shard(&client, shard, depth, &progress).await;
+        let (client, progress) = (&client, &progress);
+        let checks = mail.map(|&shard| async move {
+            let mut found = check_shard(client, shard, depth, progress).await;
             if account.is_none_or(|account| account.shard == shard) {
                 let account = account.map_or(0, |account| account.account);
-                found.list_lost(&client, shard, account).await;
+                found.list_lost(client, shard, account).await;
             }
             found
         });

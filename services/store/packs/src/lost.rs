@@ -77,7 +77,7 @@ impl Packs {
                 self.inner
                     .reader
                     .read(run)?
-                    .try_for_each(async |_| Ok(()))
+                    .try_for_each(|_| std::future::ready(Ok(())))
                     .await
             };
             let Err(error) = read.await else { continue };

@@ -43,7 +43,7 @@ impl Parts {
     /// Reads all parts once if one of them may be lost. A front end that has begun to send a message can
     /// report a failure only by closing its connection.
     #[postino_boxed::boxed]
-    pub(crate) async fn check(&self) -> Result<(), Status> {
+    pub(crate) async fn check(&mut self) -> Result<(), Status> {
         let parts = Arc::clone(&self.parts);
         if parts.windows(2).all(|it| id_of(&it[0]) == id_of(&it[1])) {
             return Ok(());

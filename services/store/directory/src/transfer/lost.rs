@@ -39,7 +39,8 @@ pub(super) async fn send(
     });
     let parts = parts.await?;
     let located = parts.iter().flatten().filter_map(|part| part.pack.as_ref());
-    let former = match located.clone().find(|pack| pack.lost) {
+    let located: Vec<_> = located.collect();
+    let former = match located.iter().find(|pack| pack.lost) {
         // It is empty unless the email has moved before.
         Some(lost) => lost.former.clone(),
         None if parts.iter().any(Option::is_none) => {
@@ -48,7 +49,7 @@ pub(super) async fn send(
             return Err(Status::failed_precondition(why));
         }
         None => {
-            let unlent = located.filter(|pack| !pack.lent);
+            let unlent = located.iter().filter(|pack| !pack.lent);
             let packs: Vec<u64> = unlent.map(|pack| pack.id).collect();
             if !packs.is_empty() {
                 lend(shards, from, packs).await?;

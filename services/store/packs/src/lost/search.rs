@@ -36,7 +36,7 @@ impl Cursor {
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
-        match bytes.as_chunks() {
+        match bytes.as_chunks::<8>() {
             ([], []) => Some(Self::default()),
             ([account, mailbox, message], []) => Some(Self {
                 account: u64::from_be_bytes(*account),
