@@ -358,7 +358,7 @@ impl Run<'_> {
                 match &content.pieces {
                     Ok(pieces) => {
                         let mut message = message(row, pieces, &destination.source, label)?;
-                        if self.command.selection.to.is_some() {
+                        if !self.summary.created {
                             message.pop3_uidl.take_if(|uidl| is_derived(uidl));
                         }
                         destination.folder.add(message).await?;
@@ -379,7 +379,8 @@ impl Run<'_> {
     }
 }
 
-/// Whether a UIDL is a UIDVALIDITY and a UID. Another account may have it for another message.
+/// Whether a UIDL is a UIDVALIDITY and a UID. An existing account may have it for another message: it
+/// may be another account, or its store may have been rolled back.
 fn is_derived(uidl: &str) -> bool {
     let numbers = uidl.split_once('.');
     numbers.is_some_and(|(one, other)| [one, other].iter().all(|it| it.parse::<u32>().is_ok()))

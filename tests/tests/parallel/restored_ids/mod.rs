@@ -166,26 +166,21 @@ async fn restores_issue_no_id_twice_and_keep_those_of_the_backup() -> Result<()>
     one_account_keeps_its_uidls(&three, &later).await
 }
 
-/// `restore --account` gives a message its UIDL back, but not in another account.
+/// `restore --account` keeps UIDLs only in an account that it creates again.
 async fn one_account_keeps_its_uidls(site: &Site, backup: &Backup) -> Result<()> {
     let mut alice = User::login(site, ALICE).await?;
     let saved = alice.uidls().await?[..2].to_vec();
+    let path = backup.path.to_string_lossy();
+    let restore = ["restore", &path, "--account", ALICE, "--mailbox", "INBOX"];
     alice.empty_inbox().await?;
-    let restore = [
-        "restore",
-        &backup.path.to_string_lossy(),
-        "--account",
-        ALICE,
-    ];
-    let inbox = [&restore[..], &["--mailbox", "INBOX"]].concat();
-    site.run(&inbox).await?;
-    assert_eq!(alice.uidls().await?, saved);
-
-    let bob = User::login(site, BOB).await?;
-    let before = bob.uidls().await?.len();
-    site.run(&[&inbox[..], &["--to", BOB]].concat()).await?;
-    let added = bob.uidls().await?.split_off(before);
+    site.run(&restore).await?;
+    let added = alice.uidls().await?;
     assert_eq!(added.len(), 2);
     assert!(added.iter().all(|it| !saved.contains(it)), "{added:?}");
+
+    site.run(&["account", "remove", ALICE, "--purge", "--yes"])
+        .await?;
+    site.run(&restore).await?;
+    assert_eq!(alice.uidls().await?, saved);
     Ok(())
 }
