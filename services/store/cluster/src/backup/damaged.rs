@@ -155,7 +155,7 @@ fn skip(
 }
 
 /// The fault of a file. Any other error may be temporary, and ends the restore.
-fn damage(error: BackupError) -> Result<String, BackupError> {
+pub(super) fn damage(error: BackupError) -> Result<String, BackupError> {
     match error {
         BackupError::Damaged { path, what } => Ok(format!("{}: {what}", path.display())),
         BackupError::Io { ref source, .. } if Errno::from_io_error(source) == Some(Errno::IO) => {

@@ -17,6 +17,7 @@ use tonic::Code;
 use super::check::check;
 use super::stores::Store;
 use super::{AT_ONCE, BadObject, Copies, Needs, ObjectCheck};
+use crate::backup::damaged::damage;
 use crate::backup::nodes::is_unknown_method;
 use crate::backup::{BackupError, Page, Skip, Source, Tell, Told, blocking};
 
@@ -223,10 +224,10 @@ impl Upload {
         let (store, (pack, copies)) = (&self.stores[0], self.needs.copied[at].clone());
         let original = pack.clone();
         let content = match blocking(move || copies.whole(&pack)).await {
-            Err(BackupError::Damaged { path, what }) if self.skip.damaged => {
-                let path = path.display();
+            Err(error) if self.skip.damaged => {
+                let fault = damage(error)?;
                 tell(Told::Line(&format!(
-                    "{path} is damaged ({what}); looking for the original object"
+                    "{fault}; looking for the original object"
                 )));
                 match store.read(&original).await {
                     Err(status) if status.code() == Code::DataLoss => None,
