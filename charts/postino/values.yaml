@@ -163,6 +163,8 @@ cluster:
   initDeadlineSeconds: 900
   # The backup to restore at the first install: its name on the backup volume, or below backup.bucket.url.
   restore: ""
+  # Restore what is intact if the backup is damaged or objects are missing. The Job's log lists the losses.
+  restoreSkipDamaged: false
 
 # Postino's settings, by section and with units as `postino config default` prints them: "50 MiB", "5d". The chart sets
 # addresses, endpoints, hostname, TLS, shards and drain itself. It does not trust loopback by default: auth.plaintext is

@@ -13,13 +13,14 @@ import chart
 
 # Answers `cluster status --json` of each endpoint from a file of its name, which may be there from the second call on
 # (NAME.later); `upgrade check` from another one; and notes any other call.
-# The subcommand named in $FAILING fails.
+# The subcommand named in $FAILING fails. After `restore`, store a answers from a.restored, if that exists.
 PLAYED = """#!/usr/bin/env bash
 case "$1 $2" in
     "cluster status") cat "$PLAY/$5" && exit; mv "$PLAY/$5.later" "$PLAY/$5"; exit 1 ;;
     "upgrade check") cat "$PLAY/upgrade"; ! grep -q '"what":' "$PLAY/upgrade"; exit ;;
 esac
 echo "$*" >>"$PLAY/calls"
+[ "$1" != restore ] || [ ! -e "$PLAY/a.restored" ] || mv "$PLAY/a.restored" "$PLAY/a"
 [ "$2" != "$FAILING" ]
 """
 
@@ -202,6 +203,18 @@ class Guard(Played):
         self.guard({"a.later": member("c1", 1)})
         done = script("guard", self.scratch, PLAY=self.scratch, STORES="a", PATIENCE="60")
         self.assertEqual((done.returncode, done.stdout), (0, "ok: the cluster is ready for this revision\n"))
+
+
+class DamagedRestore(Played):
+    def test_the_job_succeeds_only_if_the_rest_was_restored(self):
+        for code in (1, 0):
+            if code == 0:
+                with open(f"{self.scratch}/a.restored", "w") as file:
+                    file.write(member("c1", 1))
+            done, calls = self.run_script("cluster-init", {"a": NOWHERE, "b": NOWHERE}, FOUND="yes", RESTORE="old",
+                                          SKIP_DAMAGED="yes", FAILING="/backups/old")
+            self.assertEqual(done.returncode, code, done.stderr)
+            self.assertEqual(calls.splitlines()[-1], "restore /backups/old --skip-damaged --endpoint a b")
 
 
 class Backups(Played):

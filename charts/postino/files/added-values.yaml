@@ -30,6 +30,8 @@ values:
       url: ''
       virtualHosted: false
     withObjects: false
+  cluster:
+    restoreSkipDamaged: false
   console:
     enabled: false
     from: []

@@ -5,6 +5,7 @@
 # SHARDS   mail shards of a new cluster
 # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
 # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+# SKIP_DAMAGED  yes: the restore goes on without damaged files and missing objects
 # KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
 #
 # A cluster is never made beside an existing one: if any store belongs to a cluster already, the
@@ -48,7 +49,11 @@ if [ -z "$existing" ]; then
             keys+=("$flag" "$file")
             flag=--previous-key-file
         done
-        exec postino restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}" --endpoint "${stores[@]}"
+        restore=(restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}")
+        [ "${SKIP_DAMAGED:-no}" = yes ] || exec postino "${restore[@]}" --endpoint "${stores[@]}"
+        # It also exits with 1 if it has restored the rest.
+        postino "${restore[@]}" --skip-damaged --endpoint "${stores[@]}" || [ -n "$(status "${stores[0]}" | cluster_of)" ]
+        exit
     fi
     exec postino cluster init --shards "${SHARDS:?}" --endpoint "${stores[@]}"
 fi

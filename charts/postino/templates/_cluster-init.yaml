@@ -35,6 +35,7 @@ template:
           "SHARDS" ($.Values.cluster.shards | int | toString)
           "FOUND" (ternary "yes" "no" $found) -}}
     {{- with $backup }}{{- $env = set $env "RESTORE" . }}{{- end -}}
+    {{- if and $backup $.Values.cluster.restoreSkipDamaged }}{{- $env = set $env "SKIP_DAMAGED" "yes" }}{{- end -}}
     {{- include "postino.command" (dict
           "at" $ "name" "cluster-init" "restart" "OnFailure" "env" $env "backups" (ne $backup "")
           "resources" (ternary $.Values.backup.resources dict (ne $backup ""))) | nindent 4 }}

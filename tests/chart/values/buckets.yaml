@@ -1,7 +1,7 @@
 # A restore of an encrypted cluster whose old bodies and backups are in buckets.
 hostname: mail.example.org
 tls: {selfSigned: true}
-cluster: {restore: 20260102T021700Z}
+cluster: {restore: 20260102T021700Z, restoreSkipDamaged: true}
 objectStorage:
   url: s3://mail/bodies
   endpoint: https://s3.example.org:9000
