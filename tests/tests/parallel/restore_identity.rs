@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use postino_tests::imap::Imap;
+use postino_tests::program::run;
 use postino_tests::status::list;
 use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
 use serde_json::Value;
@@ -63,5 +64,32 @@ async fn an_account_is_found_after_a_rename_and_rejoins_its_groups() -> Result<(
         let shown = json(cluster, &format!("group show {group}@example.org")).await?;
         assert_eq!(shown.to_string().contains(ALICE), is_member, "{shown}");
     }
+    cluster.down().await
+}
+
+#[tokio::test]
+async fn an_id_that_a_rollback_has_reused_is_another_account() -> Result<()> {
+    let builder = Cluster::builder().stores(1).set("store.shards", 1);
+    let cluster = &builder.start().await?;
+    let directory = tempfile::tempdir()?;
+    let [backup, earlier] = ["backup", "earlier"].map(|it| directory.path().join(it));
+    let [backup, earlier, store] =
+        [backup, earlier, cluster.path().join("store-1")].map(|it| it.display().to_string());
+    cluster.stop("store-1").await?;
+    run("cp", &["-a", &store, &earlier]).await?.success()?;
+    cluster.start("store-1").await?;
+    json(cluster, "account add temp@example.org --shared").await?;
+    json(cluster, &format!("backup create {backup}")).await?;
+    cluster.stop("store-1").await?;
+    std::fs::remove_dir_all(&store)?;
+    run("cp", &["-a", &earlier, &store]).await?.success()?;
+    cluster.start("store-1").await?;
+    json(cluster, "account add ceo@example.org --shared").await?;
+
+    let restore = |address: &str| format!("restore {backup} --account {address}");
+    let refused = json(cluster, &restore("ceo@example.org")).await;
+    assert!(refused.is_err_and(|error| error.to_string().contains("--to ceo@example.org")));
+    let result = json(cluster, &restore("temp@example.org")).await?;
+    assert!(result["address"] == "temp@example.org" && result["created"] == true);
     cluster.down().await
 }

@@ -146,12 +146,11 @@ impl Search {
                 .flatten()
             {
                 let email = lost.email.unwrap_or_default();
-                // A move of the account changes the body's id, and a recovery changes the email's.
-                let has_id = email.email == id || first == Some((email.index, email.number));
-                if has_id
-                    && lost.digest == digest[..]
-                    && shares_history(lost, *times, &self.clusters)
-                {
+                let ids = [
+                    email.email == id,
+                    first == Some((email.index, email.number)),
+                ];
+                if lost.digest == digest[..] && is_same(lost, *times, ids, &self.clusters) {
                     same.insert(email.email, email);
                 }
             }
@@ -164,13 +163,25 @@ impl Search {
     }
 }
 
-/// Whether equal ids mean the same message. A restored cluster uses the ids and log indexes of the lost
-/// time again, and the digest does not cover the text.
-fn shares_history(lost: &LostMessage, saved: Times, (backup, running): &(String, String)) -> bool {
+/// Whether a lost message is the saved one with its digest, which does not cover the text. After a restore
+/// or a rollback, other messages get the ids and log indexes of the lost time.
+///
+/// `equal_ids` compares the emails, and their first bodies. A recovery changes the first, and a move of the
+/// account the second.
+fn is_same(
+    lost: &LostMessage,
+    saved: Times,
+    equal_ids: [bool; 2],
+    (backup, running): &(String, String),
+) -> bool {
     // Clients give dates in whole seconds, so a finer one is from a server's clock.
-    let is_from_clock = saved.received % 1000 != 0;
-    let has_save_time = saved.saved == Some(lost.saved_ms) && lost.saved_ms != saved.received;
-    backup == running || *backup == lost.cluster || is_from_clock || has_save_time
+    let has_clock_time = saved.received % 1000 != 0
+        || (saved.saved == Some(lost.saved_ms) && lost.saved_ms != saved.received);
+    match equal_ids {
+        [true, true] => has_clock_time || backup == running || *backup == lost.cluster,
+        [false, false] => false,
+        _ => has_clock_time,
+    }
 }
 
 #[cfg(test)]
@@ -178,14 +189,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_ids_of_another_cluster_need_a_time_that_no_client_chose() {
-        for (backup, writer, received, saved, expected) in [
-            ("running", "", 1000, Some(7), true),
-            ("other", "other", 1000, Some(7), true),
-            ("other", "running", 1001, None, true),
-            ("other", "running", 1000, Some(5), true),
-            ("other", "running", 1000, Some(7), false),
-            ("other", "", 1000, None, false),
+    fn equal_ids_alone_prove_nothing() {
+        let (both, one) = ([true; 2], [true, false]);
+        for (backup, writer, received, saved, ids, expected) in [
+            ("running", "", 1000, Some(7), both, true),
+            ("running", "", 1000, Some(7), one, false),
+            ("running", "", 1001, Some(5), [false; 2], false),
+            ("other", "other", 1000, Some(7), both, true),
+            ("other", "running", 1001, None, one, true),
+            ("other", "running", 1000, Some(5), one, true),
+            ("other", "running", 1000, Some(7), both, false),
+            ("other", "", 1000, None, both, false),
         ] {
             let lost = LostMessage {
                 cluster: writer.to_owned(),
@@ -193,11 +207,8 @@ mod tests {
                 ..LostMessage::default()
             };
             let clusters = (backup.to_owned(), "running".to_owned());
-            let is_shared = shares_history(&lost, Times { received, saved }, &clusters);
-            assert_eq!(
-                is_shared, expected,
-                "{backup} {writer} {received} {saved:?}"
-            );
+            let found = is_same(&lost, Times { received, saved }, ids, &clusters);
+            assert_eq!(found, expected, "{backup} {received} {saved:?} {ids:?}");
         }
     }
 }

@@ -46,7 +46,7 @@ pub(super) async fn restore(
     let named = (address, entry.as_ref().filter(|_| selection.to.is_none()));
     let saved = renamed::read(target, source, named, selection.mailbox.as_ref()).await?;
     if selection.to.is_none() {
-        if let Some(new) = renamed::successor(target, source, &saved, entry.as_ref()).await? {
+        if let Some(new) = renamed::successor(target, &saved, entry.as_ref()).await? {
             entry = recreate::look_up(target, &new).await?;
             to = new;
         }

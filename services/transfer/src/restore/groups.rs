@@ -6,7 +6,6 @@ use postino_client::AdminClient;
 use postino_proto::admin::v1::{ChangeGroupRequest, ListGroupsRequest};
 use postino_store::backup::{SavedAccount, Source};
 
-use super::renamed;
 use crate::AdminError;
 use crate::target::Target;
 
@@ -22,14 +21,13 @@ pub(super) async fn rejoin(
     }
     let admin = target.admin()?;
     let live = addresses(&admin).await?;
-    let is_own = source.cluster() == renamed::cluster(target).await?;
     for group in groups {
-        // A new group with the old address may have other rights, and another cluster other ids.
-        let is_same = |address: &&String| is_own || address.eq_ignore_ascii_case(&group.address);
+        // A new group with the old address may have other rights, and ids repeat after a rollback.
+        let is_same = |address: &&String| address.eq_ignore_ascii_case(&group.address);
         let Some(address) = live.get(&group.id).filter(is_same) else {
             let address = group.address;
             lines.push(format!(
-                "not added to the group {address}: it was removed or replaced"
+                "not added to the group {address}: it was removed, renamed or replaced"
             ));
             continue;
         };

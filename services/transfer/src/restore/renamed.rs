@@ -3,20 +3,11 @@
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{AccountEntry, AccountState};
 use postino_store::backup::{BackupError, SavedAccount, Source};
-use postino_store::cluster::status_of;
 use postino_types::{EmailAddress, MailboxName};
 
 use super::recreate::look_up;
 use crate::target::Target;
-use crate::{AdminError, pages};
-
-/// The id of the running cluster.
-pub(super) async fn cluster(target: &Target) -> Result<String, AdminError> {
-    let status = status_of(&target.channels()?, &target.endpoint()?).await?;
-    let id = status.identity.map(|it| it.cluster_id).unwrap_or_default();
-    let digits: Vec<String> = id.iter().map(|byte| format!("{byte:02x}")).collect();
-    Ok(digits.concat())
-}
+use crate::{AdminError, output, pages};
 
 /// Reads the saved account with this address, or else the one that the live account was before a rename.
 pub(super) async fn read(
@@ -35,7 +26,7 @@ pub(super) async fn read(
         return Err(error.into());
     };
     let saved = SavedAccount::read(source, &former, mailbox).await?;
-    match is_same(target, source, &saved, live).await? {
+    match is_same(target, &saved, live).await? {
         true => Ok(saved),
         false => Err(AdminError::Input(format!(
             "{error}. If it was renamed, use: --account FORMER_ADDRESS --to {address}"
@@ -47,7 +38,6 @@ pub(super) async fn read(
 /// saved address.
 pub(super) async fn successor(
     target: &Target,
-    source: &Source,
     saved: &SavedAccount,
     entry: Option<&Entry>,
 ) -> Result<Option<EmailAddress>, AdminError> {
@@ -57,7 +47,14 @@ pub(super) async fn successor(
     let mut accounts = pages::accounts(&target.admin()?, "").await?.into_iter();
     let live = accounts.find(|it| it.account == saved.id && it.state() == AccountState::Active);
     let renamed = match live {
-        Some(live) if is_same(target, source, saved, &live).await? => live.address.parse().ok(),
+        Some(live) if is_same(target, saved, &live).await? => live.address.parse().ok(),
+        Some(live) if entry.is_none() => {
+            output::warnings(&[format!(
+                "{0} has the id that {1} had. If it was renamed, use --to {0}",
+                live.address, saved.address
+            )]);
+            None
+        }
         _ => None,
     };
     let old = &saved.address;
@@ -73,16 +70,13 @@ pub(super) async fn successor(
     }
 }
 
-/// Whether two accounts with one id are the same. Another cluster may have given the id to someone else.
+/// Whether two accounts with one id are the same. A restored or rolled-back cluster may have given the id to
+/// someone else.
 async fn is_same(
     target: &Target,
-    source: &Source,
     saved: &SavedAccount,
     live: &AccountEntry,
 ) -> Result<bool, AdminError> {
-    if source.cluster() == cluster(target).await? {
-        return Ok(true);
-    }
     if let Ok(former) = saved.address.parse()
         && let Some(Entry::Alias(alias)) = look_up(target, &former).await?
         && matches!(&alias.targets[..], [only] if only.eq_ignore_ascii_case(&live.address))

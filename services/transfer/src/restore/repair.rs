@@ -10,9 +10,10 @@ use postino_proto::admin::v1::{ListLostRequest, LostMessage, RepairLostRequest};
 use postino_proto::store::v1::LostEmail;
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_store::backup::{SavedAccount, Source};
+use postino_store::cluster::status_of;
 use postino_types::EmailAddress;
 
-use super::{recreate, renamed};
+use super::recreate;
 use crate::target::{Target, patiently};
 use crate::{AdminError, lost, output};
 
@@ -94,7 +95,7 @@ impl Repair<'_> {
         done: &mut HashMap<u64, u64>,
         unreadable: &mut HashMap<u64, String>,
     ) -> Result<(), AdminError> {
-        let cluster = renamed::cluster(self.target).await?;
+        let cluster = cluster(self.target).await?;
         let mut originals = self.saved.originals(self.source, lost, &cluster).await?;
         let messages = self.saved.mailboxes.iter().flat_map(|it| &it.messages);
         let selected: HashSet<u64> = messages.map(|row| row.email).collect();
@@ -119,6 +120,14 @@ impl Repair<'_> {
         }
         Ok(())
     }
+}
+
+/// The id of the running cluster.
+async fn cluster(target: &Target) -> Result<String, AdminError> {
+    let status = status_of(&target.channels()?, &target.endpoint()?).await?;
+    let id = status.identity.map(|it| it.cluster_id).unwrap_or_default();
+    let digits: Vec<String> = id.iter().map(|byte| format!("{byte:02x}")).collect();
+    Ok(digits.concat())
 }
 
 async fn upload(
