@@ -46,15 +46,6 @@ impl Group {
         }
     }
 
-    /// Whether it waits for `queue release`. Without marks, the hold covers the whole message.
-    pub(crate) fn is_held_after_restore(&self, letter: &Letter) -> bool {
-        let marked = || letter.recipients.iter().filter(|it| it.restored_ms > 0);
-        matches!(self, Self::Remote { .. })
-            && letter.remote_held
-            && (marked().next().is_none()
-                || marked().any(|it| self.recipients().contains(&it.recipient)))
-    }
-
     /// What its attempt is counted as; `None` if it makes none.
     pub(crate) fn to(&self) -> Option<To> {
         match self {

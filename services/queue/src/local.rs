@@ -15,7 +15,6 @@ use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 use crate::group::GroupEnd;
 use crate::outcome::Attempted;
 use crate::ports::{CallError, Store};
-use crate::record::state_of;
 use crate::sites::Postponed;
 
 /// Files letters.
@@ -171,7 +170,7 @@ fn targets(letter: &Letter, recipients: &[u32]) -> Vec<DeliverTarget> {
     let target = |&recipient: &u32| {
         let local = envelope.recipient(recipient)?.local.as_ref()?;
         let mut destination = destination(recipient);
-        if state_of(letter, recipient).is_some_and(|state| state.restored_ms > 0) {
+        if letter.remote_held {
             destination.get_or_insert_default().restored = true;
         }
         Some(DeliverTarget {

@@ -14,7 +14,7 @@
 //! | pending | it is due, and a suspension applies | pending and suspended: never due | `Dispatch/GetDue` |
 //! | held or suspended | an attempt that was under way fails for now | still held or suspended, one attempt more | `Spool/Settle` |
 //! | held or suspended | an operator releases or resumes it | pending, due at once unless the other one remains; its lifetime is longer by the pause | `QueueControl/ReleaseMessages`, `ResumeDelivery` |
-//! | pending | it is restored from a backup, or made from a message that was | pending; no remote attempt until its release, and its lifetime is longer by that time | the restore; `Admin/ReleaseQueue`, `QueueControl/ReleaseMessages` |
+//! | pending | it is restored from a backup, or made from a message that was | pending; no remote attempt until its release, when its lifetime starts again | the restore; `Admin/ReleaseQueue`, `QueueControl/ReleaseMessages` |
 //! | pending | an operator reroutes it | pending with a next hop, due at once unless held or suspended | `QueueControl/RerouteMessages` |
 //! | pending | postponed | pending, unchanged | none: a plan in the holder's memory |
 //! | pending | postponed by a dead site, and nothing said so far or its sender is to hear of the delay | as one that failed for now, with the site's last reply and the notice | `Spool/Settle` |

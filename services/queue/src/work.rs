@@ -135,7 +135,7 @@ impl Desk {
 
     /// Tries one group and records its outcome, under its own span.
     async fn group(&self, job: &Job<'_>, group: Group) -> Next {
-        if group.is_held_after_restore(job.letter) {
+        if job.letter.remote_held && matches!(group, Group::Remote { .. }) {
             // Nor does its time run out. Whoever releases it has the queue told.
             return Next::Postponed(now_ms() + millis(self.schedule.min_backoff));
         }

@@ -337,12 +337,8 @@ fn unchanged(
         // Where the audit log counts its records after a gap.
         ("directory", 210) => false,
         ("directory", _) if key.ends_with(b"erasure-paused") => false,
-        ("spool", spool::RECIPIENT) => {
-            let state = postino_proto::store::v1::RecipientState {
-                restored_ms: 0,
-                ..decode(value.clone()).unwrap()
-            };
-            *value = encode(&state);
+        ("spool", spool::PROGRESS) => {
+            *value = postino_store_state::model::restored::mark(value.clone()).unwrap();
             true
         }
         ("directory", tag) => {

@@ -3,18 +3,9 @@
 
 use bytes::Bytes;
 use postino_proto::admin::v1::{AuditAct, AuditArgument};
-use postino_proto::store::v1::RecipientState;
 use postino_store_db::{Db, DbError};
 use postino_store_state::model::scheduling::{self, PendingRow};
-use postino_store_state::model::{decode, encode, restored, spool};
-
-/// Puts a queued recipient on hold.
-pub(super) fn hold_recipient(key: &[u8], value: Bytes) -> Result<Bytes, DbError> {
-    let id = spool::parse_id(&key[..key.len().saturating_sub(4)])?;
-    let mut state: RecipientState = decode(value)?;
-    restored::mark(&mut state, &id);
-    Ok(encode(&state))
-}
+use postino_store_state::model::{decode, encode};
 
 /// Takes the key of a row of an account.
 pub(super) fn is_pending_invitation(key: &[u8]) -> bool {

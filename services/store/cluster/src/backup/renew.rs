@@ -10,7 +10,7 @@
 //! | mailboxes                    | new UIDVALIDITYs, since UIDs were given since that are not here|
 //! | messages in INBOX            | store the POP3 UIDLs that they had                             |
 //! | counters of ids and states   | jump ahead, and earlier states are no longer valid: see `ids`  |
-//! | queued recipients            | on hold until released: see `aftermath`                        |
+//! | queued messages              | on hold until released                                         |
 //! | the shard                    | a new epoch; no hold for a backup                              |
 //!
 //! All else stays as it is: marks of accepted and of filed letters above all, so that what comes a
@@ -24,7 +24,7 @@ use bytes::Bytes;
 use postino_store_db::{Db, DbError, Family};
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self, BodyPart, LeaseRow, ShardRow};
-use postino_store_state::model::{Rows, decode, directory, encode, layout, packs};
+use postino_store_state::model::{Rows, decode, directory, encode, layout, packs, restored};
 use postino_types::ShardId;
 
 use super::aftermath;
@@ -117,8 +117,8 @@ impl Renewal {
                 }
                 Ok(Some(spool::encode_shard(&self.renewed(row), &extension)))
             }
-            (Family::Spool, Some(&spool::RECIPIENT)) if self.ids.epoch != 0 => {
-                aftermath::hold_recipient(key, value).map(Some)
+            (Family::Spool, Some(&spool::PROGRESS)) if self.ids.epoch != 0 => {
+                restored::mark(value).map(Some)
             }
             (Family::Mailbox, _)
                 if self.ids.epoch != 0 && aftermath::is_pending_invitation(key) =>

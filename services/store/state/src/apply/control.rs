@@ -51,11 +51,15 @@ fn control_letter(
         return Ok(0);
     };
     let (mut changed, mut due_ms) = (0, NEVER_MS);
-    for mut state in spool::recipient_states(&commit.rows, space, &id)? {
+    let states = spool::recipient_states(&commit.rows, space, &id)?;
+    let ends_restore = command.action() == ControlAction::Release
+        && super::restored::is_released(commit, &old, letter, &states);
+    for mut state in states {
+        let is_released = ends_restore && is_chosen(letter, &state);
+        if is_released {
+            super::restored::release(&mut state, &id, commit.stamp_ms());
+        }
         let is_selected = is_chosen(letter, &state) && !state.cancelled;
-        let is_released = is_selected
-            && command.action() == ControlAction::Release
-            && super::restored::release(commit, &mut state);
         if (is_selected && change(&mut state, command, commit.stamp_ms())) || is_released {
             changed += 1;
             let key = spool::recipient(space, &id, state.recipient);
@@ -66,7 +70,12 @@ fn control_letter(
         }
     }
     if changed > 0 {
-        put_progress(commit, &id, Some(&old), ProgressRow { due_ms, ..old });
+        let new = ProgressRow {
+            due_ms,
+            restored: old.restored && !ends_restore,
+            ..old
+        };
+        put_progress(commit, &id, Some(&old), new);
         if due_ms == old.due_ms {
             // The queue may have postponed the message in memory.
             commit.tell_due(due_ms, &id.to_string());

@@ -2,15 +2,19 @@
 
 use postino_proto::admin::v1::audit_event::Event;
 use postino_proto::admin::v1::{AuditAct, AuditEvent, AuditOutcome};
-use postino_proto::store::v1::{RecipientState, RecipientStatus, Record, RecordKind};
+use postino_proto::store::v1::{
+    RecipientState, RecipientStatus, Record, RecordKind, RemovedLetter,
+};
 use postino_store_db::{Db, DbError, Family};
 use postino_types::{QueueId, ShardId};
 
 use super::bulk_audit::Counts;
 use super::commit::{Commit, Outcome};
+use super::remove::is_chosen;
 use crate::model::directory::{self, ControlRow};
 use crate::model::restored::{self, ERASURE_PAUSED};
-use crate::model::{Rows, encode, records, spool};
+use crate::model::spool::{self, ProgressRow};
+use crate::model::{Rows, encode, records};
 
 fn holds_marked(commit: &Commit<'_>) -> bool {
     commit.shard.remote_held && commit.extension.marks_restored
@@ -20,33 +24,42 @@ fn holds_marked(commit: &Commit<'_>) -> bool {
 pub(super) fn inherit(commit: &mut Commit<'_>, id: &QueueId) -> Outcome<()> {
     // A shard that was added after the restore begins its hold here.
     let was_never_held = !commit.shard.remote_held && commit.extension.released_ms == 0;
-    if was_never_held && commit.shard.level() >= crate::levels::RESTORES {
+    if was_never_held && commit.extension.epoch != 0 {
         (commit.shard.remote_held, commit.extension.marks_restored) = (true, true);
     }
     if !holds_marked(commit) {
         return Ok(());
     }
     let space = commit.space();
-    for mut state in spool::recipient_states(&commit.rows, space, id)? {
-        restored::mark(&mut state, id);
-        let key = spool::recipient(space, id, state.recipient);
-        commit.put(Family::Spool, key, &state);
+    let key = || spool::progress(space, id);
+    if let Some(mut row) = commit.rows.row::<ProgressRow>(Family::Spool, key())? {
+        row.restored = true;
+        commit.put(Family::Spool, key(), &row);
     }
     Ok(())
 }
 
-/// Releases one recipient, and makes it due. Returns whether it was on hold.
-pub(super) fn release(commit: &Commit<'_>, state: &mut RecipientState) -> bool {
-    let is_pending = state.status() == RecipientStatus::Pending;
-    if !(holds_marked(commit) && is_pending && state.restored_ms > 0) {
-        return false;
-    }
-    restored::unmark(state, commit.stamp_ms());
+/// Whether a release ends a message's hold. It must name all pending recipients, since the hold covers
+/// the whole message.
+pub(super) fn is_released(
+    commit: &Commit<'_>,
+    progress: &ProgressRow,
+    letter: &RemovedLetter,
+    states: &[RecipientState],
+) -> bool {
+    let mut pending = states
+        .iter()
+        .filter(|it| it.status() == RecipientStatus::Pending);
+    progress.restored && holds_marked(commit) && pending.all(|it| is_chosen(letter, it))
+}
+
+/// Makes a recipient of a released message due, with a new lifetime.
+pub(super) fn release(state: &mut RecipientState, id: &QueueId, now_ms: u64) {
+    restored::restart_lifetime(state, id.unix_millis(), now_ms);
     if !super::control::is_paused(state) {
-        let due_ms = super::schedule::earliest(state, commit.stamp_ms());
+        let due_ms = super::schedule::earliest(state, now_ms);
         state.next_attempt_ms = state.next_attempt_ms.min(due_ms);
     }
-    true
 }
 
 /// Pauses erasure, and adds `act` to the audit log. It writes to a replica of the control group that

@@ -60,11 +60,10 @@ fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> Outcome<()>
         return Ok(());
     }
     let told = story::told(commit, &moved, &settled.notifications);
-    let is_restored = moved.iter().any(|state| state.restored_ms > 0);
     for notification in settled.notifications {
         let derived = queue_id(&notification.queue_id)?;
         accept_letter(commit, notification)?;
-        if is_restored {
+        if old.restored {
             restored::inherit(commit, &derived)?;
         }
     }
@@ -149,6 +148,7 @@ pub(super) fn close_or_plan(
                 due_ms,
                 pending,
                 story: story::keep(commit, id, old.story, &told),
+                restored: old.restored,
             };
             put_progress(commit, id, Some(old), new);
         }

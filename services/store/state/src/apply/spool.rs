@@ -197,6 +197,7 @@ fn spool_letter(
         due_ms,
         pending,
         story: 0,
+        restored: false,
     };
     put_progress(commit, id, None, progress);
     Ok(())

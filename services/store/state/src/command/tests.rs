@@ -59,7 +59,7 @@ fn settled() -> proto::SettledLetter {
             reply: "r".into(),
             remote: "h".into(),
             delay_notified: true,
-            expanded_to: Bytes::new(),
+            ..proto::Deferred::default()
         }),
         Outcome::Bounced(proto::Bounced {
             reply: "r".into(),

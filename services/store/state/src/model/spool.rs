@@ -32,11 +32,11 @@ use super::{Range, Rows, decode, fixed};
 pub use super::email::BodyPart;
 
 pub const LETTER: u8 = 1;
-#[doc(hidden)]
-pub const RECIPIENT: u8 = 2;
+pub(crate) const RECIPIENT: u8 = 2;
 pub(crate) const DUE: u8 = 3;
 pub(super) const MARK: u8 = 4;
-pub(crate) const PROGRESS: u8 = 5;
+#[doc(hidden)]
+pub const PROGRESS: u8 = 5;
 pub const LEASE: u8 = 6;
 pub const UPLOAD: u8 = 7;
 pub const CHUNK: u8 = 8;
@@ -76,6 +76,9 @@ pub(crate) struct ProgressRow {
     /// Rows of its story so far.
     #[prost(uint32, tag = "3")]
     pub story: u32,
+    /// It was queued in a backup, or made from a message that was. Feature level 10.
+    #[prost(bool, tag = "4")]
+    pub restored: bool,
 }
 
 /// What one command recorded of a letter: a part of its story, which outlives it.
@@ -178,7 +181,7 @@ pub struct ShardExtension {
     /// See `model::epoch`; feature level 10.
     #[prost(uint64, tag = "13")]
     pub epoch: u64,
-    /// `remote_held` covers only the recipients with `restored_ms`. Before feature level 10 it covers all.
+    /// `remote_held` covers only the messages that are marked as restored. Before feature level 10 it covers all.
     #[prost(bool, tag = "17")]
     pub marks_restored: bool,
     /// When `remote_held` ended, Unix milliseconds; feature level 10.

@@ -270,6 +270,7 @@ fn rows_of_the_spool_are_golden() {
         due_ms: 300,
         pending: 2,
         story: 0,
+        restored: false,
     };
     check(progress.clone(), b"\x01\x08\xac\x02\x10\x02");
     let told = ProgressRow {

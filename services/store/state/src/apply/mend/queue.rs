@@ -111,6 +111,7 @@ fn schedule(shard: &Shard, findings: &mut Findings) -> Result<(), DbError> {
             due_ms: due.iter().copied().min().unwrap_or(0),
             pending: u32::try_from(due.len()).unwrap_or(u32::MAX),
             story: story.map_or(Ok(0), |(key, _)| last_u32(&key).map(|last| last + 1))?,
+            restored: false,
         };
         put_progress(commit, &id, None, progress);
         if is_reset {
