@@ -1,7 +1,7 @@
 //! Tells the database's directory from a copy of it.
 //!
 //! The file `volume` holds a random id and its own fingerprint, which a copy does not have. A snapshot that is rolled
-//! back in place keeps the fingerprint, and so does a copy of a whole disk that has no serial number.
+//! back in place keeps the fingerprint, and so does a copy of a whole disk, unless its serial number or machine id differs.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -16,8 +16,12 @@ use crate::Db;
 
 const NAME: &str = "volume";
 const UNFINISHED: &str = "volume.new";
-/// The kernel's block devices, by their numbers.
-const DEVICES: &str = "/sys/dev/block";
+/// The kernel's block devices, by their numbers. This path and the next two are below the root directory.
+const DEVICES: &str = "sys/dev/block";
+/// A cloned VM should get a new one (machine-id(5)).
+const MACHINE: &str = "etc/machine-id";
+/// Exists on a machine that runs systemd, but not in a container, whose volume moves between machines.
+const SYSTEMD: &str = "run/systemd/system";
 /// Where a disk or a partition has its serial number, and how one starts that names the volume: any of a virtio disk,
 /// and that of an EBS volume. Other ids can change when the volume is attached to another machine.
 const SERIALS: [(&str, &str); 4] = [
@@ -48,10 +52,12 @@ struct Record {
     inode: u64,
     #[prost(string, tag = "4")]
     serial: String,
+    #[prost(string, tag = "5")]
+    machine: String,
 }
 
 impl Record {
-    fn of(file: &File, id: String, devices: &Path) -> io::Result<Self> {
+    fn of(file: &File, id: String, root: &Path) -> io::Result<Self> {
         let metadata = file.metadata()?;
         let birth = metadata.created().ok();
         let birth = birth.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
@@ -59,17 +65,20 @@ impl Record {
             rustix::fs::major(metadata.dev()),
             rustix::fs::minor(metadata.dev()),
         );
-        let device = devices.join(format!("{major}:{minor}"));
+        let device = root.join(DEVICES).join(format!("{major}:{minor}"));
         let read = |(name, start): &(&str, &str)| {
             let serial = fs::read_to_string(device.join(name)).ok()?;
             serial.starts_with(start).then_some(serial)
         };
         let serial = SERIALS.iter().find_map(read).unwrap_or_default();
+        let machine = fs::read_to_string(root.join(MACHINE)).ok();
+        let machine = machine.filter(|_| root.join(SYSTEMD).is_dir());
         Ok(Self {
             id,
             birth_ns: birth.map_or(0, |time| u64::try_from(time.as_nanos()).unwrap_or(0)),
             inode: metadata.ino(),
             serial: serial.trim().to_owned(),
+            machine: machine.unwrap_or_default().trim().to_owned(),
         })
     }
 
@@ -79,8 +88,8 @@ impl Record {
             true => self.birth_ns != now.birth_ns,
             false => self.inode != now.inode,
         };
-        let has_serials = !self.serial.is_empty() && !now.serial.is_empty();
-        is_other_file || has_serials && self.serial != now.serial
+        let differs = |known: &str, now: &str| !known.is_empty() && !now.is_empty() && known != now;
+        is_other_file || differs(&self.serial, &now.serial) || differs(&self.machine, &now.machine)
     }
 }
 
@@ -89,7 +98,7 @@ impl Db {
     /// again after a crash.
     #[doc(hidden)]
     pub fn identify_volume(&self, on_copy: &dyn Fn() -> io::Result<()>) -> io::Result<()> {
-        let volume = identify(self.path(), Path::new(DEVICES), on_copy)?;
+        let volume = identify(self.path(), Path::new("/"), on_copy)?;
         self.inner.volume.get_or_init(|| volume);
         Ok(())
     }
@@ -107,13 +116,13 @@ impl Db {
 
 fn identify(
     directory: &Path,
-    devices: &Path,
+    root: &Path,
     on_copy: &dyn Fn() -> io::Result<()>,
 ) -> io::Result<Volume> {
     let path = directory.join(NAME);
     let is_copy = path.try_exists()?;
     if is_copy {
-        let now = Record::of(&File::open(&path)?, String::new(), devices)?;
+        let now = Record::of(&File::open(&path)?, String::new(), root)?;
         let known = Record::decode(&*fs::read(&path)?).ok();
         if let Some(known) = known.filter(|it| !it.id.is_empty() && !it.is_elsewhere(&now)) {
             return Ok(Volume {
@@ -125,7 +134,7 @@ fn identify(
     }
     let unfinished = directory.join(UNFINISHED);
     let mut file = File::create(&unfinished)?;
-    let record = Record::of(&file, random_id(), devices)?;
+    let record = Record::of(&file, random_id(), root)?;
     file.write_all(&record.encode_to_vec())?;
     file.sync_all()?;
     fs::rename(&unfinished, &path)?;
@@ -144,8 +153,8 @@ fn random_id() -> String {
 mod tests {
     use super::*;
 
-    fn started(directory: &Path, devices: &Path) -> Volume {
-        identify(directory, devices, &|| Ok(())).unwrap()
+    fn started(directory: &Path, root: &Path) -> Volume {
+        identify(directory, root, &|| Ok(())).unwrap()
     }
 
     #[test]
@@ -176,16 +185,34 @@ mod tests {
 
     #[test]
     fn a_disk_with_another_serial_number_is_a_copy() {
-        let (directory, devices) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (directory, root) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let number = fs::metadata(directory.path()).unwrap().dev();
         let (major, minor) = (rustix::fs::major(number), rustix::fs::minor(number));
-        let device = devices.path().join(format!("{major}:{minor}/device"));
+        let device = root
+            .path()
+            .join(format!("{DEVICES}/{major}:{minor}/device"));
         fs::create_dir_all(&device).unwrap();
         let is_copy_on = |serial| {
             fs::write(device.join("serial"), serial).unwrap();
-            started(directory.path(), devices.path()).is_copy
+            started(directory.path(), root.path()).is_copy
         };
         let found = ["vol1\n", "vol1", "controller", "vol2\n", "vol2\n"].map(is_copy_on);
         assert_eq!(found, [false, false, false, true, false]);
+    }
+
+    #[test]
+    fn another_machine_id_shows_a_copy_only_outside_a_container() {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir(root.path().join("etc")).unwrap();
+        let copies = || {
+            let directory = tempfile::tempdir().unwrap();
+            ["one", "one", "two"].map(|machine| {
+                fs::write(root.path().join(MACHINE), machine).unwrap();
+                started(directory.path(), root.path()).is_copy
+            })
+        };
+        assert_eq!(copies(), [false, false, false]);
+        fs::create_dir_all(root.path().join(SYSTEMD)).unwrap();
+        assert_eq!(copies(), [false, false, true]);
     }
 }
