@@ -6,12 +6,13 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::bucket::{Fault, S3, Share};
+use postino_tests::imap::Imap;
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::process::{Process, binary, read_ports};
 use postino_tests::program::{Output, run};
 use postino_tests::status::list;
 use postino_tests::wait::{seconds, until};
-use postino_tests::{ALICE, BOB, Cluster};
+use postino_tests::{ALICE, BOB, Cluster, PASSWORD};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -107,7 +108,9 @@ async fn a_missing_object_fails_verify_a_series_and_a_restore() -> Result<()> {
     assert!(direct.contains("complete backup"), "{direct}");
 
     // What was not checked is never called complete.
-    fails(&alone(&[], &verify).await?, "cannot be checked")?;
+    let offline = alone(&[], &verify).await?;
+    fails(&offline, "cannot be checked")?;
+    fails(&offline, "needs credentials")?;
     let skipped = alone(&[], &with("--skip-objects")).await?;
     assert!(skipped.stderr.contains("not checked"), "{}", skipped.stderr);
     assert!(!skipped.success()?.contains("complete"));
@@ -172,6 +175,51 @@ async fn a_missing_object_fails_verify_a_series_and_a_restore() -> Result<()> {
     fails(&down, "cannot check")?;
     assert!(!down.stderr.contains("missing"), "{}", down.stderr);
     site.cluster.down().await
+}
+
+#[tokio::test]
+async fn a_series_prunes_nothing_while_bodies_are_lost() -> Result<()> {
+    let original = Cluster::builder().stores(1).set("store.shards", 1);
+    let original = original.start().await?;
+    let mut imap = Imap::login(original.imap()?, BOB, PASSWORD).await?;
+    imap.append("INBOX", &letter(&fresh_id(), ALICE, BOB, 200_000))
+        .await?;
+    let (backup, root) = (TempDir::new()?, TempDir::new()?);
+    let (path, root) = (
+        &*backup.path().to_string_lossy(),
+        &*root.path().to_string_lossy(),
+    );
+    original
+        .command(&["backup", "create", path])
+        .await?
+        .success()?;
+    original.down().await?;
+    let files = fs::read_dir(backup.path().join("chunks/0001"))?.flatten();
+    let bodies = files.max_by_key(|file| file.metadata().map_or(0, |it| it.len()));
+    fs::remove_file(bodies.context("a chunk")?.path())?;
+
+    let new = Empty::start(&[]).await?;
+    let restored = new.command(&["restore", path, "--skip-damaged"]).await?;
+    assert_eq!(restored.code, 1, "{}", restored.stderr);
+    let series = [
+        "backup", "create", root, "--series", "--keep", "1", "--json",
+    ];
+    for _ in 0..2 {
+        fails(&new.command(&series).await?, "recorded as lost")?;
+    }
+    assert_eq!(fs::read_dir(root)?.count(), 2);
+    let result = parsed(
+        &new.command(&[&series[..], &["--no-verify"]].concat())
+            .await?,
+    )?;
+    assert_eq!(list(&result, "pruned").len(), 2, "{result}");
+    let newest = result["directory"].as_str().context("a directory")?;
+    let verified = alone(&[], &["backup", "verify", newest]).await?.success()?;
+    assert!(
+        verified.contains("had lost") && !verified.contains("complete"),
+        "{verified}"
+    );
+    Ok(())
 }
 
 /// The file of a backup that has this content.
@@ -285,6 +333,7 @@ async fn a_backup_with_its_objects_stands_alone() -> Result<()> {
     assert!(names.len() == 2 && !names.contains(&large) && !names.contains(&small));
     let status = json(&restored, &["bucket", "status"]).await?;
     assert!(list(&status, "pins").is_empty(), "{status}");
+    restored.done(&["retention", "resume"]).await?;
     restored.expunge(BOB, "INBOX", "1:*").await?;
     restored
         .until_objects("its objects are deleted", <[_]>::is_empty)

@@ -120,7 +120,7 @@ impl Series {
         Ok((backup.summary(), pruned))
     }
 
-    /// Fails if the new backup lacks an object, in itself or in the bucket.
+    /// Fails if the new backup lacks a body or an object, in itself or in the bucket.
     async fn check_objects(
         &self,
         backup: &Source,
@@ -136,6 +136,12 @@ impl Series {
             )));
         }
         match self.verify {
+            true if summary.lost_bodies > 0 => Err(BackupError::Refused(format!(
+                "{} is written, but {} bodies are recorded as lost; nothing is pruned, because an \
+                 earlier backup may have them. postino cluster verify lists the messages: repair or \
+                 discard them, or prune anyway with --no-verify",
+                summary.location, summary.lost_bodies
+            ))),
             true => check_for_series(backup, nodes, tell).await,
             false => Ok(()),
         }

@@ -94,7 +94,8 @@ pub(in crate::backup) async fn check_for_series(
         None => Ok(()),
         Some(loss) => Err(BackupError::Refused(format!(
             "{} is written, but {loss}; nothing is pruned, because an earlier backup may have that \
-             mail. postino cluster verify lists the messages",
+             mail. postino cluster verify lists the messages: repair or discard them, or prune \
+             anyway with --no-verify",
             source.summary().location
         ))),
     }
