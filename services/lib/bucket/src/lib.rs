@@ -63,7 +63,15 @@ pub enum BucketError {
     },
 }
 
+/// Starts the text of [`BucketError::NotFound`] if the server says that the bucket does not exist.
+const MISSING_BUCKET: &str = "the bucket of ";
+
 impl BucketError {
+    /// Whether it is the bucket that does not exist. That says nothing about the object.
+    pub fn is_missing_bucket(&self) -> bool {
+        matches!(self, Self::NotFound(what) if what.starts_with(MISSING_BUCKET))
+    }
+
     /// Whether this one object is archived. The bucket itself is available.
     pub fn is_archived(&self) -> bool {
         matches!(self, Self::Archived(_))

@@ -9,7 +9,7 @@ use quick_xml::Reader;
 use quick_xml::escape::unescape;
 use quick_xml::events::Event;
 
-use crate::BucketError;
+use crate::{BucketError, MISSING_BUCKET};
 
 /// The number of characters that are shown of a code or message.
 const SHOWN: usize = 300;
@@ -68,7 +68,7 @@ impl Refusal {
     /// What it means for the object with this URL.
     pub(crate) fn error(&self, object: String) -> BucketError {
         let reason = match self.code.as_str() {
-            "NoSuchBucket" => return BucketError::NotFound(object),
+            "NoSuchBucket" => return BucketError::NotFound(format!("{MISSING_BUCKET}{object}")),
             "InvalidObjectState" => return BucketError::Archived(object),
             "RequestTimeTooSkewed" => format!("{self}; check this machine's clock"),
             _ if self.status == StatusCode::RANGE_NOT_SATISFIABLE => {

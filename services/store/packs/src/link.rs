@@ -57,6 +57,7 @@ impl Defect {
     /// The defect that a failed read proves; `None` if the bucket is at fault.
     pub(crate) fn of(error: &BucketError) -> Option<Self> {
         match error {
+            error if error.is_missing_bucket() => None,
             BucketError::NotFound(_) => Some(Self::Missing),
             // The server refuses a range beyond the end of a truncated object.
             BucketError::OutOfRange(_) => Some(Self::Damaged),

@@ -98,7 +98,18 @@ pub(super) async fn errors_show_the_code(s3: &S3) -> Result<()> {
     s3.proxy.heal()?;
     bucket.ping("absent").await?;
     let absent = Bucket::open(&"s3://absent".parse()?, &s3.access())?;
-    assert!(absent.ping("absent").await.is_err());
+    assert!(
+        absent
+            .ping("a")
+            .await
+            .is_err_and(|it| it.is_missing_bucket())
+    );
+    assert!(
+        bucket
+            .get("absent")
+            .await
+            .is_err_and(|it| !it.is_missing_bucket())
+    );
     Ok(())
 }
 

@@ -81,9 +81,26 @@ async fn a_longer_timeout_allows_slower_reads(s3: &S3) -> Result<()> {
     let old = letter(&fresh_id(), ALICE, BOB, 3000);
     site.append_old(BOB, "INBOX", &[&old]).await?;
     site.until_moved(&[&old]).await?;
+    a_missing_bucket_is_an_outage(&site).await?;
     s3.proxy.delay(Duration::from_secs(5));
     site.holds(BOB, "INBOX", &[&old]).await?;
     site.cluster.down().await
+}
+
+async fn a_missing_bucket_is_an_outage(site: &Site<'_>) -> Result<()> {
+    let gone = Answer::new(404, "NoSuchBucket", "The specified bucket does not exist");
+    // Listings succeed, as they did at the last probe.
+    let proxy = &site.s3.proxy;
+    proxy.answer(move |request| request.range.as_ref().and(Some(gone)));
+    let mut imap = site.imap(BOB).await?;
+    imap.ok("EXAMINE INBOX").await?;
+    let tagged = imap.command("FETCH 1 (BODY.PEEK[])").await?.tagged;
+    assert!(tagged.starts_with("NO [UNAVAILABLE]"), "{tagged}");
+    let logs = site.cluster.logs();
+    assert!(logs.contains("old mail cannot be read"), "{logs}");
+    assert!(!logs.contains("an object in the bucket cannot be read"));
+    proxy.heal()?;
+    site.until_metric(UP, |sum| sum == 3.0).await
 }
 
 async fn backups_work(site: &Site<'_>, tunnel: &Server) -> Result<()> {

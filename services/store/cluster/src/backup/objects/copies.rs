@@ -132,6 +132,7 @@ fn read_range(home: &Storage, name: &str, range: Range<u64>) -> std::io::Result<
             url,
             runtime,
         } => match runtime.block_on(bucket.get_range(url.join(name).prefix(), range)) {
+            Err(error) if error.is_missing_bucket() => Err(std::io::Error::other(error)),
             Err(BucketError::NotFound(_) | BucketError::OutOfRange(_)) => Ok(Bytes::new()),
             read => read.map_err(std::io::Error::other),
         },
