@@ -140,7 +140,7 @@ pub(crate) fn local(
     }
 }
 
-/// Starts to download the first chunk of each body that is in object storage, so that the reads which
+/// Starts to download those of these chunks that are in object storage, so that the reads which
 /// follow do not wait one after another.
 pub fn prefetch(
     snapshot: &Snapshot<'_>,

@@ -1,5 +1,7 @@
 //! Pages of messages with their email records, headers and bodies.
 
+use std::time::{Duration, Instant};
+
 use bytes::Bytes;
 use postino_proto::mail::v1::segment::Piece;
 use postino_proto::mail::v1::{EmailContent, Segment};
@@ -19,6 +21,10 @@ const MAX_INLINE: u64 = 1 << 20;
 
 /// Email rows that are read together.
 const BATCH: usize = 32;
+
+/// A page takes no further batch after this time. Each batch can wait for object storage, and the client
+/// takes a node for silent if the first page is late.
+const PAGE_TIME: Duration = Duration::from_millis(500);
 
 /// What is sent of each email.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -63,6 +69,7 @@ pub(super) fn page(
     let mut rows = RowPage::new(&mailbox.row);
     let (mut emails, mut octets, mut next) = (Vec::<FetchedEmail>::new(), 0_usize, Some(from));
     let mut batch: Vec<(u32, MessageRow)> = Vec::new();
+    let began = Instant::now();
     while let Some(from) = next {
         if octets + rows.octets() >= PAGE_OCTETS {
             break;
@@ -82,10 +89,18 @@ pub(super) fn page(
         let mut later = Later::default();
         let mut is_full = false;
         let found = email_rows(mailbox, &batch)?;
-        if batch.len() > 1 && parts.reads_each() {
-            let rows = found.iter().flatten().cloned().map(decode::<EmailRow>);
-            let mut firsts = rows.filter_map(|row| row.ok()?.body.first().copied());
-            body::prefetch(mailbox.snapshot, mailbox.space, &mut firsts)?;
+        let is_apart =
+            |(_, row): &(u32, MessageRow)| (body::LARGE..=parts.max_body).contains(&row.size);
+        if batch.len() > 1 && (parts.reads_each() || batch.iter().any(is_apart)) {
+            let rows = found.iter().flatten().cloned().flat_map(decode::<EmailRow>);
+            let mut needed = rows.flat_map(|row| {
+                let count = match row.size <= parts.max_body {
+                    true => row.body.len(),
+                    false => usize::from(parts.reads_each()),
+                };
+                row.body.into_iter().take(count)
+            });
+            body::prefetch(mailbox.snapshot, mailbox.space, &mut needed)?;
         }
         for ((uid, row), stored) in batch.iter().zip(found) {
             if octets + rows.octets() >= PAGE_OCTETS {
@@ -117,7 +132,7 @@ pub(super) fn page(
         for (place, body) in later.places.into_iter().zip(bodies) {
             emails[place].body = body;
         }
-        if is_full {
+        if is_full || began.elapsed() >= PAGE_TIME {
             break;
         }
     }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use postino_proto::store::v1::{FetchPage, FetchRequest, MailboxChanges};
-use postino_proto::uid_set;
-use postino_store_cluster::shards::{broken, check_reach};
+use postino_proto::{Fault, FaultKind, uid_set};
+use postino_store_cluster::shards::{Shards, broken, check_reach};
 use postino_store_db::{DbError, Snapshot, Space};
 use postino_store_raft::Group;
 use postino_store_request::accounts::{self, check_standing, no_mailbox};
@@ -21,6 +21,9 @@ use crate::MailboxService;
 
 /// A request for more messages than this goes to a blocking thread at once.
 const FEW: u64 = 32;
+/// Attempts at a later page while object storage is slow. Each waits 3 s for the same download, and together
+/// they stay below `store_client.read_timeout`.
+const ATTEMPTS: u32 = 8;
 
 /// A checked request whose read barrier has passed.
 struct Fetch {
@@ -94,21 +97,38 @@ pub(crate) async fn pages(
     if next.is_none() {
         return Ok(pages::one(first));
     }
-    let (shards, shard) = (context.shards.clone(), fetch.group.shard());
+    let shards = context.shards.clone();
     Ok(pages::stream(move |pages| async move {
         pages.send(first).await?;
         // One page waits in the channel while the next is read.
         while let Some(cursor) = next {
-            let fetch = Arc::clone(&fetch);
-            let read = shards.look(shard, move |snapshot, space| {
-                fetch.read(snapshot, space, cursor)
-            });
-            let (page, following) = read.await?;
+            let (page, following) = later_page(&shards, &fetch, cursor).await?;
             pages.send(page).await?;
             next = following;
         }
         Ok::<(), End>(())
     }))
+}
+
+/// The client repeats only the start of a stream.
+async fn later_page(
+    shards: &Shards,
+    fetch: &Arc<Fetch>,
+    cursor: Cursor,
+) -> Result<(FetchPage, Option<Cursor>), Status> {
+    let is_busy =
+        |status: &Status| Fault::of(status).is_some_and(|it| it.kind == FaultKind::Overloaded);
+    let mut attempts = 1;
+    loop {
+        let own = Arc::clone(fetch);
+        let read = shards.look(fetch.group.shard(), move |snapshot, space| {
+            own.read(snapshot, space, cursor)
+        });
+        match read.await {
+            Err(status) if attempts < ATTEMPTS && is_busy(&status) => attempts += 1,
+            read => return read,
+        }
+    }
 }
 
 impl Fetch {

@@ -1,12 +1,13 @@
 //! Bodies and backups in a bucket that has all the restrictions at once.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
 use postino_tests::bucket::{Answer, Fault, Request, S3, Share};
 use postino_tests::letter::{fresh_id, letter};
 use postino_tests::{ALICE, BOB, Cluster};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::super::site::{PREFIX, Site, slices};
 use super::answers::signed;
@@ -54,15 +55,7 @@ async fn bodies_and_backups_work_with_a_strict_and_slow_provider() -> Result<()>
 
     s3.proxy.heal()?;
     s3.proxy.answer(strict);
-    let old = [3000, 70_000].map(|size| letter(&fresh_id(), ALICE, BOB, size));
-    let old = slices(&old);
-    site.append_old(BOB, "INBOX", &old).await?;
-    site.until_moved(&old).await?;
-    s3.proxy.take_requests();
-    s3.proxy.delay(Duration::from_millis(2300));
-    site.holds(BOB, "INBOX", &old).await?;
-    assert!(s3.proxy.requests().iter().any(|it| it.range.is_some()));
-    s3.proxy.delay(Duration::ZERO);
+    slow_reads_succeed(&site).await?;
     let tunnels = for_stores.take_log();
     let is_right = |head: &String| head.starts_with("CONNECT mail.s3.test:80 ");
     assert!(tunnels.iter().all(is_right), "{tunnels:?}");
@@ -78,13 +71,54 @@ async fn a_longer_timeout_allows_slower_reads(s3: &S3) -> Result<()> {
     s3.proxy.heal()?;
     let builder = Cluster::builder().set("object_storage.timeout", "20s");
     let site = Site::start(s3, builder, 1, "1h").await?;
-    let old = letter(&fresh_id(), ALICE, BOB, 3000);
-    site.append_old(BOB, "INBOX", &[&old]).await?;
-    site.until_moved(&[&old]).await?;
+    // Two objects, and two pages of a fetch.
+    let old: Vec<_> = (0..33)
+        .map(|_| letter(&fresh_id(), ALICE, BOB, 1000))
+        .collect();
+    let old = slices(&old);
+    for range in [0..32, 32..33] {
+        site.append_old(BOB, "INBOX", &old[range.clone()]).await?;
+        site.until_moved(&old[..range.end]).await?;
+    }
     a_missing_bucket_is_an_outage(&site).await?;
     s3.proxy.delay(Duration::from_secs(5));
-    site.holds(BOB, "INBOX", &[&old]).await?;
+    site.holds(BOB, "INBOX", &old).await?;
     site.cluster.down().await
+}
+
+/// Each protocol reads objects of its own, so none finds them in the cache.
+async fn slow_reads_succeed(site: &Site<'_>) -> Result<()> {
+    let old = [3000, 70_000, 3000, 3000, 70_000].map(|size| letter(&fresh_id(), ALICE, BOB, size));
+    let old = slices(&old);
+    site.imap(BOB).await?.ok("CREATE Old").await?;
+    for (user, mailbox, range) in [
+        (BOB, "Old", 0..2),
+        (BOB, "INBOX", 2..3),
+        (ALICE, "INBOX", 3..5),
+    ] {
+        site.append_old(user, mailbox, &old[range.clone()]).await?;
+        site.until_moved(&old[..range.end]).await?;
+    }
+    let by_jmap = async {
+        let jmap = site.jmap(ALICE).await?;
+        let ids = jmap.call("Email/query", json!({})).await?["ids"].take();
+        let whole = json!({"ids": ids, "fetchAllBodyValues": true});
+        jmap.call("Email/get", whole).await
+    };
+    let proxy = &site.s3.proxy;
+    proxy.take_requests();
+    proxy.delay(Duration::from_millis(2300));
+    let by_imap = site.holds(BOB, "Old", &old[..2]);
+    let ((), by_pop3, by_jmap) = tokio::try_join!(by_imap, site.pop3(BOB, &["RETR 1"]), by_jmap)?;
+    proxy.delay(Duration::ZERO);
+    assert!(by_pop3[0].starts_with(b"+OK") && by_pop3[0].len() > 3000);
+    assert_eq!(by_jmap["list"].as_array().map(Vec::len), Some(2));
+    let reads = proxy
+        .take_requests()
+        .into_iter()
+        .filter(|it| it.range.is_some());
+    assert_eq!(reads.map(|it| it.key).collect::<BTreeSet<_>>().len(), 3);
+    Ok(())
 }
 
 async fn a_missing_bucket_is_an_outage(site: &Site<'_>) -> Result<()> {
@@ -140,17 +174,18 @@ async fn backups_work(site: &Site<'_>, tunnel: &Server) -> Result<()> {
 
 async fn new_mail_moves_though_none_is_deleted(site: &Site<'_>) -> Result<()> {
     let before = site.objects().await?.len();
+    site.imap(ALICE).await?.ok("CREATE Later").await?;
     let doomed = letter(&fresh_id(), BOB, ALICE, 3000);
-    site.append_old(ALICE, "INBOX", &[&doomed]).await?;
-    site.until_status("a third body moves", |it| it["live_bodies"] == 3)
+    site.append_old(ALICE, "Later", &[&doomed]).await?;
+    site.until_status("another body moves", |it| it["live_bodies"] == 6)
         .await?;
-    site.expunge(ALICE, "INBOX", "1").await?;
+    site.expunge(ALICE, "Later", "1").await?;
     let is_denied = |status: &Value| status.to_string().contains("403 AccessDenied");
     site.until_status("a deletion is denied", is_denied).await?;
     let later = letter(&fresh_id(), BOB, ALICE, 3000);
-    site.append_old(ALICE, "INBOX", &[&later]).await?;
-    site.until_status("a later body moves", |it| it["live_bodies"] == 3)
+    site.append_old(ALICE, "Later", &[&later]).await?;
+    site.until_status("a later body moves", |it| it["live_bodies"] == 6)
         .await?;
     assert!(site.objects().await?.len() >= before + 2);
-    site.holds(ALICE, "INBOX", &[&later]).await
+    site.holds(ALICE, "Later", &[&later]).await
 }
