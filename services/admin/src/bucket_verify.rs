@@ -141,23 +141,20 @@ impl Objects {
     ) -> Result<Self, AdminError> {
         let client = BucketClient::new(target.reach(&target.endpoint()?)?.0);
         let progress = Progress::new(Unit::Octets, 0);
-        let mail = stream::iter(shards.iter().filter(|shard| **shard > 0));
-        let (client, progress) = (&client, &progress);
-        let checks = mail.map(|&shard| async move {
-            let mut found = check_shard(client, shard, depth, progress).await;
-            if account.is_none_or(|account| account.shard == shard) {
-                let account = account.map_or(0, |account| account.account);
-                found.list_lost(client, shard, account).await;
-            }
-            found
-        });
+        let mail = || shards.iter().copied().filter(|shard| *shard > 0);
+        let checks =
+            stream::iter(mail()).map(|shard| check_shard(&client, shard, depth, &progress));
         let (mut checks, mut all) = (checks.buffered(AT_ONCE), Self::default());
         while let Some(mut one) = checks.next().await {
             all.checked += one.checked;
             all.bytes += one.bytes;
             all.problems.append(&mut one.problems);
-            all.lost.append(&mut one.lost);
             all.intact.append(&mut one.intact);
+        }
+        // Last, since the check may take hours, and an object may have come back meanwhile.
+        for shard in mail().filter(|shard| account.is_none_or(|it| it.shard == *shard)) {
+            let account = account.map_or(0, |account| account.account);
+            all.list_lost(&client, shard, account).await;
         }
         if let Err(error) = lost::name_accounts(&mut all.lost, target).await {
             output::warnings(&[format!("accounts are shown by their ids: {error}")]);
@@ -166,16 +163,20 @@ impl Objects {
     }
 
     async fn list_lost(&mut self, client: &BucketClient<Channel>, shard: u32, account: u64) {
-        let bad = self.problems.iter().filter(|it| !it.object.is_empty());
+        let own = self.problems.iter().filter(|it| it.shard == shard);
+        let (unchecked, bad): (Vec<_>, Vec<_>) = own.partition(|it| it.object.is_empty());
+        let is_reported = !unchecked.is_empty();
         let request = ListLostRequest {
             shard,
             account,
-            packs: bad.map(|it| it.pack).collect(),
+            packs: bad.iter().map(|it| it.pack).collect(),
             ..ListLostRequest::default()
         };
         match postino_transfer::lost::list(client, request).await {
-            Ok(lost) => self.lost = lost.into_iter().map(|it| Lost::new(shard, it)).collect(),
-            Err(_) if self.unchecked().is_some() => {}
+            Ok(lost) => self
+                .lost
+                .extend(lost.into_iter().map(|it| Lost::new(shard, it))),
+            Err(_) if is_reported => {}
             Err(error) => self.fail(shard, &error),
         }
     }

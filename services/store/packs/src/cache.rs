@@ -93,6 +93,10 @@ impl<T: Clone> Cache<T> {
         self.order.retain(|(of, _)| *of != key);
     }
 
+    pub(crate) fn clear(&mut self) {
+        *self = Self::new(self.capacity);
+    }
+
     fn at_or_before(&self, object: Object, at: u64) -> Option<(u64, &Cached<T>)> {
         let mut before = self.ranges.range((object.key, 0)..=(object.key, at));
         let ((_, start), cached) = before.next_back()?;

@@ -146,7 +146,7 @@ impl Link {
 
     pub(crate) async fn get(&self, pack: &Pack, range: Range<u64>) -> Result<Bytes, BucketError> {
         let read = self.bucket.get_range(&frame::name(pack), range).await;
-        self.judged(pack, read)
+        self.judged(pack, read).await
     }
 
     pub(crate) async fn download(
@@ -155,12 +155,25 @@ impl Link {
         range: Option<Range<u64>>,
     ) -> Result<Download, BucketError> {
         let read = self.bucket.download(&frame::name(pack), range).await;
-        self.judged(pack, read)
+        self.judged(pack, read).await
     }
 
     /// Finds out whether a failed read is the object's fault or the bucket's.
-    fn judged<T>(&self, pack: &Pack, read: Result<T, BucketError>) -> Result<T, BucketError> {
+    async fn judged<T>(
+        &self,
+        pack: &Pack,
+        mut read: Result<T, BucketError>,
+    ) -> Result<T, BucketError> {
         self.count(Operation::Get, &read);
+        let is_known = lock(&self.bad).contains(&(pack.shard, pack.id));
+        // A bucket that does not exist gives the same error as a missing object.
+        if !is_known
+            && matches!(read, Err(BucketError::NotFound(_)))
+            && let Err(error) = self.probe().await
+        {
+            let (object, reason) = (self.url(""), error.to_string());
+            read = Err(BucketError::Failed { object, reason });
+        }
         if let Err(error) = &read {
             match Defect::of(error) {
                 Some(defect) => self.report(pack, defect),

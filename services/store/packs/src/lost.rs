@@ -46,6 +46,10 @@ impl Packs {
                 .iter()
                 .flat_map(|it| it.link.bad(request.shard)),
         );
+        // The cache may still have a body that the bucket has lost.
+        if request.from.is_empty() && (request.account != 0 || !packs.is_empty()) {
+            self.inner.reader.clear_cache();
+        }
         let search = Search {
             account: Some(request.account).filter(|id| *id != 0),
             packs,

@@ -93,6 +93,13 @@ impl Reader {
         });
     }
 
+    /// Makes the next reads ask the bucket.
+    pub(crate) fn clear_cache(&self) {
+        if let Some(source) = self.source.get() {
+            lock(&source.cache).clear();
+        }
+    }
+
     fn source(&self) -> Result<&Arc<Source>, DbError> {
         let source = self.source.get().ok_or_else(|| {
             tracing::error!("{UNCONFIGURED}");

@@ -95,7 +95,7 @@ impl Job<'_> {
 
     /// Rewrites the bad packs that have lost their unreadable bodies to a repair or a deletion. The
     /// ordinary rewrite needs an intact object.
-    pub(crate) async fn rewrite_damaged(&self, survey: &Survey) -> Result<(), Status> {
+    pub(crate) async fn rewrite_damaged(&mut self, survey: &Survey) -> Result<(), Status> {
         let bad = self.link.bad(self.group.shard().get());
         let bad = bad.into_iter().filter_map(|id| survey.find(id));
         let is_due = |pack: &&Pack| {
@@ -118,6 +118,9 @@ impl Job<'_> {
                 Err(error) if error.as_lost().is_some() => continue,
                 bodies => bodies.map_err(broken)?,
             };
+            if !self.renew(survey).await? {
+                return Ok(());
+            }
             let draft = tokio::task::spawn_blocking(move || {
                 let mut draft = Draft::new();
                 for (body, content) in bodies {

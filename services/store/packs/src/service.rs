@@ -54,7 +54,7 @@ impl Bucket for Packs {
                 sums.copy = surveys.get(&group.shard()).is_some_and(|it| it.copy);
                 sums.error = outage.or(failure).unwrap_or_default();
             }
-            None if survey.packs.is_empty() => {}
+            None if survey.packs.iter().all(|pack| pack.lost) => {}
             None => UNCONFIGURED.clone_into(&mut sums.error),
         }
         Ok(Response::new(sums))

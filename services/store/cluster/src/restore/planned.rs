@@ -155,7 +155,8 @@ impl Cluster {
         }
         let mut has_packs = false;
         for shard in assignment.shards() {
-            has_packs |= packs::any(db, db.space(shard).map_err(broken)?).map_err(broken)?;
+            let all = packs::page(db, db.space(shard).map_err(broken)?, 0, usize::MAX);
+            has_packs |= all.map_err(broken)?.iter().any(|pack| !pack.lost);
         }
         if self.node().is_none() {
             let cluster = self.clone();

@@ -8,9 +8,8 @@ use postino_proto::store::v1::{FormerBody, ImportEmailCommand, ImportLostEmail, 
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{BodyId, DbError, Snapshot, Space};
 use postino_store_state::model::email::{self, BodyPart};
-use postino_store_state::model::packs;
+use postino_store_state::model::{encode, packs};
 use postino_types::ShardId;
-use prost::Message as _;
 use tonic::Status;
 
 /// A shard keeps at most this many packs in use for accounts that have left. More unreadable ones suggest
@@ -55,7 +54,7 @@ pub(super) async fn send(
                 lend(shards, from, packs).await?;
             }
             let (email, parts) = (email.email, parts.iter().flatten().cloned().collect());
-            FormerBody { email, parts }.encode_to_vec().into()
+            encode(&FormerBody { email, parts })
         }
     };
     let import = ImportLostEmail {
