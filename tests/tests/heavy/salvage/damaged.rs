@@ -76,3 +76,38 @@ async fn each_damaged_file_costs_only_what_the_report_names() -> Result<()> {
     assert_eq!((chunks.len() - intact, listed), (3, 2));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_lost_body_is_repaired_or_discarded_without_object_storage() -> Result<()> {
+    let directory = TempDir::new()?;
+    let backup = directory.path().join("backup").display().to_string();
+    let server = Postino::builder().set("store.shards", 1).start().await?;
+    let message = without_cr(append(server.imap(), ALICE).await?);
+    server.done(&["backup", "create", &backup]).await?;
+    drop(server);
+    let chunks = files(&Path::new(&backup).join("chunks/0001"))?;
+    let largest = chunks.iter().max_by_key(|(_, content)| content.len());
+    let (bodies, content) = largest.context("a chunk")?;
+
+    let repair = ["restore", &backup, "--account", ALICE];
+    for (remedy, left) in [(&repair[..], 1), (&["cluster", "discard-lost"], 0)] {
+        fs::write(bodies, &content[1..])?;
+        let stores = Stores::new(1).await?;
+        let restore = ["restore", &backup, "--skip-damaged"];
+        assert_eq!(stores.command(0, &restore).await?.code, 1);
+        fs::write(bodies, content)?;
+        let verified = stores.command(0, &["cluster", "verify", "--json"]).await?;
+        let report: Value = serde_json::from_slice(&verified.stdout)?;
+        let lost = &report["lost"][0];
+        assert!(
+            lost["account"] == ALICE && lost["state"] == "lost",
+            "{report}"
+        );
+        assert_eq!(verified.code, 1);
+        stores.command(0, remedy).await?.success()?;
+        stores.command(0, &["cluster", "verify"]).await?.success()?;
+        let found = exported(&stores, ALICE, &directory.path().join(left.to_string())).await?;
+        assert_eq!(found, vec![message.clone(); left]);
+    }
+    Ok(())
+}

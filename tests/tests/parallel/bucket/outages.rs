@@ -78,6 +78,7 @@ async fn only_old_mail_fails(site: &Site<'_>) -> Result<()> {
         search_never_misses(site, "SEARCH HEADER X-Rare value"),
         pop3_fails(site),
         jmap_fails(site),
+        query_never_misses(site),
     )?;
     Ok(())
 }
@@ -139,14 +140,18 @@ async fn jmap_fails(site: &Site<'_>) -> Result<()> {
     let emails = jmap.call("Email/get", json!({"ids": ids, "properties": ["blobId"]}));
     let blob = text(&emails.await?["list"][0]["blobId"])?;
     let whole = json!({"ids": ids, "fetchAllBodyValues": true});
-    let search = json!([["Email/query", {"filter": {"body": "archaeopteryx"}}, "0"]]);
-    let (error, download, found) = tokio::try_join!(
-        jmap.error("Email/get", whole),
-        jmap.download(&blob),
-        jmap.request(search)
-    )?;
+    let (error, download) = tokio::try_join!(jmap.error("Email/get", whole), jmap.download(&blob))?;
     ensure!(error == "serverUnavailable", "Email/get: {error}");
     ensure!(download.status == 503, "download: {download:?}");
+    Ok(())
+}
+
+async fn query_never_misses(site: &Site<'_>) -> Result<()> {
+    let jmap = site.jmap(BOB).await?;
+    let old = json!({"filter": {"before": "2021-01-01T00:00:00Z"}});
+    let ids = jmap.call("Email/query", old).await?["ids"].take();
+    let search = json!([["Email/query", {"filter": {"body": "archaeopteryx"}}, "0"]]);
+    let found = jmap.request(search).await?;
     let found = &found[0][1];
     let is_right = found["ids"] == ids || found["type"] == "serverUnavailable";
     ensure!(is_right, "Email/query: {found}");
