@@ -32,6 +32,9 @@ use super::references::place;
 use ids::Ids;
 pub(crate) use ids::epoch_of;
 
+/// Ends the backup's name in a plan whose nodes draw an epoch.
+pub(super) const WITH_EPOCH: &str = "+epoch";
+
 /// Changes the rows of one shard, as they come in their order.
 pub(crate) struct Renewal {
     shard: ShardId,
@@ -74,6 +77,7 @@ impl Renewal {
 
     /// Pauses erasure and audits the restore, once shard 0 is seeded. `backup` is empty if it is not known.
     pub(crate) fn record(&self, db: &Db, backup: &str) -> Result<(), DbError> {
+        let backup = backup.trim_end_matches(WITH_EPOCH);
         match self.shard.is_control() && self.ids.epoch != 0 {
             true => aftermath::record_restore(db, backup, self.now_ms),
             false => Ok(()),

@@ -9,9 +9,8 @@ use postino_store_state::levels::RESTORES;
 use super::placing::{NoRoom, place};
 use super::{cluster_id, not_empty};
 use crate::FIRST_NODE;
+use crate::backup::renew::WITH_EPOCH;
 use crate::backup::{BackupError, Source};
-
-const WITH_EPOCH: &str = "+epoch";
 
 /// What a plan needs to know of a backup.
 pub(super) struct Backup {
