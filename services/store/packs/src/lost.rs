@@ -40,12 +40,7 @@ impl Packs {
     ) -> Result<ListLostResponse, Status> {
         let from = Cursor::decode(&request.from);
         let from = from.ok_or_else(|| Status::invalid_argument("the cursor is invalid"))?;
-        let mut packs: BTreeSet<u64> = request.packs.into_iter().collect();
-        packs.extend(
-            self.storage()
-                .iter()
-                .flat_map(|it| it.link.bad(request.shard)),
-        );
+        let packs: BTreeSet<u64> = request.packs.into_iter().collect();
         // The cache may still have a body that the bucket has lost.
         if request.from.is_empty() && (request.account != 0 || !packs.is_empty()) {
             self.inner.reader.clear_cache();
