@@ -15,6 +15,8 @@ use prost::Message;
 use crate::Db;
 
 const NAME: &str = "volume";
+/// The start of a copy's id.
+const COPY: &str = "copy-";
 const UNFINISHED: &str = "volume.new";
 /// The kernel's block devices, by their numbers. This path and the next two are below the root directory.
 const DEVICES: &str = "sys/dev/block";
@@ -39,6 +41,13 @@ pub struct Volume {
     pub id: String,
     /// Whether this is the first run on a copy.
     pub is_copy: bool,
+}
+
+impl Volume {
+    /// Whether the volume with this id began as a copy of another.
+    pub fn began_as_copy(id: &str) -> bool {
+        id.starts_with(COPY)
+    }
 }
 
 /// The content of the file. An empty or zero field is unknown.
@@ -134,7 +143,8 @@ fn identify(
     }
     let unfinished = directory.join(UNFINISHED);
     let mut file = File::create(&unfinished)?;
-    let record = Record::of(&file, random_id(), root)?;
+    let id = format!("{}{}", if is_copy { COPY } else { "" }, random_id());
+    let record = Record::of(&file, id, root)?;
     file.write_all(&record.encode_to_vec())?;
     file.sync_all()?;
     fs::rename(&unfinished, &path)?;
@@ -179,6 +189,7 @@ mod tests {
         assert!(identify(&copy, top.path(), &crash).is_err());
         let copied = started(&copy, top.path());
         assert!(copied.is_copy && copied.id != original.id);
+        assert!(Volume::began_as_copy(&copied.id) && !Volume::began_as_copy(&original.id));
         let again = started(&copy, top.path());
         assert_eq!((again.id, again.is_copy), (copied.id, false));
     }

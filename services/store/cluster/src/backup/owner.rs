@@ -7,6 +7,7 @@ use std::time::Duration;
 use postino_proto::admin::v1::bucket_client::BucketClient;
 use postino_proto::admin::v1::{GetPacksRequest, ShardPacks};
 use postino_proto::store::v1::HistoryMark;
+use postino_store_db::Volume;
 use postino_store_state::model::lineage::MARKS;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -192,9 +193,10 @@ impl Owner {
                 }
             }
         }
-        // The copy that recorded its volumes first is the one that took the backups without any.
+        // The copy that recorded its volumes first took the backups without any, unless it is known as a clone.
+        let is_clone = !volumes.is_empty() && volumes.iter().all(|it| Volume::began_as_copy(it));
         let first = recorded.iter().min_by_key(|origin| origin.taken_ms);
-        let is_heir = first.is_none_or(|first| is_linked(first, &volumes));
+        let is_heir = !is_clone && first.is_none_or(|first| is_linked(first, &volumes));
         // A backup of the same volumes that it lacks shows a fork. The other side has the earlier ones too.
         let is_fork = |origin: &&&Origin| {
             self.lacks(origin) && origin.volumes.iter().any(|it| volumes.contains(it))
@@ -277,6 +279,15 @@ mod tests {
         let mut confirmed = owner("abc");
         confirmed.confirmed.push("2".into());
         assert_eq!(own(&confirmed, "2:d 3:e 1:f 1:a"), "03");
+    }
+
+    #[test]
+    fn a_clone_does_not_inherit_the_backups_without_volumes() {
+        let mut owner = owner("");
+        owner.volumes = vec!["copy-a".into(), "copy-b".into()];
+        assert_eq!(own(&owner, "1: 1:"), "");
+        owner.volumes.push("c".into());
+        assert_eq!(own(&owner, "1: 1:"), "01");
     }
 
     #[test]
