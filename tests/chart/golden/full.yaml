@@ -1699,6 +1699,7 @@ data:
     # SHARDS   mail shards of a new cluster
     # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
     # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+    # SKIP_DAMAGED  yes: the restore goes on without damaged files and missing objects
     # KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
     #
     # A cluster is never made beside an existing one: if any store belongs to a cluster already, the
@@ -1742,7 +1743,11 @@ data:
                 keys+=("$flag" "$file")
                 flag=--previous-key-file
             done
-            exec postino restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}" --endpoint "${stores[@]}"
+            restore=(restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}")
+            [ "${SKIP_DAMAGED:-no}" = yes ] || exec postino "${restore[@]}" --endpoint "${stores[@]}"
+            # It also exits with 1 if it has restored the rest.
+            postino "${restore[@]}" --skip-damaged --endpoint "${stores[@]}" || [ -n "$(status "${stores[0]}" | cluster_of)" ]
+            exit
         fi
         exec postino cluster init --shards "${SHARDS:?}" --endpoint "${stores[@]}"
     fi
@@ -1762,6 +1767,7 @@ data:
     # KEEP_COUNT   this many of the newest backups are kept
     # KEEP_DAYS    and all that are at most this many days old
     # VERIFY       yes: the new backup is read back
+    # WITH_OBJECTS yes: the bodies in object storage are copied into the backup
     # BACKUPS      a directory or s3://BUCKET/PREFIX [/backups]
     # KEY_FILES    the master keys, separated by spaces; the current one is first
     #
@@ -1795,6 +1801,7 @@ data:
     [ "$KEEP_DAYS" -eq 0 ] || keep+=(--keep-for "${KEEP_DAYS}d")
     series=(--series --full-every "$((INCREMENTS + 1))")
     [ "$VERIFY" = yes ] || series+=(--no-verify)
+    [ "${WITH_OBJECTS:-no}" != yes ] || series+=(--with-objects)
     
     # Pruning first lets a lower backup.keep free a full volume.
     postino backup prune "$root" "${keep[@]}" --endpoint "$member" || say "pruning failed; the backup is taken anyway"
@@ -4388,6 +4395,8 @@ spec:
                   value: "http://mail-postino-store-0.mail-postino-store.post.svc.cluster.example:2090 http://mail-postino-store-1.mail-postino-store.post.svc.cluster.example:2090 http://mail-postino-store-2.mail-postino-store.post.svc.cluster.example:2090 http://mail-postino-store-3.mail-postino-store.post.svc.cluster.example:2090 http://mail-postino-store-4.mail-postino-store.post.svc.cluster.example:2090"
                 - name: VERIFY
                   value: "yes"
+                - name: WITH_OBJECTS
+                  value: "no"
                 - {name: POSTINO_CERTIFICATE, value: /etc/postino/admin/tls.crt}
                 - {name: POSTINO_KEY, value: /etc/postino/admin/tls.key}
                 - {name: POSTINO_AUTHORITIES, value: /etc/postino/admin/ca.crt}
@@ -4983,6 +4992,14 @@ spec:
             summary: 'this restored cluster has not adopted the objects of the original'
             description: 'It never deletes them, so deleted mail stays in the bucket. Run postino bucket adopt once the original cluster is gone for good.'
             runbook_url: 'deploy/runbooks/PostinoBucketNotAdopted.md'
+        - alert: PostinoBucketCopy
+          expr: sum by (namespace) (postino_store_bucket_copy_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          for: 5m
+          labels: {severity: critical, release: "mail"}
+          annotations:
+            summary: 'this cluster is a clone, or was rolled back'
+            description: 'Another copy owns the objects in the bucket, so this one moves and deletes nothing. Run postino bucket adopt only once the other copy is gone for good.'
+            runbook_url: 'deploy/runbooks/PostinoBucketCopy.md'
     - name: postino-queue
       rules:
         - alert: PostinoQueueUnworked
@@ -5015,6 +5032,15 @@ spec:
             summary: 'messages are over 15 minutes overdue for a delivery attempt'
             description: 'The queue is overloaded or not running, or remote mail is held after a restore.'
             runbook_url: 'deploy/runbooks/PostinoQueueOverdue.md'
+        - alert: PostinoErasurePaused
+          # Only the leader of shard 0 reports it. The range bridges elections.
+          expr: max by (namespace) (max_over_time(postino_store_erasure_paused{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[10m])) > 0
+          for: 1d
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'erasure has been paused since a restore'
+            description: 'Retention rules do not apply, and deleted mail does not expire, until postino retention resume.'
+            runbook_url: 'deploy/runbooks/PostinoErasurePaused.md'
         - alert: PostinoQueueGrows
           expr: |
             sum by (namespace) (postino_store_queue_letters{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 5000

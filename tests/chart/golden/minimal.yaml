@@ -1065,6 +1065,7 @@ data:
     # SHARDS   mail shards of a new cluster
     # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
     # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+    # SKIP_DAMAGED  yes: the restore goes on without damaged files and missing objects
     # KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
     #
     # A cluster is never made beside an existing one: if any store belongs to a cluster already, the
@@ -1108,7 +1109,11 @@ data:
                 keys+=("$flag" "$file")
                 flag=--previous-key-file
             done
-            exec postino restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}" --endpoint "${stores[@]}"
+            restore=(restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}")
+            [ "${SKIP_DAMAGED:-no}" = yes ] || exec postino "${restore[@]}" --endpoint "${stores[@]}"
+            # It also exits with 1 if it has restored the rest.
+            postino "${restore[@]}" --skip-damaged --endpoint "${stores[@]}" || [ -n "$(status "${stores[0]}" | cluster_of)" ]
+            exit
         fi
         exec postino cluster init --shards "${SHARDS:?}" --endpoint "${stores[@]}"
     fi
@@ -1128,6 +1133,7 @@ data:
     # KEEP_COUNT   this many of the newest backups are kept
     # KEEP_DAYS    and all that are at most this many days old
     # VERIFY       yes: the new backup is read back
+    # WITH_OBJECTS yes: the bodies in object storage are copied into the backup
     # BACKUPS      a directory or s3://BUCKET/PREFIX [/backups]
     # KEY_FILES    the master keys, separated by spaces; the current one is first
     #
@@ -1161,6 +1167,7 @@ data:
     [ "$KEEP_DAYS" -eq 0 ] || keep+=(--keep-for "${KEEP_DAYS}d")
     series=(--series --full-every "$((INCREMENTS + 1))")
     [ "$VERIFY" = yes ] || series+=(--no-verify)
+    [ "${WITH_OBJECTS:-no}" != yes ] || series+=(--with-objects)
     
     # Pruning first lets a lower backup.keep free a full volume.
     postino backup prune "$root" "${keep[@]}" --endpoint "$member" || say "pruning failed; the backup is taken anyway"
