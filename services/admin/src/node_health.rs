@@ -95,7 +95,9 @@ pub(super) fn problem(node: &NodeOverview) -> Option<Problem> {
         ),
         NodeHealth::OldVolume => (
             "has started on an old volume",
-            "keep all other stores running until it has caught up; runbook PostinoStoreOldVolume"
+            "if the whole cluster, or its only store, is a clone or was rolled back, stop it and run \
+             postino cluster renew; otherwise keep any other stores running until it has caught up; \
+             runbook PostinoStoreOldVolume"
                 .to_owned(),
         ),
         NodeHealth::Unreachable => (
