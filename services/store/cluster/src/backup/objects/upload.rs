@@ -4,7 +4,7 @@
 //! cluster never knows that name. The rows depend only on the backup and the plan, so all replicas get the
 //! same, also from several runs.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use postino_client::Channels;
@@ -204,18 +204,38 @@ impl Upload {
             "{count} objects of the backup are in {}",
             lacking.url
         )));
-        let copied = self.needs.copied.iter();
-        for original in BTreeSet::from_iter(copied.map(|(pack, _)| &pack.cluster)) {
-            tell(Told::Line(&format!(
-                "the new cluster never deletes the objects of cluster {original}; delete that \
-                 directory of the bucket once no cluster or backup needs it"
-            )));
-        }
+        self.report_originals(tell).await;
         Ok(Rehoming {
             copied: renamed.iter().map(|pack| (pack.shard, pack.id)).collect(),
             shares_objects: !self.needs.in_bucket.is_empty(),
             cluster,
         })
+    }
+
+    /// Names the directories of the new cluster's bucket that still have originals of the copies.
+    async fn report_originals(&self, tell: &Tell) {
+        let mut originals: BTreeMap<String, Vec<Pack>> = BTreeMap::new();
+        for (pack, _) in &self.needs.copied {
+            let packs = originals.entry(pack.cluster.clone()).or_default();
+            packs.push(pack.clone());
+        }
+        for (original, packs) in originals {
+            // The credentials need not cover that directory.
+            let Ok(lacking) = self.stores[0].check(&packs).await else {
+                continue;
+            };
+            let missing = lacking
+                .problems
+                .iter()
+                .filter(|it| it.1 == "missing")
+                .count();
+            if missing < packs.len() {
+                tell(Told::Line(&format!(
+                    "the new cluster never deletes the objects of cluster {original}; delete that \
+                     directory of the bucket once no cluster or backup needs it"
+                )));
+            }
+        }
     }
 
     /// Uploads one copy. Returns false if it is damaged, and may be skipped.
