@@ -24,6 +24,13 @@ const AT_ONCE: usize = 4;
 /// The timeout of one call, which downloads at least one object.
 const CALL: Duration = Duration::from_secs(600);
 
+const UNCHECKED: &str = "not all objects in the bucket could be checked; see postino bucket status";
+const IN_USE: &str =
+    "restore the missing or damaged objects from the bucket's earlier versions or its replica";
+const PINNED: &str = "an object with 0 bodies holds no mail of this cluster, but the backups that \
+    pin it are incomplete. Put it back, or take a new backup and prune those; postino bucket status \
+    lists the pins, and postino bucket unpin releases one";
+
 /// How objects are checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Depth {
@@ -220,12 +227,16 @@ impl Objects {
                 &self.problems,
             );
             output::line(&"");
-            output::line(&match self.problems.iter().all(|it| it.object.is_empty()) {
-                true => "not all objects in the bucket could be checked; see postino bucket status",
-                false => {
-                    "restore the missing or damaged objects from the bucket's earlier versions or its replica"
-                }
-            });
+            let bad = || self.problems.iter().filter(|it| !it.object.is_empty());
+            if bad().next().is_none() {
+                output::line(&UNCHECKED);
+            }
+            if bad().any(|it| it.bodies > 0) {
+                output::line(&IN_USE);
+            }
+            if bad().any(|it| it.bodies == 0) {
+                output::line(&PINNED);
+            }
         } else if self.checked > 0 {
             let (count, size) = (self.checked, HumanBytes(self.bytes));
             output::line(&format_args!(

@@ -198,18 +198,31 @@ async fn act(action: QueueAction, target: &Target) -> Result<(), AdminError> {
         }
         QueueAction::Retry { queue_id } => {
             let queue_id = queue_id.unwrap_or_default();
-            let answer = admin.retry_queue(RetryQueueRequest { queue_id }).await?;
-            let result = json!({ "letters": answer.letters });
-            output::done(
-                target.json,
-                &format!(
-                    "{} due now",
-                    output::counted(answer.letters, "message is", "messages are")
-                ),
-                &result,
-            );
+            retry(&admin, queue_id, target).await?;
         }
     }
+    Ok(())
+}
+
+/// Makes one message due, or all if `queue_id` is empty.
+async fn retry(admin: &AdminClient, queue_id: String, target: &Target) -> Result<(), AdminError> {
+    let request = RetryQueueRequest {
+        queue_id: queue_id.clone(),
+    };
+    let answer = admin.retry_queue(request).await?;
+    let due = output::counted(answer.letters, "message is", "messages are");
+    let mut sentence = format!("{due} due now");
+    let mut result = json!({ "letters": answer.letters });
+    if !queue_id.is_empty() {
+        // It may have left the queue already.
+        let shown = admin.show_letter(ShowLetterRequest { queue_id }).await;
+        let letter = shown.ok().and_then(|answer| answer.letter);
+        if letter.is_some_and(|letter| letter.remote_held) {
+            sentence = format!("the message stays held; {HELD}");
+            result["held"] = json!(true);
+        }
+    }
+    output::done(target.json, &sentence, &result);
     Ok(())
 }
 

@@ -11,10 +11,11 @@ use crate::AdminError;
 #[derive(Debug, Default, Args)]
 #[non_exhaustive]
 pub struct KeyArgs {
-    /// The file with the master key of an encrypted backup: 32 bytes in base64.
+    /// The file with the master key of an encrypted backup, or of the stores to salvage or renew: 32 bytes
+    /// in base64.
     #[arg(long, value_name = "FILE", env = "POSTINO_ENCRYPTION_KEY_FILE")]
     pub key_file: Option<PathBuf>,
-    /// A file with an earlier master key, for backups from before a rotation. Can be repeated.
+    /// A file with an earlier master key, for backups or stores from before a rotation. Can be repeated.
     #[arg(long, value_name = "FILE", requires = "key_file")]
     pub previous_key_file: Vec<PathBuf>,
 }

@@ -5,6 +5,17 @@ use serde_json::{Value, json};
 
 use crate::{AdminError, output};
 
+const RESTORABLE: &str =
+    "\nlost messages; postino restore --account brings them from another backup:";
+const NOT_RESTORABLE: &str = "\nlost messages that postino restore --account does not bring back, \
+    and that postino discovery no longer lists; restore another backup into a separate cluster, and \
+    run postino discovery export there:";
+
+/// `restore --account` repairs any entry that stays, but adds only messages in mailboxes.
+fn is_restorable(message: &LostMessage) -> bool {
+    !message.is_removed || !matches!(message.kind, "held" | "recoverable")
+}
+
 fn finding(finding: &Finding) -> Value {
     let account = Some(&finding.account).filter(|account| !account.is_empty());
     json!({ "shard": finding.shard, "account": account, "what": finding.what })
@@ -13,6 +24,8 @@ fn finding(finding: &Finding) -> Value {
 fn message(message: &LostMessage) -> Value {
     json!({
         "account": message.account,
+        "kind": message.kind,
+        "restorable": is_restorable(message),
         "mailbox": message.mailbox,
         "uid": Some(message.uid).filter(|uid| *uid > 0),
         "size": message.size,
@@ -39,13 +52,15 @@ pub fn show(json: bool, findings: &Findings) -> Result<(), AdminError> {
             output::rows(false, &["shard", "account", "what"], &rows);
         }
     }
-    if !json && !findings.messages.is_empty() {
-        output::line(
-            &"\nlost messages; postino restore --account brings them from another backup:",
-        );
-        let rows: Vec<Value> = findings.messages.iter().map(message).collect();
-        let columns = ["account", "mailbox", "uid", "size", "received"];
-        output::rows(false, &columns, &rows);
+    let (restorable, others): (Vec<&LostMessage>, Vec<&LostMessage>) =
+        findings.messages.iter().partition(|it| is_restorable(it));
+    for (title, list) in [(RESTORABLE, restorable), (NOT_RESTORABLE, others)] {
+        if !json && !list.is_empty() {
+            output::line(&title);
+            let rows: Vec<Value> = list.into_iter().map(message).collect();
+            let columns = ["account", "kind", "mailbox", "uid", "size", "received"];
+            output::rows(false, &columns, &rows);
+        }
     }
     match findings.has_losses() {
         true => Err(AdminError::Shown),

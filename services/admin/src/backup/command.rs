@@ -76,7 +76,7 @@ pub struct CreateArgs {
     /// With --series: do not read the new backup back.
     #[arg(long, requires = "series")]
     no_verify: bool,
-    /// Copy the objects in the cluster's bucket into the backup, so that it needs no bucket.
+    /// Copy the objects in the cluster's bucket into the backup, so that it outlives that bucket.
     #[arg(long)]
     with_objects: bool,
     #[command(flatten)]

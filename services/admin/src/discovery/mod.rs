@@ -21,10 +21,13 @@ use crate::{AdminError, output, usage};
 use export::Export;
 pub use query::Query;
 use row::Row;
-use scan::{Depth, Scan};
+use scan::{Depth, Scan, Unread};
 
 /// The rows that are printed at once.
 const PAGE: usize = 100;
+const REPEAT: &str = "repeat the command; postino cluster status shows which nodes are up";
+const REPAIR: &str = "postino cluster verify lists the lost messages; put their objects back, or \
+    repair them with postino restore BACKUP --account ADDRESS";
 
 /// The subcommands of `postino discovery`.
 #[derive(Debug, Subcommand)]
@@ -46,23 +49,24 @@ pub enum DiscoveryAction {
 /// Runs `postino discovery`. Fails after the results if an account could not be read completely.
 #[postino_boxed::boxed(local)]
 pub async fn run(action: DiscoveryAction, target: Target) -> Result<(), AdminError> {
-    let failures = match action {
+    let unread = match action {
         DiscoveryAction::Search(query) => search(&query, &target).await?,
         DiscoveryAction::Export { directory, query } => export(&query, &directory, &target).await?,
     };
-    if failures.is_empty() {
+    if unread.lines.is_empty() {
         return Ok(());
     }
-    let error = format!("the result is incomplete:\n{}", failures.join("\n"));
-    output::refused(
-        false,
-        &error,
-        Some("repeat the command; postino cluster status shows which nodes are up"),
-    );
+    let error = format!("the result is incomplete:\n{}", unread.lines.join("\n"));
+    let next = match unread.lost {
+        0 => REPEAT.to_owned(),
+        lost if lost == unread.lines.len() => REPAIR.to_owned(),
+        _ => format!("{REPEAT}; {REPAIR}"),
+    };
+    output::refused(false, &error, Some(next.as_str()));
     Err(AdminError::Shown)
 }
 
-async fn search(query: &Query, target: &Target) -> Result<Vec<String>, AdminError> {
+async fn search(query: &Query, target: &Target) -> Result<Unread, AdminError> {
     let (matcher, admin) = (query.matcher()?, target.admin()?);
     let accounts = query.accounts(target).await?;
     admin.begin_search(query.record(None)).await?;
@@ -83,7 +87,7 @@ async fn search(query: &Query, target: &Target) -> Result<Vec<String>, AdminErro
         }
         Ok(())
     };
-    let failures = scan.run(&accounts, &mut print).await?;
+    let unread = scan.run(&accounts, &mut print).await?;
     printed.add(&rows);
     printed.end();
     let searched = output::counted(accounts.len() as u64, "account", "accounts");
@@ -91,14 +95,10 @@ async fn search(query: &Query, target: &Target) -> Result<Vec<String>, AdminErro
         "searched {searched}: found {}",
         usage::amount(messages, bytes)
     ));
-    Ok(failures)
+    Ok(unread)
 }
 
-async fn export(
-    query: &Query,
-    directory: &Path,
-    target: &Target,
-) -> Result<Vec<String>, AdminError> {
+async fn export(query: &Query, directory: &Path, target: &Target) -> Result<Unread, AdminError> {
     let (matcher, admin) = (query.matcher()?, target.admin()?);
     let accounts = query.accounts(target).await?;
     let failed = |error: std::io::Error| at(directory, &error);
@@ -115,9 +115,9 @@ async fn export(
         progress.add(1);
         export.add(&row, content).map_err(failed)
     };
-    let failures = scan.run(&accounts, &mut write).await?;
+    let unread = scan.run(&accounts, &mut write).await?;
     let (messages, bytes) = (export.messages, export.bytes);
-    if failures.is_empty() {
+    if unread.lines.is_empty() {
         export.complete().map_err(failed)?;
     }
     progress.end();
@@ -127,7 +127,7 @@ async fn export(
         usage::amount(messages, bytes),
         directory.display()
     );
-    let result = json!({ "accounts": accounts.len(), "messages": messages, "bytes": bytes, "failures": failures });
+    let result = json!({ "accounts": accounts.len(), "messages": messages, "bytes": bytes, "failures": unread.lines });
     output::done(target.json, &sentence, &result);
-    Ok(failures)
+    Ok(unread)
 }

@@ -54,6 +54,14 @@ impl From<AdminError> for Failure {
     }
 }
 
+/// What a scan could not read.
+pub(super) struct Unread {
+    /// One for each failed account, then one for each lost message.
+    pub(super) lines: Vec<String>,
+    /// The number of lost messages.
+    pub(super) lost: usize,
+}
+
 /// One search or export.
 pub(super) struct Scan<'a> {
     pub(super) admin: &'a AdminClient,
@@ -62,12 +70,12 @@ pub(super) struct Scan<'a> {
 }
 
 impl Scan<'_> {
-    /// Returns a line for each lost message, and each account that could not be read completely. Fails only if `out` does.
+    /// Fails only if `out` does.
     pub(super) async fn run(
         &self,
         accounts: &[MailAccount],
         out: &mut Output<'_>,
-    ) -> Result<Vec<String>, AdminError> {
+    ) -> Result<Unread, AdminError> {
         let (mut failures, mut lost) = (Vec::new(), Vec::new());
         for account in accounts {
             let address = &account.address;
@@ -84,8 +92,10 @@ impl Scan<'_> {
                 }
             }
         }
-        failures.extend(lost);
-        Ok(failures)
+        Ok(Unread {
+            lost: lost.len(),
+            lines: [failures, lost].concat(),
+        })
     }
 
     /// The user can move, delete or restore a message during a pass. That gives it a higher UID or id,

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use postino_proto::store::v1::{AccountProfile, Credential, Forward, MessageRow, ScriptSet};
 use postino_store_cluster::backup::{BackupError, Source};
+use postino_store_state::apply::mend::NO_PASSWORD;
 use postino_types::{EmailAddress, MailboxName, SpecialUse};
 
 pub use collections::SavedCollection;
@@ -49,6 +50,12 @@ pub struct SavedAccount {
     pub mailboxes: Vec<SavedMailbox>,
     /// Its calendars and address books; none if a mailbox was selected.
     pub collections: Vec<SavedCollection>,
+    /// Whether it was on legal hold.
+    #[doc(hidden)]
+    pub held: bool,
+    /// The size and the date in Unix milliseconds of each recoverable or held message of the selection.
+    #[doc(hidden)]
+    pub kept: Vec<(u64, i64)>,
     layout: contents::Layout,
 }
 
@@ -67,6 +74,12 @@ pub struct SavedMailbox {
 }
 
 impl SavedAccount {
+    /// Whether a salvage has written this credential in place of a lost one.
+    #[doc(hidden)]
+    pub fn is_lost_password(credential: &Credential) -> bool {
+        credential.password_hash == NO_PASSWORD
+    }
+
     /// Finds an account. With `mailbox`, selects only that mailbox and those below it.
     #[postino_boxed::boxed]
     pub async fn read(

@@ -12,6 +12,7 @@ use postino_store_state::model::directory::{self, AddressRow};
 use postino_store_state::model::email::{self, EmailRow};
 use postino_store_state::model::mailbox::{INBOX, MailboxRow};
 use postino_store_state::model::message::MessageRow;
+use postino_store_state::model::recovery::{KeptRow, KeptState};
 use postino_store_state::model::uidl::Uidl;
 use postino_store_state::model::{RowType, account, decode, last_u32, last_u64, names, packs};
 use postino_types::{EmailAddress, MailboxName, ShardId};
@@ -209,6 +210,17 @@ impl<'a> Scan<'a> {
                     self.saved.mailboxes[*position].messages.push(message);
                 }
             }
+            (Some(RowType::Kept), _) => {
+                let row: KeptRow = parsed(value)?;
+                let is_within = |top: &MailboxName| {
+                    let name = row.mailbox.parse::<MailboxName>();
+                    name.is_ok_and(|name| name.renamed(top, top).is_some())
+                };
+                if self.top.is_none_or(is_within) {
+                    self.saved.kept.push((row.size, row.date_ms));
+                }
+            }
+            (Some(RowType::KeptState), _) => self.saved.held = parsed::<KeptState>(value)?.held,
             (Some(RowType::Sieve), [1]) => self.saved.scripts = parsed(value)?,
             (Some(RowType::Sieve), [2, id @ ..]) => {
                 let source = Bytes::copy_from_slice(value.get(1..).unwrap_or_default());

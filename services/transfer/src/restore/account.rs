@@ -17,7 +17,7 @@ use postino_types::{EmailAddress, MailboxName};
 use super::collections::Collections;
 use super::repair::{Repair, Repairs};
 use super::summary::Summary;
-use super::{RestoreCommand, groups, recreate, renamed};
+use super::{RestoreCommand, groups, kept, recreate, renamed};
 use crate::AdminError;
 use crate::archive::sink::{Folder, Message, Sink};
 use crate::collections::kind::Kind;
@@ -93,6 +93,9 @@ pub(super) async fn restore(
     };
     if done.is_ok() && selection.into.is_none() {
         done = run.collections(&to.to_string()).await;
+    }
+    if done.is_ok() {
+        run.note_omissions(to).await;
     }
     run.finish(done)
 }
@@ -187,6 +190,30 @@ impl Run<'_> {
             dry_run: selection.dry_run,
         };
         repair.run(to, &mut self.repairs).await
+    }
+
+    /// Warns of what the account still lacks.
+    async fn note_omissions(&mut self, to: &EmailAddress) {
+        let (target, saved, summary) = (&self.command.target, &self.saved, &mut self.summary);
+        let exists = !(self.command.selection.dry_run && summary.created);
+        let missing = match exists {
+            true => kept::missing(target, saved, to).await,
+            false => Ok(saved.kept.len() as u64),
+        };
+        summary.kept_missing = missing.unwrap_or_else(|error| {
+            let why = format!("all recoverable and held mail counts as missing: {error}");
+            summary.warnings.push(why);
+            saved.kept.len() as u64
+        });
+        if summary.kept_missing > 0 {
+            let warning = kept::warning(saved, summary.kept_missing);
+            summary.warnings.push(warning);
+        }
+        if !saved.profile.shared && recreate::lacks_password(target, to).await {
+            summary.warnings.push(format!(
+                "its password is lost; logins are refused until: postino account passwd {to}"
+            ));
+        }
     }
 
     fn finish(mut self, outcome: Result<(), AdminError>) -> Result<(), AdminError> {

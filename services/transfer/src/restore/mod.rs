@@ -3,6 +3,7 @@
 mod account;
 mod collections;
 mod groups;
+mod kept;
 mod recreate;
 mod renamed;
 mod repair;

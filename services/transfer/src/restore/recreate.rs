@@ -46,7 +46,9 @@ pub(super) async fn check_owner(
         return Ok(());
     }
     let live = target.admin()?.password_hash(&saved.address).await?;
-    if live.password_hash == saved.credential.password_hash {
+    if live.password_hash == saved.credential.password_hash
+        && !SavedAccount::is_lost_password(&live)
+    {
         return Ok(());
     }
     Err(AdminError::Input(format!(
@@ -72,6 +74,15 @@ pub(super) async fn is_unfinished(
     }
     let live = target.admin()?.password_hash(&saved.address).await?;
     Ok(live.password_hash == saved.credential.password_hash)
+}
+
+/// Whether the live account is known to have lost its password in a salvage.
+pub(super) async fn lacks_password(target: &Target, address: &EmailAddress) -> bool {
+    let Ok(admin) = target.admin() else {
+        return false;
+    };
+    let live = admin.password_hash(&address.folded()).await;
+    live.is_ok_and(|live| SavedAccount::is_lost_password(&live))
 }
 
 /// Can be repeated. Returns warnings for the operator.

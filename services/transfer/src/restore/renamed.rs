@@ -86,6 +86,7 @@ async fn is_same(
     let hash = &saved.credential.password_hash;
     // Only a salted hash identifies an account.
     Ok(hash.contains('$')
+        && !SavedAccount::is_lost_password(&saved.credential)
         && target
             .admin()?
             .password_hash(&live.address)

@@ -42,6 +42,8 @@ pub(super) struct Summary {
     /// Lost messages that have their bodies again, and those that are still lost.
     pub(super) repaired: u64,
     pub(super) lost: u64,
+    /// Recoverable and held messages that only the backup has.
+    pub(super) kept_missing: u64,
     pub(super) warnings: Vec<String>,
     pub(super) collections: Vec<Tally>,
     rows: BTreeMap<MailboxName, Row>,
@@ -121,6 +123,7 @@ impl Summary {
             "present": self.sum(|row| row.present),
             "repaired": self.repaired,
             "lost": self.lost,
+            "kept_missing": self.kept_missing,
             "failed": self.sum(|row| row.failed),
             "mailboxes": rows,
             "collections": self.collections,

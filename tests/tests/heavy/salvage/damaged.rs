@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use postino_tests::imap::Imap;
 use postino_tests::status::list;
-use postino_tests::{ALICE, BOB, Postino};
+use postino_tests::{ALICE, BOB, Cluster, PASSWORD, Postino};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -74,6 +75,70 @@ async fn each_damaged_file_costs_only_what_the_report_names() -> Result<()> {
     }
     // Only the chunks with her mailboxes, her email and its body cost her mail. The last two name the message.
     assert_eq!((chunks.len() - intact, listed), (3, 2));
+    Ok(())
+}
+
+#[tokio::test]
+async fn lost_held_mail_and_a_lost_password_are_never_passed_over() -> Result<()> {
+    let directory = TempDir::new()?;
+    let backup = directory.path().join("backup").display().to_string();
+    let server = Postino::builder().set("store.shards", 1).start().await?;
+    append(server.imap(), ALICE).await?;
+    server
+        .done(&["hold", "add", ALICE, "--reason", "case"])
+        .await?;
+    let mut imap = Imap::login(server.imap(), ALICE, PASSWORD).await?;
+    for command in ["SELECT INBOX", "STORE 1 +FLAGS (\\Deleted)", "EXPUNGE"] {
+        imap.ok(command).await?;
+    }
+    server.done(&["backup", "create", &backup]).await?;
+    let repair = ["restore", &backup, "--account", ALICE, "--json"];
+    let summary: Value = serde_json::from_str(&server.done(&repair).await?)?;
+    assert_eq!(summary["kept_missing"], 0, "{summary}");
+    drop(server);
+
+    let chunks = files(&Path::new(&backup).join("chunks/0001"))?;
+    for (path, content) in &chunks {
+        fs::write(path, &content[1..])?;
+    }
+    let stores = Stores::new(1).await?;
+    let restore = ["restore", &backup, "--skip-damaged"];
+    let report = stores.command(0, &restore).await?.text();
+    for advice in ["postino account passwd", "legal hold"] {
+        assert!(report.contains(advice), "{report}");
+    }
+    let cluster = Cluster::builder().stores(1).restore(Path::new(&backup));
+    let cluster = cluster.skipping_damage().start().await?;
+    let mut imap = Imap::connect(cluster.imap()?).await?;
+    let login = imap
+        .command(&format!("LOGIN {ALICE} \"{PASSWORD}\""))
+        .await?;
+    assert!(
+        login.tagged.contains("AUTHENTICATIONFAILED"),
+        "{}",
+        login.tagged
+    );
+    cluster.down().await?;
+    for (path, content) in &chunks {
+        fs::write(path, content)?;
+    }
+    let summary: Value = serde_json::from_str(&stores.command(0, &repair).await?.success()?)?;
+    assert_eq!(summary["kept_missing"], 1, "{summary}");
+    let warnings = summary["warnings"].to_string();
+    for advice in [
+        "1 held message",
+        "discovery export",
+        "postino account passwd",
+    ] {
+        assert!(warnings.contains(advice), "{warnings}");
+    }
+
+    fs::write(Path::new(&backup).join("manifest.json"), "{")?;
+    let refused = stores.command(0, &restore).await?.stderr;
+    assert!(
+        refused.contains("is damaged") && !refused.contains("--skip-damaged"),
+        "{refused}"
+    );
     Ok(())
 }
 

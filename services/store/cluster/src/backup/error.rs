@@ -17,7 +17,7 @@ pub enum BackupError {
         source: std::io::Error,
     },
     /// A file is not what the backup wrote.
-    #[error("{} is damaged: {what}; take another backup, or another copy of this one; restore --skip-damaged restores the rest", .path.display())]
+    #[error("{} is damaged: {what}; take another backup, or another copy of this one{}", .path.display(), partial_restore(.path))]
     Damaged {
         /// Which one.
         path: PathBuf,
@@ -35,6 +35,15 @@ pub enum BackupError {
         /// Its answer.
         status: Status,
     },
+}
+
+/// Nothing can be restored without the manifest or the index.
+fn partial_restore(path: &Path) -> &'static str {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    match name == "manifest.json" || name.starts_with(super::index::INDEX) {
+        true => "",
+        false => "; restore --skip-damaged restores the rest",
+    }
 }
 
 impl BackupError {

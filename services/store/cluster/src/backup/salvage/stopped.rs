@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use postino_seal::Keyring;
 use postino_store_db::identity::Identity;
-use postino_store_db::{Db, DbError};
+use postino_store_db::{Db, DbError, KeyError};
 use postino_store_state::apply::Applier;
 use postino_store_state::levels::Levels;
 use rustix::fs::{FlockOperation, fcntl_lock};
@@ -102,7 +102,7 @@ impl Stopped {
         };
         let lock = lock(&database)?;
         let keyed = Db::check_key(&database, keys);
-        keyed.map_err(|error| refused(path, format!("{error}; name the key with --key-file")))?;
+        keyed.map_err(|error| refused(path, key_advice(error)))?;
         let overlay = scratch::directory()?;
         let opened = Db::open_overlay(&database, &overlay.path().join("db"), keys);
         let (db, damage) = match opened {
@@ -177,5 +177,19 @@ fn lock(database: &Path) -> Result<Option<File>, BackupError> {
             "its store is running; stop it first, or use postino backup create",
         )),
         Err(error) => Err(BackupError::io(&path)(error.into())),
+    }
+}
+
+/// The text of a [`KeyError`] names the settings of a store, which these commands do not read.
+fn key_advice(error: KeyError) -> String {
+    match error {
+        KeyError::Missing { needed, .. } => {
+            format!("it is encrypted with master key {needed}; name that key with --key-file")
+        }
+        KeyError::Wrong { needed, given, .. } => format!(
+            "it is encrypted with master key {needed}, not {given}; name that key with --key-file \
+             or --previous-key-file"
+        ),
+        error => error.to_string(),
     }
 }

@@ -16,7 +16,7 @@ use postino_store_db::{DbError, Family};
 
 use super::counts::email_of;
 use super::entries::{self, Entry};
-use super::{Findings, LostMessage, Shard};
+use super::{Findings, HELD_MAIL, LostMessage, SET_PASSWORD, Shard, no_password};
 use crate::apply;
 use crate::model::account::{self, AccountRow};
 use crate::model::directory::{self, ControlRow};
@@ -182,6 +182,7 @@ impl<'a> Account<'a> {
             address: lost.address.clone(),
             quota_octets: lost.quota_octets,
             quota_messages: lost.quota_messages,
+            credential: Some(no_password()),
             ..InitAccountCommand::default()
         };
         shard.change(|commit| apply::account::init(commit, init))?;
@@ -193,7 +194,11 @@ impl<'a> Account<'a> {
                  {SALVAGED}, or under a legal hold only in postino discovery"
             ),
         };
+        let what = format!("{what}; {SET_PASSWORD}");
         self.findings.lost(shard.number(), &lost.address, what);
+        if self.entry.is_held() {
+            self.findings.lost(shard.number(), &lost.address, HELD_MAIL);
+        }
         let row = account::row(&shard.db, shard.space, id)?.unwrap_or_default();
         Ok(Some(Held { shard, row }))
     }
@@ -274,6 +279,8 @@ fn only_ahead(shard: &Shard, home: &Held<'_>, id: u64) -> Result<Vec<LostMessage
                 uid: 0,
                 size: email.size,
                 received_ms: 0,
+                kind: "unknown",
+                is_removed: true,
             });
         }
         Ok(Flow::Continue(()))

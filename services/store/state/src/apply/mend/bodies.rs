@@ -180,29 +180,22 @@ impl Shard {
                     let mailbox = mailboxes.get(&u64_at(key, messages.start.len())?);
                     let name = mailbox.map_or("", |mailbox| &mailbox.name);
                     let uid = mailbox.map_or(Ok(0), |_| last_u32(key))?;
-                    findings.message(&address, name, uid, &row);
+                    let lost = LostMessage::ordinary(&address, name, uid, &row);
+                    findings.messages.push(lost);
                 }
                 Ok(Flow::Continue(()))
             })?;
+            let is_held = recovery::state(&self.db, self.space, id)?.held;
             let kept = self.owned(id, recovery::KEPT);
             self.db.visit(Family::Mailbox, &kept, &mut |_, row| {
                 let row: KeptRow = decode(Bytes::copy_from_slice(row))?;
                 if emails.contains(&row.email) {
-                    findings.messages.push(lost_kept(&address, row));
+                    let lost = LostMessage::kept(&address, row, is_held);
+                    findings.messages.push(lost);
                 }
                 Ok(Flow::Continue(()))
             })?;
         }
         Ok(())
-    }
-}
-
-pub(super) fn lost_kept(address: &str, row: KeptRow) -> LostMessage {
-    LostMessage {
-        account: address.to_owned(),
-        mailbox: row.mailbox,
-        uid: 0,
-        size: row.size,
-        received_ms: row.date_ms,
     }
 }

@@ -5,13 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use postino_proto::store::v1::{Credential, UidRange};
+use postino_proto::store::v1::UidRange;
 use postino_store_db::{DbError, Family};
 use postino_types::MailboxName;
 
-use super::bodies::lost_kept;
 use super::counts::email_of;
-use super::{Findings, Shard, entries, u64_at};
+use super::{Findings, HELD_MAIL, LostMessage, SET_PASSWORD, Shard, entries, no_password, u64_at};
 use crate::apply::filing::Opened;
 use crate::apply::{self, snooze};
 use crate::model::account::{self, AccountRow};
@@ -20,8 +19,8 @@ use crate::model::mailbox::{self, INBOX, MailboxRow};
 use crate::model::message::{self, MessageRow};
 use crate::model::recovery::{self, KeptRow, KeptState};
 use crate::model::{
-    Flow, Range, Rows, acls, blobs, collections, decode, documents, email, fixed, last_u32,
-    last_u64, metadata, runs, scheduling, senders, sieve, spool,
+    Flow, Range, Rows, account_status, acls, blobs, collections, decode, documents, email, fixed,
+    last_u32, last_u64, metadata, runs, scheduling, senders, sieve, spool,
 };
 
 /// The first and the last tag of each kind of data that stays whole or goes.
@@ -58,7 +57,10 @@ pub(super) fn repair(
             Some(row) => row,
             None => entries::account_row(directory, id)?,
         };
+        let status = account_status::find(&directory.db, directory.space, id)?;
+        let is_held = status.hold.is_some() || recovery::state(&shard.db, shard.space, id)?.held;
         let mut account = Account {
+            is_held,
             shard,
             id,
             row,
@@ -116,6 +118,7 @@ struct Account<'a> {
     shard: &'a Shard,
     id: u64,
     row: AccountRow,
+    is_held: bool,
     findings: &'a mut Findings,
 }
 
@@ -129,12 +132,15 @@ impl Account<'_> {
         let (shard, id, space) = (self.shard, self.id, self.shard.space);
         if shard.may_lack(Family::Mailbox, &rows_of(shard, id)) {
             self.lost("some of its mail, flags, calendars or settings may be lost");
+            if self.is_held {
+                self.lost(HELD_MAIL);
+            }
         }
         if account::find_credential(&shard.db, space, id)?.is_none() {
-            self.lost("its password is lost");
+            self.lost(format!("its password is lost; {SET_PASSWORD}"));
             let key = account::credential(space, id);
             shard.change(|commit| {
-                commit.put(Family::Mailbox, key, &Credential::default());
+                commit.put(Family::Mailbox, key, &no_password());
                 Ok(())
             })?;
         }
@@ -206,8 +212,8 @@ impl Account<'_> {
             state.last_id = state.last_id.max(number);
             if email::find(&commit.rows, shard.space, row.email)?.is_none() {
                 commit.rows.delete_raw(Family::Mailbox, key);
-                let lost = lost_kept(&self.row.address, row);
-                self.findings.messages.push(lost);
+                let lost = LostMessage::kept(&self.row.address, row, self.is_held);
+                self.findings.messages.push(lost.removed());
                 return Ok(());
             }
             if state.messages == 0 {
@@ -308,7 +314,8 @@ impl Account<'_> {
             if email::find(&commit.rows, space, message.email)?.is_none() {
                 commit.rows.delete_raw(Family::Mailbox, key);
                 let address = &opened.account.address;
-                self.findings.message(address, &mailbox.name, uid, &message);
+                let lost = LostMessage::ordinary(address, &mailbox.name, uid, &message);
+                self.findings.messages.push(lost.removed());
                 return Ok(());
             }
             if !has_keywords {

@@ -20,6 +20,7 @@ mod queue;
 mod sorter;
 
 use bytes::Bytes;
+use postino_proto::store::v1::Credential;
 use postino_store_db::{Db, DbError, Family, Key, Space};
 use postino_store_raft::{CommittedEntry, Place};
 
@@ -28,11 +29,24 @@ pub use gap::Gap;
 
 use super::commit::{Commit, Outcome, Rejection};
 use crate::model::message::MessageRow;
+use crate::model::recovery::KeptRow;
 use crate::model::spool::{self, ShardRow};
 use crate::model::{Range, Rows, account};
 
 /// Rows that are changed in one write.
 const PAGE: usize = 256;
+
+/// The hash of an account whose password is lost. No password matches its 32 zero bytes.
+pub const NO_PASSWORD: &str = "$argon2id$v=19$m=19456,t=2,p=1$bm8tcGFzc3dvcmQtc2V0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+const SET_PASSWORD: &str = "logins are refused until: postino account passwd";
+const HELD_MAIL: &str = "it is on legal hold, and postino discovery may now lack held mail";
+
+fn no_password() -> Credential {
+    Credential {
+        password_hash: NO_PASSWORD.to_owned(),
+        ..Credential::default()
+    }
+}
 
 /// One fact for the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +72,10 @@ pub struct LostMessage {
     pub size: u64,
     /// Its INTERNALDATE, in Unix milliseconds; 0 if that is unknown.
     pub received_ms: i64,
+    /// `ordinary`, `recoverable` or `held`; `unknown` if only a cancelled move had it.
+    pub kind: &'static str,
+    /// Whether its entry is gone too. Otherwise it stays without a body.
+    pub is_removed: bool,
 }
 
 /// What mending has found.
@@ -93,15 +111,36 @@ impl Findings {
     pub fn has_losses(&self) -> bool {
         !self.losses.is_empty() || !self.messages.is_empty()
     }
+}
 
-    fn message(&mut self, account: &str, mailbox: &str, uid: u32, row: &MessageRow) {
-        self.messages.push(LostMessage {
+impl LostMessage {
+    fn ordinary(account: &str, mailbox: &str, uid: u32, row: &MessageRow) -> Self {
+        Self {
             account: account.to_owned(),
             mailbox: mailbox.to_owned(),
             uid,
             size: row.size,
             received_ms: row.date_ms,
-        });
+            kind: "ordinary",
+            is_removed: false,
+        }
+    }
+
+    fn kept(account: &str, row: KeptRow, is_held: bool) -> Self {
+        Self {
+            account: account.to_owned(),
+            mailbox: row.mailbox,
+            uid: 0,
+            size: row.size,
+            received_ms: row.date_ms,
+            kind: if is_held { "held" } else { "recoverable" },
+            is_removed: false,
+        }
+    }
+
+    fn removed(mut self) -> Self {
+        self.is_removed = true;
+        self
     }
 }
 

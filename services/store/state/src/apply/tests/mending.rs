@@ -6,7 +6,7 @@ use postino_store_db::BodyId;
 use postino_store_raft::Place;
 
 use super::*;
-use crate::apply::mend::{Findings, Gap, Shard, mend};
+use crate::apply::mend::{Findings, Gap, NO_PASSWORD, Shard, mend};
 use crate::model::account::Standing;
 use crate::model::{Range, account_status, directory, packs, recovery, spool};
 
@@ -155,7 +155,10 @@ fn accounts_that_only_one_side_has_are_completed() {
     let findings = world.mend(None);
     assert_eq!(findings.losses.len(), 1, "{findings:?}");
     assert_eq!(findings.losses[0].account, "empty@example.org");
+    assert!(findings.losses[0].what.contains("postino account passwd"));
     assert!(world.0[1].account(1).is_some());
+    let credential = account::find_credential(&world.0[1].db, world.0[1].space, 1);
+    assert_eq!(credential.unwrap().unwrap().password_hash, NO_PASSWORD);
     let address = |id| world.entry(id).map(|row| (row.address, row.shard));
     assert_eq!(address(2), Some(("new@example.org".into(), 2)));
     assert_eq!(address(3), Some(("salvaged-3@example.org".into(), 2)));
@@ -311,6 +314,30 @@ fn a_message_without_its_email_is_listed_and_removed() {
     assert_eq!(Vec::from_iter(lost), [("INBOX", 2)]);
     world.0[1].check_counts(1, INBOX);
     assert_eq!(world.0[1].runs(1, INBOX), [(1, 1), (3, 3)]);
+}
+
+#[test]
+fn messages_without_their_emails_are_listed_as_what_they_were() {
+    for (held, kind) in [(false, "recoverable"), (true, "held")] {
+        let mut world = World::with_mail();
+        world.0[1].done(Kind::SetAccountStatus(SetAccountStatusCommand {
+            account: 1,
+            version: 4,
+            held,
+            ..SetAccountStatusCommand::default()
+        }));
+        world.0[1].done(Kind::Expunge(ExpungeCommand {
+            account: 1,
+            mailbox: INBOX,
+            uids: vec![range(2, 2)],
+            ignore_deleted_flag: true,
+            limit: 10,
+        }));
+        let findings = world.lose(1, Family::Email, &[email::EMAIL]);
+        let kinds = findings.messages.iter().map(|it| it.kind);
+        assert_eq!(Vec::from_iter(kinds), [kind, "ordinary", "ordinary"]);
+        assert!(findings.messages.iter().all(|it| it.is_removed));
+    }
 }
 
 #[test]
