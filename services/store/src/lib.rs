@@ -62,6 +62,8 @@ pub mod backup {
         ShardReader, Source, State, Summary, Tell, Told, create, create_at, expired, list, prune,
         restore, verify,
     };
+    #[doc(hidden)]
+    pub use postino_store_cluster::backup::{histories, own_backups};
 }
 
 /// Forming a cluster, and a node's part in it.

@@ -34,7 +34,8 @@ pub enum BackupCommand {
         #[arg(long)]
         skip_objects: bool,
     },
-    /// List the backups below a directory or prefix. Needs no running system and no key.
+    /// List the backups below a directory or prefix. Needs no running system and no key. With --endpoint
+    /// or --data, it shows which are that cluster's own.
     #[non_exhaustive]
     List {
         /// A directory or s3://BUCKET/PREFIX.
@@ -48,8 +49,8 @@ pub enum BackupCommand {
         /// The retention rule.
         #[command(flatten)]
         keep: KeepArgs,
-        /// Also prune the backups of this cluster, and of its copies. Use it only once they are gone for
-        /// good. "backup list" shows the id. Can be repeated.
+        /// Also prune the backups of every copy of the cluster with this id: the original and its clones.
+        /// Use it only once they are gone for good. "backup list" shows the id. Can be repeated.
         #[arg(long, value_name = "ID")]
         cluster: Vec<String>,
         /// Only show what would be deleted.
@@ -216,7 +217,14 @@ async fn create(arguments: CreateArgs, target: &Target) -> Result<(), AdminError
 }
 
 async fn list(root: &Path, target: &Target) -> Result<(), AdminError> {
-    report::list(target, &backup::list(&Location::parse(root)?).await?);
+    let backups = backup::list(&Location::parse(root)?).await?;
+    let mut own = None;
+    if target.is_named()
+        && let (Ok(endpoint), Ok(channels)) = (target.endpoint(), target.channels())
+    {
+        own = backup::own_backups(&channels, &endpoint, &backups).await;
+    }
+    report::list(target, &backups, own.as_ref());
     Ok(())
 }
 

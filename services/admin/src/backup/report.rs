@@ -1,6 +1,8 @@
 //! The output of `postino backup`.
 
-use postino_store::backup::{Listed, Summary};
+use std::collections::HashSet;
+
+use postino_store::backup::{Listed, State, Summary, histories};
 use serde_json::{Value, json};
 
 use super::PROGRESS;
@@ -72,9 +74,10 @@ pub(super) fn figures(summary: &Summary) -> Value {
     })
 }
 
-pub(super) fn list(target: &Target, backups: &[Listed]) {
+/// `own` has the names of the running cluster's backups, if one has answered.
+pub(super) fn list(target: &Target, backups: &[Listed], own: Option<&HashSet<String>>) {
     PROGRESS.end();
-    let row = |backup: &Listed| {
+    let row = |(backup, history): (&Listed, Option<usize>)| {
         let mut row = backup.summary.as_ref().map_or_else(|| json!({}), figures);
         row["name"] = json!(backup.name);
         row["state"] = json!(backup.state);
@@ -82,6 +85,13 @@ pub(super) fn list(target: &Target, backups: &[Listed]) {
         row["cluster"] = json!(backup.cluster());
         row["time"] = json!(output::time(backup.time_ms));
         row["problem"] = json!(backup.problem);
+        row["history"] = json!(history);
+        let own = own.filter(|_| backup.cluster().is_some());
+        row["own"] = json!(own.map(|names| names.contains(&backup.name)));
+        row["unverified"] = json!(backup.is_unverified);
+        if !target.json && backup.state == State::Complete && backup.is_unverified {
+            row["state"] = json!("unverified");
+        }
         row
     };
     let columns = [
@@ -94,11 +104,18 @@ pub(super) fn list(target: &Target, backups: &[Listed]) {
         "bucket_bytes",
         "id",
         "cluster",
+        "history",
+        "own",
+        "salvaged",
     ];
     output::rows(
         target.json,
         &columns,
-        &backups.iter().map(row).collect::<Vec<_>>(),
+        &backups
+            .iter()
+            .zip(histories(backups))
+            .map(row)
+            .collect::<Vec<_>>(),
     );
     let problems: Vec<String> = backups.iter().filter_map(|it| it.problem.clone()).collect();
     output::warnings(&problems);

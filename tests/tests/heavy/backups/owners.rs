@@ -149,6 +149,43 @@ async fn a_clone_and_a_rollback_neither_use_nor_prune_the_other_history() -> Res
     );
     let states = column(&cluster, &root, "state").await?;
     assert_eq!(states, "complete complete complete unfinished complete");
+    assert_eq!(column(&cluster, &root, "history").await?, "1 1 1 2 3");
+    let own = column(&cluster, &root, "own").await?;
+    assert_eq!(own, "false false false false true");
+
+    // The clone is warned in the hint, and again when it confirms.
+    fs::remove_dir_all(&unfinished)?;
+    let id = shared["cluster"].as_str().context("the cluster")?;
+    let prune = [
+        "backup",
+        "prune",
+        &root,
+        "--keep",
+        "1",
+        "--dry-run",
+        "--cluster",
+        id,
+    ];
+    for arguments in [&prune[..6], &prune[..]] {
+        let output = cluster.command(arguments).await?;
+        let is_warned = output.stderr.contains("deletes backups of another copy");
+        assert!(output.code == 0 && is_warned, "{output:?}");
+    }
+    let endpoint = format!("http://{}", cluster.address("store-1", "admin")?);
+    cluster.down().await?;
+
+    // While no cluster answers, each history keeps its newest backup.
+    let program = binary()?.display().to_string();
+    let arguments = [&prune[..], &["--endpoint", endpoint.as_str()]].concat();
+    let offline = run(&program, &arguments).await?.success()?;
+    let expected = format!("would delete {}, {}", name(&shared)?, name(&later)?);
+    assert_eq!(offline.trim(), expected);
+
+    // The clone's backup is the newest, and still does not displace the original's.
+    copies::switch(&cluster, "original", "clone")?;
+    cluster.up(&[]).await?;
+    backup(&cluster, &format!("prune {root} --keep 1 --cluster {id}")).await?;
+    assert_eq!(column(&cluster, &root, "name").await?, name(&rolled_back)?);
     drop(cluster);
     check_restore(&named, &mail).await?;
     check_restore(location(&rolled_back)?.as_ref(), &mail).await

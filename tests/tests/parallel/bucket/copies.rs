@@ -146,7 +146,10 @@ async fn a_rollback_is_found_with_a_key_that_cannot_delete() -> Result<()> {
     site.restart().await?;
     is_copy(&site, "rolled back").await?;
     let refused = format!("{:?}", back_up(&site, &root).await);
-    ensure!(refused.contains("this cluster is a copy"), "{refused}");
+    ensure!(
+        refused.contains("is written, but nothing is pruned, because this cluster is a copy"),
+        "{refused}"
+    );
     has_changed_nothing(&site);
 
     site.done(&["bucket", "adopt"]).await?;

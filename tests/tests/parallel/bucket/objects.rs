@@ -139,6 +139,8 @@ async fn a_missing_object_fails_verify_a_series_and_a_restore() -> Result<()> {
         assert_eq!(result["complete"], false);
     }
     fails(&site.cluster.command(&series).await?, &lost)?;
+    let listed = site.done(&["backup", "list", root]).await?;
+    assert_eq!(listed.matches("unverified").count(), 1, "{listed}");
     site.done(&["backup", "prune", root, "--keep", "1"]).await?;
     assert!(Path::new(backup).join("manifest.json").exists());
 

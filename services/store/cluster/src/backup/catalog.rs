@@ -77,8 +77,9 @@ pub struct Listed {
     pub summary: Option<Summary>,
     /// Why it is unreadable.
     pub problem: Option<String>,
-    /// Whether its series was interrupted before the check ended.
-    pub(super) is_unverified: bool,
+    /// Whether the check of its series has failed, or has not ended.
+    #[doc(hidden)]
+    pub is_unverified: bool,
     pub(super) origin: Option<Origin>,
     pub(super) indexed: Option<Arc<Indexed>>,
     pub(super) draft: Option<Draft>,

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | [`create_at`] | `create` drives; `nodes`, `cut`, `transfer`, `pins` and `lineage` call the stores; `writer`, `chunks` and `destination` write |
 //! | [`Source`] | `source`, `chunked`; `verify` and `references` check that every body is there |
-//! | [`list`], [`prune()`], [`Series`] | `catalog`, `retention`, `prune`, `series`; `owner` and `pruning` say whose backups may go |
+//! | [`list`], [`prune()`], [`Series`] | `catalog`, `retention`, `prune`, `series`; `owner`, `history` and `pruning` say whose backups may go |
 //! | [`check_objects`] | `objects`, which also copies the objects of packs into a backup and back |
 //! | [`restore()`] | `restore`; `renew` says which rows change |
 //! | without a quorum, or with damage | `salvage` reads stopped stores; `restore::in_place` renews them; `damaged` skips files |
@@ -31,6 +31,7 @@ mod destination;
 mod earlier;
 mod error;
 mod file;
+mod history;
 mod index;
 mod lineage;
 mod location;
@@ -62,9 +63,13 @@ pub use create::{create, create_at, create_with};
 pub use damaged::Skipped;
 pub use error::BackupError;
 pub use file::Reader;
+#[doc(hidden)]
+pub use history::histories;
 pub use location::Location;
 pub use manifest::{Manifest, ShardFile};
 pub use objects::{BadObject, Copies, ObjectCheck, Objects, check_objects};
+#[doc(hidden)]
+pub use owner::own_backups;
 pub use prune::{expired, prune};
 pub use pruning::Pruning;
 pub(crate) use renew::{Renewal, epoch_of};

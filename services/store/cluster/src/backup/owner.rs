@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use postino_client::Channels;
 use postino_proto::admin::v1::bucket_client::BucketClient;
 use postino_proto::admin::v1::{GetPacksRequest, ShardPacks};
 use postino_proto::store::v1::HistoryMark;
@@ -29,7 +30,7 @@ pub(super) struct Origin {
     pub(super) cluster: String,
     pub(super) taken_ms: u64,
     /// Empty in the backups of 0.2.0 and before.
-    volumes: Vec<String>,
+    pub(super) volumes: Vec<String>,
     /// 0 if it has none.
     mark: u64,
     /// The log index of shard 1 at the cut.
@@ -69,7 +70,7 @@ pub(super) fn shares_volume(recorded: &[String], present: &[String]) -> bool {
 /// A cluster that takes and prunes backups. The default owns none.
 #[derive(Clone, Default)]
 pub(super) struct Owner {
-    cluster: String,
+    pub(super) cluster: String,
     volumes: Vec<String>,
     marks: Marks,
     /// Its stores know that another copy owns the bucket.
@@ -98,14 +99,15 @@ impl Owner {
 
     /// The running cluster, for a prune. It owns nothing while its stores know that it is a copy.
     pub(super) async fn ask(nodes: &Nodes) -> Result<Self, BackupError> {
-        let owner = Self::marked(nodes).await?;
-        match matches!(owner.marks, Marks::Known(_)) && is_copy(nodes).await {
-            true => Ok(Self {
-                is_copy: true,
-                ..Self::default()
-            }),
-            false => Ok(owner),
-        }
+        let mut owner = Self::marked(nodes).await?;
+        owner.is_copy = matches!(owner.marks, Marks::Known(_)) && is_copy(nodes).await;
+        Ok(owner)
+    }
+
+    /// Whether an operator has allowed it to prune a backup, even if that is not its own.
+    pub(super) fn is_confirmed(&self, backup: &Listed) -> bool {
+        let origin = backup.origin.as_ref();
+        origin.is_some_and(|it| self.confirmed.contains(&it.cluster))
     }
 
     /// Fails for a copy, unless an operator has named the backups that it may prune.
@@ -162,7 +164,7 @@ impl Owner {
     }
 
     /// Whether the cluster's history is known not to contain a backup.
-    fn lacks(&self, origin: &Origin) -> bool {
+    pub(super) fn lacks(&self, origin: &Origin) -> bool {
         match &self.marks {
             _ if origin.mark == 0 => false,
             Marks::Unknown => false,
@@ -204,13 +206,30 @@ impl Owner {
         let fork_ms = recorded.iter().filter(is_fork).map(|it| it.taken_ms).min();
         all.into_iter().partition(|backup| match &backup.origin {
             None => true,
-            Some(origin) if self.confirmed.contains(&origin.cluster) => true,
+            Some(_) if self.is_copy => false,
             Some(origin) if origin.is_salvaged || origin.cluster != self.cluster => false,
             Some(origin) if fork_ms.is_some_and(|ms| origin.taken_ms < ms) => false,
             Some(origin) if origin.volumes.is_empty() => is_heir,
             Some(origin) => is_linked(origin, &volumes),
         })
     }
+}
+
+/// The names of those of `all` that the cluster at `endpoint` counts as its own; `None` if it does not
+/// answer soon.
+#[doc(hidden)]
+#[postino_boxed::boxed]
+pub async fn own_backups(
+    channels: &Channels,
+    endpoint: &str,
+    all: &[Listed],
+) -> Option<HashSet<String>> {
+    // It reads no mail, so it needs no key for an encrypted store.
+    let nodes = timeout(GLANCE, Nodes::connect(channels, endpoint, &[], true)).await;
+    let nodes = nodes.ok()?.ok()?;
+    let owner = timeout(GLANCE, Owner::ask(&nodes)).await.ok()?.ok()?;
+    let (own, _) = owner.divide(all.to_vec());
+    Some(own.into_iter().map(|backup| backup.name).collect())
 }
 
 /// Whether a shard's leader has found that another copy of the cluster owns the bucket.
@@ -234,26 +253,45 @@ async fn packs_of(nodes: &Nodes, shard: u32) -> Option<ShardPacks> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::State;
+    use super::super::retention::Locks;
+    use super::super::{Retention, State, history};
     use super::*;
 
-    /// The positions of the own backups. Each is `CLUSTER:VOLUMES`, and its mark is its position plus 1.
-    fn own(owner: &Owner, backups: &str) -> String {
+    /// Each backup is `CLUSTER:VOLUMES`, with `!` in front if it is salvaged. Its name and time are its
+    /// position, and its mark is its position plus 1.
+    fn listed(backups: &str) -> Vec<Listed> {
         let backup = |(place, text): (u64, &str)| {
             let (cluster, volumes) = text.split_once(':').unwrap();
             let mut backup = Listed::new(&place.to_string(), State::Complete);
             backup.origin = Some(Origin {
-                cluster: cluster.into(),
+                cluster: cluster.trim_start_matches('!').into(),
                 taken_ms: place,
                 volumes: volumes.chars().map(String::from).collect(),
                 mark: if volumes.is_empty() { 0 } else { place + 1 },
                 index: place,
-                is_salvaged: false,
+                is_salvaged: cluster.starts_with('!'),
             });
+            backup.time_ms = place;
             backup
         };
-        let all = (0..).zip(backups.split(' ')).map(backup).collect();
-        let (own, _) = owner.divide(all);
+        (0..).zip(backups.split(' ')).map(backup).collect()
+    }
+
+    /// The positions of the backups that `--keep` deletes at the time 8.
+    fn pruned(owner: &Owner, backups: &str, keep: u32) -> String {
+        let rule = Retention::new(Some(keep), None);
+        let expired = history::expired(&listed(backups), owner, rule, Locks::Available, 8);
+        expired.iter().map(|backup| backup.name.as_str()).collect()
+    }
+
+    fn confirming(mut owner: Owner) -> Owner {
+        owner.confirmed = vec!["1".into(), "2".into()];
+        owner
+    }
+
+    /// The positions of the own backups.
+    fn own(owner: &Owner, backups: &str) -> String {
+        let (own, _) = owner.divide(listed(backups));
         own.iter().map(|backup| backup.name.as_str()).collect()
     }
 
@@ -276,9 +314,51 @@ mod tests {
         ] {
             assert_eq!(own(&owner(volumes), backups), expected, "{backups}");
         }
-        let mut confirmed = owner("abc");
-        confirmed.confirmed.push("2".into());
-        assert_eq!(own(&confirmed, "2:d 3:e 1:f 1:a"), "03");
+    }
+
+    #[test]
+    fn confirmed_backups_never_displace_the_own_ones() {
+        let owner = confirming(owner("a"));
+        for (backups, keep, expected) in [
+            ("1:a 1:a 1:x 1:x", 2, "23"),
+            ("1:a 1:a 1:a 2:x", 2, "03"),
+            ("1:x 1:x 1:a", 2, "0"),
+            ("1:a 1:x 1:x", 2, "1"),
+            ("1:a 1:x 1:y", 2, ""),
+            ("1:x 1:x", 0, "0"),
+            ("1:a !1:", 1, "1"),
+            ("2:d 3:e 1:f 1:a", 1, "02"),
+            // The last one is dated in the future.
+            ("1:a 3: 3: 3: 3: 3: 3: 3: 1:x 1:x", 1, "8"),
+        ] {
+            assert_eq!(pruned(&owner, backups, keep), expected, "{backups}");
+        }
+    }
+
+    #[test]
+    fn without_own_backups_each_history_keeps_its_newest() {
+        let mut copy = owner("x");
+        copy.is_copy = true;
+        for owner in [Owner::default(), copy].map(confirming) {
+            assert_eq!(pruned(&owner, "1:a 1:a 1:x 1:x !1:", 1), "02");
+            assert_eq!(pruned(&owner, "1: 1:a 1:a", 0), "01");
+        }
+        // A clone that has kept the volume ids took the last two.
+        let mut original = confirming(owner("a"));
+        let marks = [1, 2].map(|token| HistoryMark { token, index: 0 });
+        original.marks = Marks::Known(marks.into());
+        assert_eq!(pruned(&original, "1:a 1:a 1:a 1:a", 1), "02");
+    }
+
+    #[test]
+    fn shared_volumes_link_the_backups_of_a_history() {
+        let all = listed("1: 1:ab 1:x 1:cd 1:bc 2:ab !1: !1: 1:x");
+        assert_eq!(
+            history::histories(&all),
+            [1, 1, 2, 1, 1, 3, 4, 5, 2].map(Some)
+        );
+        let unknown = Listed::new("unknown", State::Unreadable);
+        assert_eq!(history::histories(&[unknown]), [None]);
     }
 
     #[test]
@@ -292,16 +372,8 @@ mod tests {
 
     #[test]
     fn a_salvaged_backup_needs_a_confirmation() {
-        let mut salvaged = Listed::new("salvaged", State::Complete);
-        salvaged.origin = Some(Origin {
-            cluster: "1".into(),
-            is_salvaged: true,
-            ..Origin::default()
-        });
-        let mut owner = owner("a");
-        assert!(owner.divide(vec![salvaged.clone()]).0.is_empty());
-        owner.confirmed.push("1".into());
-        assert!(owner.divide(vec![salvaged]).1.is_empty());
+        assert_eq!(pruned(&owner("a"), "!1: 1:a", 1), "");
+        assert_eq!(pruned(&confirming(owner("a")), "!1: 1:a", 1), "0");
     }
 
     #[test]

@@ -20,7 +20,9 @@ use super::objects::UNPINNED;
 use super::owner::Owner;
 use super::retention::{Locks, Retention};
 use super::storage::{LOCK, PARTIAL, Storage};
-use super::{BackupError, Location, Pruning, Tell, Told, blocking, in_parallel, manifest, pins};
+use super::{
+    BackupError, Location, Pruning, Tell, Told, blocking, history, in_parallel, manifest, pins,
+};
 
 /// The names of the backups that [`prune`] would delete without a running cluster.
 #[postino_boxed::boxed]
@@ -29,15 +31,19 @@ pub async fn expired(root: &Location, rule: Retention) -> Result<Vec<String>, Ba
     pruning.expired(None, &|_| {}).await
 }
 
-/// Those of one owner's backups that the rule does not keep.
-pub(super) fn select(root: &Storage, own: &[Listed], rule: Retention) -> Vec<Listed> {
+/// Those of the owner's backups, and of the confirmed ones, that the rule does not keep.
+pub(super) fn select(
+    root: &Storage,
+    all: &[Listed],
+    owner: &Owner,
+    rule: Retention,
+) -> Vec<Listed> {
     let locks = if root.is_bucket() {
         Locks::Missing
     } else {
         Locks::Available
     };
-    let expired = rule.expired(own, locks, now_ms());
-    expired.into_iter().cloned().collect()
+    history::expired(all, owner, rule, locks, now_ms())
 }
 
 /// Deletes the backups below `root` that the rule does not keep, and returns their names. Their pins are
@@ -113,8 +119,7 @@ fn bury_expired(
     owner: &Owner,
 ) -> Result<Vec<String>, BackupError> {
     let mut deleted = Vec::new();
-    let (own, _) = owner.divide(catalog::survey(root)?);
-    let mut expired = select(root, &own, rule);
+    let mut expired = select(root, &catalog::survey(root)?, owner, rule);
     // The unfinished ones first: one that turns out to be running keeps its bases.
     expired.sort_by_key(|backup| backup.state != State::Unfinished);
     // Credentials that may not delete must not leave a tombstone on an intact backup. A bucket has no lock file.
@@ -188,7 +193,7 @@ fn sweep_all(root: &Storage, owner: &Owner) -> Result<Vec<(String, Tombstone, bo
             continue;
         };
         // Only its owner can release the pin.
-        if !tombstone.pin.is_empty() && !own.contains(name) {
+        if !tombstone.pin.is_empty() && !own.contains(name) && !owner.is_confirmed(backup) {
             continue;
         }
         let taken_ms = backup.origin.as_ref().map_or(0, |origin| origin.taken_ms);

@@ -1,6 +1,6 @@
 //! Whose backups a prune may delete.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use postino_client::Channels;
 
@@ -13,6 +13,9 @@ use super::{BackupError, Location, Retention, Tell, Told, blocking, prune};
 const CONFIRM: &str =
     "name the cluster whose backups may go with --cluster ID; see postino backup list";
 
+const COPY: &str =
+    "another copy of this cluster (its original, a clone, or itself before a rollback)";
+
 /// The settings of a prune. It deletes only backups of the running cluster, and of `clusters`. Without
 /// either, all backups must be of one cluster.
 #[derive(Debug, Clone)]
@@ -20,7 +23,7 @@ const CONFIRM: &str =
 pub struct Pruning {
     /// The directory or prefix that holds the backups.
     pub root: Location,
-    /// The rule, which counts the backups of all these clusters together.
+    /// The rule. Each history of `clusters` gets the places that the running cluster's backups leave free.
     pub retention: Retention,
     /// The ids of further clusters. An id includes the cluster's copies.
     pub clusters: Vec<String>,
@@ -72,8 +75,8 @@ impl Pruning {
         tell: &Tell,
     ) -> Result<Vec<String>, BackupError> {
         let root = Storage::open(&self.root)?;
-        let (_, own) = self.survey(&root, running, tell).await?;
-        let expired = prune::select(&root, &own, self.retention);
+        let (owner, all) = self.survey(&root, running, tell).await?;
+        let expired = prune::select(&root, &all, &owner, self.retention);
         Ok(expired.into_iter().map(|backup| backup.name).collect())
     }
 
@@ -104,7 +107,7 @@ impl Pruning {
         }
     }
 
-    /// Returns the owner and its backups.
+    /// Returns the owner, and all backups.
     async fn survey(
         &self,
         root: &Storage,
@@ -127,7 +130,7 @@ impl Pruning {
         };
         owner.confirmed.clone_from(&self.clusters);
         owner.may_prune()?;
-        let (own, others) = owner.divide(all);
+        let (own, others) = owner.divide(all.clone());
         let is_rival = |backup: &Listed| {
             backup.state != State::Deleted
                 && backup.origin.as_ref().is_some_and(|it| !it.is_salvaged)
@@ -139,27 +142,46 @@ impl Pruning {
                 self.root
             )));
         }
-        report_kept(&own, &others, tell);
-        Ok((owner, own))
+        report_others(&owner, &own, &others, tell);
+        Ok((owner, all))
     }
 }
 
-/// Names the backups that no rule deletes.
-pub(super) fn report_kept(own: &[Listed], others: &[Listed], tell: &Tell) {
-    let others = others
-        .iter()
-        .filter(|backup| backup.state != State::Deleted);
-    let clusters: BTreeSet<&str> = others.clone().filter_map(Listed::cluster).collect();
-    for cluster in clusters {
-        let count = others
-            .clone()
-            .filter(|it| it.cluster() == Some(cluster))
-            .count();
-        tell(Told::Line(&format!(
-            "keeping {count} backups that are salvaged, or of another cluster or copy; once you no \
-             longer need them, run postino backup prune with --cluster {}",
-            cluster.escape_debug()
-        )));
+/// Names the backups that no rule deletes, and warns of confirmed ones of another copy.
+pub(super) fn report_others(owner: &Owner, own: &[Listed], others: &[Listed], tell: &Tell) {
+    let mut counts: BTreeMap<(&str, bool), usize> = BTreeMap::new();
+    let others = others.iter().filter(|it| it.state != State::Deleted);
+    for origin in others.filter_map(|it| it.origin.as_ref()) {
+        let kind = (origin.cluster.as_str(), origin.is_salvaged);
+        *counts.entry(kind).or_default() += 1;
+    }
+    for (&(cluster, is_salvaged), count) in &counts {
+        let id = cluster.escape_debug();
+        let has_copy = cluster == owner.cluster && counts.contains_key(&(cluster, false));
+        let is_confirmed = owner.confirmed.iter().any(|it| it == cluster);
+        let line = match (is_confirmed, has_copy, is_salvaged) {
+            (true, true, false) => format!(
+                "--cluster {id} deletes backups of {COPY}: the rule now covers {count} that are not \
+                 this cluster's own"
+            ),
+            (true, _, _) => continue,
+            (false, true, false) => format!(
+                "keeping {count} backups that have this cluster's id, but are not its own; see \
+                 postino backup list. postino backup prune with --cluster {id} deletes backups of \
+                 {COPY}, so run it only once that copy is gone for good"
+            ),
+            (false, true, true) => format!("keeping {count} salvaged backups of cluster {id}"),
+            (false, false, _) => format!(
+                "keeping {count} backups that are {}; once you no longer need them, run postino \
+                 backup prune with --cluster {id}",
+                if is_salvaged {
+                    "salvaged"
+                } else {
+                    "of another cluster"
+                }
+            ),
+        };
+        tell(Told::Line(&line));
     }
     let now_ms = postino_clock::now_ms();
     for backup in own.iter().filter(|backup| backup.time_ms > now_ms) {

@@ -35,8 +35,8 @@ impl Retention {
         self.keep.is_some() || self.keep_for.is_some()
     }
 
-    /// The backups to delete, of `all`, which is sorted by time. Those dated in the future stay, and do
-    /// not count.
+    /// The backups to delete, of `all`, where a later one counts as newer. Those dated in the future stay,
+    /// and do not count.
     pub(super) fn expired<'a>(
         &self,
         all: &'a [Listed],
@@ -62,7 +62,7 @@ impl Retention {
                 State::Damaged => true,
                 State::Unreadable | State::Deleted | State::Archived => false,
             };
-            if is_expired && newer > 0 {
+            if is_expired && newer > 0 && backup.time_ms <= now_ms {
                 expired.push(backup);
             } else if let Some(draft) = &backup.draft {
                 bases.extend(&draft.bases);

@@ -11,7 +11,7 @@ use super::lineage::Lineage;
 use super::nodes::Nodes;
 use super::objects::{Objects, check_for_series, unpin_if_copied};
 use super::owner::Owner;
-use super::pruning::report_kept;
+use super::pruning::report_others;
 use super::storage::Storage;
 use super::verify::{self, Depth};
 use super::{BackupError, Location, Retention, Source, Summary, Tell, Told, blocking, prune};
@@ -68,7 +68,7 @@ impl Series {
         let (cluster, owner) = (nodes.cluster.to_string(), Owner::glance(&nodes).await);
         let (mut own, others) = owner.divide(all.clone());
         if self.retention.is_set() {
-            report_kept(&own, &others, tell);
+            report_others(&owner, &own, &others, tell);
         }
         let now_ms = postino_clock::now_ms();
         own.retain(|backup| backup.time_ms <= now_ms);
@@ -109,15 +109,40 @@ impl Series {
         let found = self.check_objects(&backup, &nodes, tell).await;
         blocking(move || check(&checked, &storage, depth, found, tell)).await?;
         unpin_if_copied(&nodes, &root.child(&name), &backup, tell).await;
-        let pruned = match self.retention.is_set() {
-            true => {
-                let (owner, endpoints) = (Owner::ask(&nodes).await?, nodes.endpoints());
-                owner.may_prune()?;
-                prune::delete(channels, &endpoints, root, self.retention, owner, tell).await?
+        let summary = backup.summary();
+        if !self.retention.is_set() {
+            return Ok((summary, Vec::new()));
+        }
+        let written = format!("{} is written", summary.location);
+        match self.prune(&nodes, root, tell).await {
+            Ok(pruned) => Ok((summary, pruned)),
+            Err(BackupError::Refused(why)) => {
+                Err(BackupError::Refused(format!("{written}, but {why}")))
             }
-            false => Vec::new(),
-        };
-        Ok((backup.summary(), pruned))
+            Err(error) => {
+                tell(Told::Line(&format!("{written}, but the prune has failed")));
+                Err(error)
+            }
+        }
+    }
+
+    async fn prune(
+        &self,
+        nodes: &Nodes,
+        root: Storage,
+        tell: &Tell,
+    ) -> Result<Vec<String>, BackupError> {
+        let (owner, endpoints) = (Owner::ask(nodes).await?, nodes.endpoints());
+        owner.may_prune()?;
+        prune::delete(
+            &nodes.channels,
+            &endpoints,
+            root,
+            self.retention,
+            owner,
+            tell,
+        )
+        .await
     }
 
     /// Fails if the new backup lacks a body or an object, in itself or in the bucket.
