@@ -28,7 +28,7 @@ use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::directory::{self, ControlRow};
 use postino_store_state::model::mailbox::{self, INBOX, MailboxRow};
 use postino_store_state::model::spool::{self, LeaseRow, ShardRow};
-use postino_store_state::model::{RowType, aliases, decode, encode, message};
+use postino_store_state::model::{RowType, aliases, decode, encode, message, recovery};
 use postino_types::{QueueId, ShardId};
 use prost::Message;
 use tempfile::TempDir;
@@ -350,6 +350,12 @@ fn unchanged(
             let mut row = message::MessageRow::decode(value).unwrap();
             row.pop3_uidl = None;
             *value = row.encode();
+            true
+        }
+        ("mailbox", _) if RowType::of(Family::Mailbox, key) == Some(RowType::KeptState) => {
+            let mut row: recovery::KeptState = decode(value.clone()).unwrap();
+            row.last_id = 0;
+            *value = encode(&row);
             true
         }
         ("mailbox", _) => ![account, mailbox].contains(&key[8]),

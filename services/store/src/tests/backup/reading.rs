@@ -63,15 +63,17 @@ async fn a_backup_pins_its_packs_until_it_is_pruned() {
     let (root, channels) = (tempfile::tempdir().unwrap(), channels());
     let mut series = Series::new(Location::Directory(root.path().to_owned()));
     series.retention = Retention::new(Some(1), None);
-    let next = async || {
-        series
-            .next(&channels, &node.endpoint, "b", QUIET)
-            .await
-            .unwrap()
-    };
-    assert_eq!(next().await.0.bucket_bytes, 0);
+    let first = series.next(&channels, &node.endpoint, "b", QUIET).await;
+    assert_eq!(first.unwrap().0.bucket_bytes, 0);
 
     pack(&node).await;
+    // The store has no bucket in which to check the object.
+    let mut unverified = series.clone();
+    unverified.verify = false;
+    let next = async || {
+        let next = unverified.next(&channels, &node.endpoint, "b", QUIET);
+        next.await.unwrap()
+    };
     for _ in 0..2 {
         let (summary, pruned) = next().await;
         assert_eq!((summary.bucket_bytes, pruned.len()), (77, 1));
@@ -80,11 +82,15 @@ async fn a_backup_pins_its_packs_until_it_is_pruned() {
         assert_eq!(Some(&pins[0].backup), summary.id.as_ref());
         // An earlier chunk still has the body, but a restore must not get it.
         let source = Source::open(&summary.location, None).await.unwrap();
+        source.verify(QUIET).await.unwrap();
         let mut shard = source.shard(1).unwrap();
         while let Some(page) = shard.next().unwrap() {
             assert_ne!(page.family, Family::Bodies);
         }
     }
+    let unchecked = series.next(&channels, &node.endpoint, "b", QUIET).await;
+    let unchecked = unchecked.unwrap_err().to_string();
+    assert!(unchecked.contains("nothing is pruned"), "{unchecked}");
 
     let open = Step::Open(Open {
         shard: 1,
