@@ -29,6 +29,8 @@ use crate::status::list;
 use crate::wait::{seconds, until};
 use crate::{ALICE, BOB, Cluster};
 
+/// The stores' master key, in the cluster's directory.
+pub(super) const KEY: &str = "master.key";
 /// What each store keeps free on its disk.
 pub(super) const RESERVE: u64 = 64 << 20;
 /// Of that, the file that it gives up when little is left.
@@ -72,7 +74,7 @@ impl Arena {
         let drives = Drives::new()?;
         let namespaces = (1..=plan.stores).map(|store| (store_name(store), network.host(store)));
         let firewall = Firewall::new(namespaces.collect())?;
-        let key = path.join("master.key");
+        let key = path.join(KEY);
         let secret: Vec<u8> = (0..32).map(|_| crate::seed::fork().u8(..)).collect();
         fs::write(&key, BASE64_STANDARD.encode(secret))?;
         let find = move |store: usize| admin(&path.join(format!("store-{store}")));

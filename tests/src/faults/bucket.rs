@@ -50,6 +50,7 @@ pub struct Outcome {
 /// The backup that is kept until the end.
 struct Backup {
     path: PathBuf,
+    key: String,
     owed: Owed,
 }
 
@@ -188,6 +189,7 @@ impl Storage {
         let builder = self.s3.with_settings(Cluster::builder(), PREFIX);
         // It must add no objects, even if a wrong clock has dated some mail long ago.
         let builder = builder.set("object_storage.age", "36500d");
+        let builder = builder.environment("POSTINO_ENCRYPTION_KEY_FILE", &backup.key);
         let cluster = builder.restore(&backup.path).start().await?;
         let found = texts::read(cluster.imap()?, addresses(&cluster).await?.iter()).await?;
         Churn::is_in(&backup.owed, &found)?;
@@ -206,20 +208,27 @@ async fn back_up(
     stop: Instant,
 ) -> (usize, Option<Backup>) {
     let (start, mut taken, mut kept) = (Instant::now(), 0, None::<Backup>);
+    let key = cluster.path().join(super::arena::KEY).display().to_string();
     let taking = async {
         for number in 0.. {
             sleep(Duration::from_millis(random.u64(1000..5000))).await;
             let store = format!("store-{}", random.usize(1..=plan.stores));
             let path = cluster.path().join(format!("backup-{number}"));
             let (before, is_late) = (churn.owed(), start.elapsed() > plan.length / 4);
-            let create = ["backup", "create", &path.to_string_lossy()];
+            let create = [
+                "backup",
+                "create",
+                &path.to_string_lossy(),
+                "--key-file",
+                &key,
+            ];
             let created = cluster.command_at(&store, &create).await;
             let is_whole = created.is_ok_and(|output| output.code == 0);
             taken += usize::from(is_whole);
             if is_whole && is_late && kept.is_none() {
                 let owed = &before & &churn.owed();
-                let path = path.clone();
-                kept = Some(Backup { path, owed });
+                let (path, key) = (path.clone(), key.clone());
+                kept = Some(Backup { path, key, owed });
                 continue;
             }
             let _ = fs::remove_dir_all(&path);
