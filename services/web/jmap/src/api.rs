@@ -78,6 +78,7 @@ pub(crate) async fn run(mut call: Call, request: Request) -> Responses {
             Ok(()) => invoke(&mut call, &name, Arguments(arguments)).await,
             Err(error) => Err(error),
         };
+        let outcome = outcome.map_err(|error| crate::failure::of_method(&name, error));
         if let Ok(Value::Object(result)) = &outcome {
             budget.count(result);
         }

@@ -5,6 +5,8 @@ use postino_jmap::{MethodError, SetError};
 use postino_proto::FaultKind;
 use tonic::Code;
 
+const LATER: &str = "The server is temporarily unavailable. Try again later.";
+
 /// For `map_err`. The client sees the text of a refusal; other causes are only logged.
 pub(crate) fn failed(error: CallError) -> MethodError {
     let (kind, text) = describe(&error);
@@ -37,6 +39,17 @@ pub(crate) fn empty_before_upgrade<T: Default>(
     }
 }
 
+/// The error that the client gets from a method. A read whose answer was lost has changed nothing, and can be
+/// repeated (RFC 8620 section 3.6.2).
+pub(crate) fn of_method(name: &str, error: MethodError) -> MethodError {
+    match error.kind {
+        "serverPartialFail" if crate::methods::only_reads(name) => {
+            MethodError::described("serverUnavailable", LATER)
+        }
+        _ => error,
+    }
+}
+
 /// A method's error as that of one object.
 pub(crate) fn of_object(error: MethodError) -> SetError {
     SetError {
@@ -48,7 +61,6 @@ pub(crate) fn of_object(error: MethodError) -> SetError {
 fn describe(error: &CallError) -> (&'static str, String) {
     const UPGRADE: &str = "This is not available until the upgrade of the server is complete.";
     const UNKNOWN: &str = "The server did not answer in time. The change may have been made.";
-    const LATER: &str = "The server is temporarily unavailable. Try again later.";
     const LOST: &str = "The message is damaged on the server. Ask your administrator.";
     let (kind, text) = match error.code() {
         _ if error.is_unknown_method() => ("serverUnavailable", UPGRADE),
@@ -62,4 +74,20 @@ fn describe(error: &CallError) -> (&'static str, String) {
     };
     tracing::warn!(%error, "a JMAP method failed");
     (kind, text.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_write_fails_partially() {
+        let lost = || failed(CallError::Unknown("no answer in time".to_owned()));
+        for name in ["Email/get", "Email/query", "AgendaEvent/list"] {
+            assert_eq!(of_method(name, lost()).kind, "serverUnavailable");
+        }
+        for name in ["Email/set", "Email/import", "AgendaEvent/move"] {
+            assert_eq!(of_method(name, lost()).kind, "serverPartialFail");
+        }
+    }
 }

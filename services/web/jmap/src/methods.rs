@@ -151,6 +151,29 @@ pub(crate) fn is_shared(name: &str) -> bool {
     )
 }
 
+/// Whether a method changes nothing that the client asks for.
+pub(crate) fn only_reads(name: &str) -> bool {
+    const READS: [&str; 16] = [
+        "get",
+        "changes",
+        "query",
+        "queryChanges",
+        "parse",
+        "validate",
+        "list",
+        "read",
+        "deleted",
+        "shared",
+        "complete",
+        "grants",
+        "export",
+        "freeBusy",
+        "rooms",
+        "checkUnsubscribe",
+    ];
+    READS.contains(&name.split_once('/').unwrap_or_default().1)
+}
+
 /// For types without a history, and queries whose `canCalculateChanges` is false.
 async fn no_query_changes(_: &Call, _: Arguments) -> Outcome {
     Err(postino_jmap::changes::cannot_calculate())
