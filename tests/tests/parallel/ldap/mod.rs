@@ -2,6 +2,7 @@
 
 mod active_directory;
 mod openldap;
+mod people;
 mod slapd;
 
 use anyhow::{Context, Result, ensure};

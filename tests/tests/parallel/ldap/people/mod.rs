@@ -1,0 +1,208 @@
+//! A seeded model of people who join, move and leave, through the command line, LDAP and SCIM.
+//!
+//! After each step, the cluster must agree with the model on who receives, reads and sends as what:
+//!
+//! 1. A new account inherits nothing from an earlier holder of its address, and a renamed one keeps everything.
+//! 2. When access ends, all of it ends.
+//! 3. Nothing but mail crosses from one organisation to another.
+//!
+//! `POSTINO_PEOPLE_ROUNDS` makes the run longer. `POSTINO_PEOPLE_WITHOUT` names steps to leave out, such as those
+//! that an older build in `POSTINO_BIN` lacks.
+
+mod access;
+mod checks;
+mod meetings;
+mod model;
+mod sources;
+mod steps;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::net::SocketAddr;
+
+use anyhow::{Context, Result, ensure};
+use fastrand::Rng;
+use postino_tests::jmap::text;
+use postino_tests::next_hop::{Mode, NextHop};
+use postino_tests::{ALICE, Cluster, seed};
+
+use super::slapd::Slapd;
+use super::{SECRET, Site};
+use model::{Source, World};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    /// Puts the domains into two organisations.
+    Organise,
+    Hire,
+    /// Gives the person aliases, forwarding, shares, a redirect and meetings.
+    Tie,
+    Rename,
+    /// A new person gets the address that the person has left.
+    Reuse,
+    Remove,
+    /// The new person leaves, and the removed one returns.
+    Restore,
+    Purge,
+    Reset,
+    Disable,
+    Enable,
+    Hold,
+    /// The source presents another person under the address of a held account.
+    Claim,
+    Secure,
+    Offboard,
+}
+
+/// The steps of one person. Those of several people are interleaved.
+struct Career {
+    source: Source,
+    steps: VecDeque<Step>,
+    person: usize,
+    /// The address that the person has left, and the person who got it.
+    vacated: String,
+    successor: usize,
+}
+
+/// The careers of one round.
+fn careers(random: &mut Rng) -> Vec<Career> {
+    use Step::*;
+    let mut endings = [&[Secure, Remove, Purge][..], &[Offboard]];
+    random.shuffle(&mut endings);
+    let ends = [
+        (Source::Commands, endings[0]),
+        (Source::Ldap, endings[1]),
+        (Source::Scim, &[Hold, Disable, Claim, Enable]),
+    ];
+    let career = |source, steps| Career {
+        source,
+        steps,
+        person: 0,
+        vacated: String::new(),
+        successor: 0,
+    };
+    let mut all = vec![career(Source::Unlinked, [Hire, Hold, Claim].into())];
+    for (source, end) in ends {
+        let mut events = [
+            &[Rename, Reuse][..],
+            &[Remove, Reuse, Restore],
+            &[Reset],
+            &[Disable, Enable],
+        ];
+        random.shuffle(&mut events);
+        let steps = [&[Hire, Tie], &events.concat()[..], end].concat();
+        all.push(career(source, steps.into()));
+    }
+    all
+}
+
+struct Company {
+    site: Site,
+    slapd: Slapd,
+    /// The server of the private addresses that users redirect to.
+    far: NextHop,
+    /// The server that scheduled messages are addressed to.
+    later: NextHop,
+    web: SocketAddr,
+    /// The SCIM provider's token.
+    token: String,
+    random: Rng,
+    world: World,
+    /// The current step, and the disagreements so far. A run goes on after one, to show them all.
+    now: String,
+    faults: Vec<String>,
+    known: BTreeSet<String>,
+}
+
+impl Company {
+    async fn start() -> Result<Self> {
+        let (slapd, far) = (Slapd::new().await?, NextHop::start(Mode::Accept).await?);
+        let later = NextHop::start(Mode::Accept).await?;
+        let routes = format!(
+            r#"["far.test={}","later.test={}"]"#,
+            far.address(),
+            later.address()
+        );
+        let builder = Cluster::builder()
+            .tls()
+            .set("listen.web", "127.0.0.1:0")
+            .set("web.console", true)
+            .set("access.login_recheck", "1s")
+            .set("access.imap.login_failure_delay", "0s")
+            .set("access.pop3.login_failure_delay", "0s")
+            .set("ingress.login_failure_delay", "0s")
+            .set("ingress.max_errors", 1000)
+            .set("auth.argon2.memory", "64KiB")
+            .set("auth.throttle.account_failures", 0)
+            .set("auth.throttle.network_failures", 0)
+            .set("routing.routes", routes);
+        let site = Site::start(builder).await?;
+        site.done(&format!("admin grant {ALICE} --global")).await?;
+        let token = site.json(&format!("admin token {ALICE} provider")).await?;
+        let mut company = Self {
+            web: site.0.address("access-1", "web")?,
+            token: text(&token["token"])?,
+            site,
+            slapd,
+            far,
+            later,
+            random: seed::case(52),
+            world: World::default(),
+            now: String::new(),
+            faults: Vec::new(),
+            known: BTreeSet::new(),
+        };
+        company.found().await?;
+        Ok(company)
+    }
+
+    /// Records a disagreement with the model, unless it repeats an earlier one.
+    fn expect(&mut self, holds: bool, fault: impl FnOnce() -> String) {
+        if !holds {
+            let fault = fault();
+            if self.known.insert(fault.clone()) {
+                println!("FAULT: {fault}");
+                self.faults.push(format!("{}: {fault}", self.now));
+            }
+        }
+    }
+
+    async fn run(&mut self, without: &str) -> Result<()> {
+        let is_wanted = |step: &Step| !without.split(',').any(|it| it == format!("{step:?}"));
+        let mut careers = careers(&mut self.random);
+        if is_wanted(&Step::Organise) && self.world.step == 0 {
+            self.organise().await?;
+        }
+        while !careers.is_empty() {
+            let at = self.random.usize(..careers.len());
+            let career = &mut careers[at];
+            let Some(step) = career.steps.pop_front() else {
+                careers.remove(at);
+                continue;
+            };
+            if is_wanted(&step) {
+                self.world.step += 1;
+                self.now = format!("step {}, {step:?} by {:?}", self.world.step, career.source);
+                println!("{}", self.now);
+                self.take(step, career).await?;
+                self.check().await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn mail_follows_the_person() -> Result<()> {
+    let rounds = std::env::var("POSTINO_PEOPLE_ROUNDS").map_or(Ok(1), |it| it.parse::<usize>())?;
+    let without = std::env::var("POSTINO_PEOPLE_WITHOUT").unwrap_or_default();
+    let mut company = Company::start().await?;
+    let mut outcome = Ok(());
+    for _ in 0..rounds {
+        if outcome.is_ok() {
+            outcome = company.run(&without).await;
+        }
+    }
+    let (outcome, faults) = (outcome.context(company.now), company.faults);
+    ensure!(faults.is_empty(), "{faults:#?}\n{outcome:?}");
+    outcome
+}
