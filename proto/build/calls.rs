@@ -47,7 +47,7 @@ fn description(call: &Call) -> String {
     };
     format!(
         "Call {{ path: {:?}, repeat: Repeat::{}, audit: {}, name: {:?}, visible: {}, \
-         arguments: &[{}], scope: {} }}",
+         arguments: &[{}], scope: {}, role: Role::{} }}",
         call.path(),
         variant(call.repeat.as_deref().unwrap_or("UNSUBMITTED")),
         optional(
@@ -58,6 +58,7 @@ fn description(call: &Call) -> String {
         optional("Reach", &call.visible),
         String::from_iter(call.arguments.iter().map(argument)),
         optional("Reach", &call.scope),
+        variant(call.least_role()),
     )
 }
 

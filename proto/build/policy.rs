@@ -27,6 +27,7 @@ pub(crate) struct Call {
     /// The audit arguments, each with its field policy.
     pub(crate) arguments: Vec<(String, String)>,
     pub(crate) scope: Option<String>,
+    role: Option<String>,
     pub(crate) runs: Option<MethodDescriptor>,
     pub(crate) custom: bool,
 }
@@ -67,6 +68,7 @@ impl Call {
             has_summary: option.has_field_by_name("summary"),
             arguments: arguments(&method.input(), summary),
             scope: one("scope"),
+            role: one("role"),
             runs: None,
             custom: option.has_field_by_name("custom"),
         };
@@ -123,6 +125,10 @@ impl Call {
                 "a console call needs `scope`",
             ),
             (
+                self.role.is_some() && self.scope.is_none(),
+                "`role` needs `scope`",
+            ),
+            (
                 self.runs.is_some() && self.scope.is_none(),
                 "`runs` needs `scope`",
             ),
@@ -146,6 +152,15 @@ impl Call {
         self.scope.is_some()
             && self.audit.as_deref() == Some("BY_HANDLER")
             && self.visible.is_none()
+    }
+
+    /// The least role that may make it. Without a stated one, only a plain read is open to limited roles.
+    pub(crate) fn least_role(&self) -> &str {
+        match (&self.role, &self.audit) {
+            (Some(role), _) => role,
+            (None, None) => "READ_ONLY",
+            (None, Some(_)) => "FULL",
+        }
     }
 
     /// The request that the handler gets.

@@ -5,6 +5,7 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
+pub use crate::role::Role;
 pub use crate::unary::{decode, encode, invoke};
 
 /// One call.
@@ -24,6 +25,8 @@ pub struct Call {
     pub arguments: &'static [(&'static str, FieldPolicy)],
     /// Who may make it with an administrator's token.
     pub scope: Option<Reach>,
+    /// The least role that may do so.
+    pub role: Role,
 }
 
 /// Whether a call may be made twice.
@@ -91,7 +94,7 @@ impl Call {
 
 #[allow(missing_docs, clippy::all, reason = "generated code")]
 mod generated {
-    use super::{Audit, Call, FieldPolicy, Reach, Repeat};
+    use super::{Audit, Call, FieldPolicy, Reach, Repeat, Role};
 
     include!(concat!(env!("OUT_DIR"), "/calls.rs"));
 }

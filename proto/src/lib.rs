@@ -18,6 +18,7 @@ mod options;
 pub mod packed;
 mod reason;
 mod records;
+mod role;
 mod route;
 mod secret;
 pub mod senders;

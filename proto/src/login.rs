@@ -5,7 +5,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use prost::Message as _;
 
 use crate::admin::v1::{SsoProvider, SsoSettings};
-use crate::store::v1::{Credential, Record};
+use crate::store::v1::{Credential, LoginOutcome, LoginProtocol, Record};
 
 /// The token is unknown, expired or revoked.
 pub const INVALID_TOKEN: &str = "the token is not valid";
@@ -15,6 +15,8 @@ pub const CODE_REQUIRED: &str = "a code is required";
 pub const INVALID_CODE: &str = "the code is not valid";
 /// The session's single sign-on is too old to replace the password.
 pub const SIGN_ON_REQUIRED: &str = "a new single sign-on is required";
+/// The password is right, but it is a one-time password.
+pub const NEW_PASSWORD_REQUIRED: &str = "a new password is required";
 
 /// How far the stored time of an account's last login may be behind, in milliseconds.
 pub const LAST_LOGIN_PRECISION_MS: u64 = 3_600_000;
@@ -27,6 +29,9 @@ pub const SSO_SETTINGS: &str = "sso";
 
 /// What an external credential has in place of a password hash, before a random id.
 const EXTERNAL_HASH: &str = "{EXTERNAL}";
+
+/// What precedes the hash of a one-time password. A process that does not know it accepts no password.
+const ONE_TIME: &str = "{ONE-TIME}";
 
 impl SsoSettings {
     /// Reads the record [`SSO_SETTINGS`]. Without one, all is off.
@@ -47,6 +52,37 @@ impl SsoProvider {
     }
 }
 
+impl LoginProtocol {
+    /// Its name on the command line and in the admin API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Unspecified => "other",
+            Self::Imap => "imap",
+            Self::Pop3 => "pop3",
+            Self::Smtp => "smtp",
+            Self::Managesieve => "managesieve",
+            Self::Jmap => "jmap",
+            Self::Dav => "dav",
+            Self::Web => "web",
+            Self::Sso => "sso",
+        }
+    }
+}
+
+impl LoginOutcome {
+    /// Its name on the command line and in the admin API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Unspecified => "other",
+            Self::Accepted => "accepted",
+            Self::WrongPassword => "wrong-password",
+            Self::Throttled => "throttled",
+            Self::WrongCode => "wrong-code",
+            Self::Disabled => "disabled",
+        }
+    }
+}
+
 impl Credential {
     /// The credential of an account without a password of its own. The domain's directory checks its
     /// passwords; without one, no password is accepted. Feature level 9.
@@ -57,6 +93,25 @@ impl Credential {
             password_hash: format!("{EXTERNAL_HASH}{:016x}", RandomState::new().hash_one(0)),
             ..Self::default()
         }
+    }
+
+    /// Makes this a one-time password, which is only good for choosing another. Feature level 10.
+    #[must_use]
+    pub fn into_one_time(self) -> Self {
+        Self {
+            password_hash: format!("{ONE_TIME}{}", self.password_hash),
+            ..Self::default()
+        }
+    }
+
+    /// The hash of the password, if it is a one-time password.
+    pub fn one_time_hash(&self) -> Option<&str> {
+        self.password_hash.strip_prefix(ONE_TIME)
+    }
+
+    /// Whether the password is a one-time password.
+    pub fn is_one_time(&self) -> bool {
+        self.one_time_hash().is_some()
     }
 
     /// Whether the account has no password of its own.

@@ -38,6 +38,12 @@ pub fn make_app_password(name: &str) -> Result<(Secret, AppPassword), Credential
     Ok((Secret::new(text.as_str()), password))
 }
 
+/// Generates a one-time password. Like an app password, it is easy to read out.
+#[doc(hidden)]
+pub fn make_one_time_password() -> Result<Secret, CredentialError> {
+    Ok(make_app_password("")?.0)
+}
+
 /// Which of an account's app passwords a password is. Costs next to nothing, also where it is none.
 pub(super) fn app_password<'a>(
     password: &Secret,

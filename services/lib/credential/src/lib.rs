@@ -20,7 +20,7 @@ mod scram_message;
 mod strength;
 mod throttle;
 
-pub use app_password::make_app_password;
+pub use app_password::{make_app_password, make_one_time_password};
 pub use authenticator::{AuthError, Authenticated, Authenticator, DEMO_PASSWORD, is_demo_password};
 pub use backend::{Backend, Lookup, User};
 pub use checker::Hashing;

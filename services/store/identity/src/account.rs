@@ -106,6 +106,17 @@ impl OwnAccounts {
             );
             return Err(Status::invalid_argument(why));
         }
+        self.hashed(password).await
+    }
+
+    /// The credential of a generated one-time password.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn one_time_credential(&self, password: Secret) -> Result<Credential, Status> {
+        Ok(self.hashed(password).await?.into_one_time())
+    }
+
+    async fn hashed(&self, password: Secret) -> Result<Credential, Status> {
         let made = self.authenticator.credential_of(password, &self.params);
         made.await.map_err(|error| match error {
             CredentialError::Password => Status::invalid_argument(error.to_string()),

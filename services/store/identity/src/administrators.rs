@@ -5,6 +5,7 @@ use postino_clock::now_ms;
 use postino_proto::admin::v1::administrators_client::AdministratorsClient;
 use postino_proto::admin::v1::administrators_server::Administrators;
 use postino_proto::admin::v1::*;
+use postino_proto::calls::Role;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
     GetLoginAccountRequest, Grant, LoginTokenKind, SetGrantCommand, WebLogins,
@@ -14,6 +15,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_request::lookup::{self, addition_in_force, in_force};
 use postino_store_request::names::domain;
 use postino_store_state::model::{directory, grants};
+use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
 use super::IdentityService;
@@ -69,9 +71,22 @@ impl Scope {
 
 impl IdentityService {
     /// The administrator who holds a session or an admin token, on any node. UNAUTHENTICATED if the token
-    /// is not valid; PERMISSION_DENIED for a mail token, or an account without a grant.
+    /// is not valid; PERMISSION_DENIED for a mail token, or an account without a full grant.
     #[postino_boxed::boxed]
     pub async fn administrator(&self, token: &str) -> Result<Administrator, Status> {
+        match self.administrator_with_role(token).await? {
+            (administrator, Role::Full) => Ok(administrator),
+            _ => Err(Status::permission_denied("this needs a full administrator")),
+        }
+    }
+
+    /// The same for a grant with any role.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn administrator_with_role(
+        &self,
+        token: &str,
+    ) -> Result<(Administrator, Role), Status> {
         let (stored, row) = self.holder(token).await?;
         if stored.is_grant_withheld {
             let why = "administrators must log in with single sign-on or TOTP";
@@ -80,18 +95,42 @@ impl IdentityService {
         let may_administer = is_session(&row) || row.kind() == LoginTokenKind::Admin;
         let grant = stored.grant.filter(|_| may_administer);
         let denied = || Status::permission_denied("this needs an administrator");
-        Ok(Administrator {
+        let grant = grant.ok_or_else(denied)?;
+        let role = Role::of(grant.role);
+        let administrator = Administrator {
             address: stored.entry.address,
-            scope: grant.ok_or_else(denied)?.into(),
-        })
+            scope: grant.into(),
+        };
+        Ok((administrator, role))
     }
 
     /// The scope of an account, if it is an administrator; on any node.
     #[postino_boxed::boxed]
     pub async fn scope_of(&self, account: u64) -> Result<Option<Scope>, Status> {
+        Ok(self.grant_of(account).await?.map(Scope::from))
+    }
+
+    /// The same with the role.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn grant_of(&self, account: u64) -> Result<Option<Grant>, Status> {
         let request = GetLoginAccountRequest { account };
-        let found = self.everywhere.get_login_account(request).await?;
-        Ok(found.grant.map(Scope::from))
+        Ok(self.everywhere.get_login_account(request).await?.grant)
+    }
+
+    async fn set_grant(
+        &self,
+        request: &GrantAdministratorRequest,
+        role: Role,
+    ) -> Result<Response<GrantAdministratorResponse>, Status> {
+        let group = self.shards.led(ShardId::CONTROL)?;
+        let grant = Some(checked_grant(request, role)?);
+        let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        let account = owner.account.get();
+        let command = Kind::SetGrant(SetGrantCommand { account, grant });
+        self.shards.propose(&group, command, None).await?;
+        addition_in_force().await;
+        Ok(Response::new(GrantAdministratorResponse {}))
     }
 
     fn administrators_at(&self, endpoint: &str) -> Result<AdministratorsClient<Channel>, Status> {
@@ -99,7 +138,7 @@ impl IdentityService {
     }
 }
 
-fn checked_grant(request: &GrantAdministratorRequest) -> Result<Grant, Status> {
+fn checked_grant(request: &GrantAdministratorRequest, role: Role) -> Result<Grant, Status> {
     if request.global != request.domains.is_empty() || request.domains.len() > DOMAINS {
         let why = format!("a grant is either global or for 1 to {DOMAINS} domains");
         return Err(Status::invalid_argument(why));
@@ -108,8 +147,11 @@ fn checked_grant(request: &GrantAdministratorRequest) -> Result<Grant, Status> {
     let mut domains = domains.collect::<Result<Vec<_>, _>>()?;
     domains.sort();
     domains.dedup();
-    let global = request.global;
-    Ok(Grant { global, domains })
+    Ok(Grant {
+        global: request.global,
+        domains,
+        role: role.field(),
+    })
 }
 
 #[tonic::async_trait]
@@ -118,17 +160,24 @@ impl Administrators for IdentityService {
         &self,
         request: Request<GrantAdministratorRequest>,
     ) -> Result<Response<GrantAdministratorResponse>, Status> {
-        let (group, request) =
+        let (_, request) =
             control_or_forward!(self, request, administrators_at.grant_administrator);
-        let grant = Some(checked_grant(&request)?);
-        let account = lookup::owner(&self.shards, &group, &request.address)
-            .await?
-            .account
-            .get();
-        let command = Kind::SetGrant(SetGrantCommand { account, grant });
-        self.shards.propose(&group, command, None).await?;
-        addition_in_force().await;
-        Ok(Response::new(GrantAdministratorResponse {}))
+        self.set_grant(&request, Role::Full).await
+    }
+
+    async fn grant_role(
+        &self,
+        request: Request<GrantRoleRequest>,
+    ) -> Result<Response<GrantAdministratorResponse>, Status> {
+        let (_, request) = control_or_forward!(self, request, administrators_at.grant_role);
+        let role = request.role.parse::<Role>();
+        let request = GrantAdministratorRequest {
+            address: request.address,
+            global: request.global,
+            domains: request.domains,
+        };
+        self.set_grant(&request, role.map_err(Status::invalid_argument)?)
+            .await
     }
 
     async fn revoke_administrator(
@@ -172,6 +221,7 @@ impl Administrators for IdentityService {
                     address: row.address,
                     global: grant.global,
                     domains: grant.domains,
+                    role: grant.role,
                 }));
             }
             administrators.sort_by(|one, other| one.address.cmp(&other.address));

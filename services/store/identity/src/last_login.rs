@@ -56,6 +56,7 @@ impl IdentityService {
         let last = store.get_last_login(LastLoginRequest { account }).await?;
         let stored = store.get_stored_credential(GetCredentialRequest { account });
         let credential = stored.await?.credential.unwrap_or_default();
+        let (one_time_password, external) = (credential.is_one_time(), credential.is_external());
         let app_passwords = credential.app_passwords.into_iter();
         let app_passwords = app_passwords.map(|known| AppPasswordEntry {
             name: known.name,
@@ -65,6 +66,8 @@ impl IdentityService {
             last_login_ms: last.at_ms,
             totp: credential.web.is_some_and(|logins| logins.totp.is_some()),
             app_passwords: app_passwords.collect(),
+            one_time_password,
+            external,
         })
     }
 }

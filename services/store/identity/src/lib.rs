@@ -10,6 +10,7 @@ mod imported;
 mod last_login;
 mod logins;
 mod providers;
+mod recent_logins;
 pub mod rehash;
 mod throttle;
 pub mod web_login;

@@ -5,15 +5,20 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use postino_clock::now_ms;
 use postino_config::ThrottleConfig;
 use postino_proto::store::v1::logins_client::LoginsClient;
 use postino_proto::store::v1::logins_server::Logins;
 use postino_proto::store::v1::{
-    JudgeNetworkRequest, JudgeNetworkResponse, JudgeRequest, JudgeResponse, PasswordState,
+    ForgiveRequest, ForgiveResponse, GetLoginEventsRequest, JudgeNetworkRequest,
+    JudgeNetworkResponse, JudgeRequest, JudgeResponse, LoginEvents, PasswordState,
+    ReportLoginRequest, ReportLoginResponse,
 };
 use postino_store_cluster::shards::Shards;
+use postino_store_request::{accounts, required};
 use tonic::{Request, Response, Status};
 
+use super::recent_logins::Histories;
 use super::throttle::{self, Password, wider};
 
 /// How long the leader of the network's shard may take. A log-in waits for it.
@@ -24,12 +29,17 @@ const PATIENCE: Duration = Duration::from_millis(500);
 pub(crate) struct Throttle {
     shards: Shards,
     logins: Arc<throttle::Logins>,
+    recent: Histories,
 }
 
 impl Throttle {
     pub(crate) fn new(shards: Shards, config: &ThrottleConfig) -> Self {
         let logins = Arc::new(throttle::Logins::new(config));
-        Self { shards, logins }
+        Self {
+            shards,
+            logins,
+            recent: Histories::new(),
+        }
     }
 
     /// How a network stands; as if nothing had ever come from there, if nobody knows.
@@ -124,6 +134,37 @@ impl Logins for Throttle {
         let request = request.into_inner();
         self.shards.mail(request.shard)?;
         Ok(Response::new(self.count_network(&request)))
+    }
+
+    async fn forgive(
+        &self,
+        request: Request<ForgiveRequest>,
+    ) -> Result<Response<ForgiveResponse>, Status> {
+        let request = request.into_inner();
+        self.shards.mail(request.shard)?;
+        self.logins
+            .forgive(request.account, &request.networks, Instant::now());
+        Ok(Response::new(ForgiveResponse {}))
+    }
+
+    async fn report_login(
+        &self,
+        request: Request<ReportLoginRequest>,
+    ) -> Result<Response<ReportLoginResponse>, Status> {
+        let request = request.into_inner();
+        let (_, account) = accounts::of(&self.shards, request.account)?;
+        let event = required(request.event, "the event")?;
+        self.recent.add(account, &event, now_ms())?;
+        Ok(Response::new(ReportLoginResponse {}))
+    }
+
+    async fn get_login_events(
+        &self,
+        request: Request<GetLoginEventsRequest>,
+    ) -> Result<Response<LoginEvents>, Status> {
+        let (_, account) = accounts::of(&self.shards, request.into_inner().account)?;
+        let events = self.recent.of(account);
+        Ok(Response::new(LoginEvents { events }))
     }
 }
 

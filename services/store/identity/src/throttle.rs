@@ -252,6 +252,16 @@ impl Logins {
         account.failures.wait(now)
     }
 
+    /// Forgets an account's wrong passwords, and lets it know these networks as a login would.
+    pub(crate) fn forgive(&self, account: u64, networks: &[u64], now: Instant) {
+        for network in networks {
+            self.record(account, *network, Password::Right, now);
+        }
+        if let Some(account) = self.accounts.get(&account) {
+            lock(&account).failures = Failures::none(now);
+        }
+    }
+
     /// How long a network had to wait, and how long it has to now that one more wrong password came
     /// from there, if one did. It waits with the wider one, too.
     pub(crate) fn network(&self, network: u64, wrong: bool, now: Instant) -> (Duration, Duration) {

@@ -23,6 +23,7 @@ use stored::NewPassword;
 pub(crate) use stored::Stored;
 pub use stored::{accepts_login, without_secrets};
 pub(crate) use token::{NewToken, is_session};
+pub(crate) use totp::code_wait_ms;
 
 type Answer<T> = Result<Response<T>, Status>;
 

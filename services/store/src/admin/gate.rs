@@ -1,5 +1,5 @@
 //! The gate that every admin call passes before its handler runs. It records the action, and checks an
-//! administrator's scope, as the call's policy in its `.proto` file says.
+//! administrator's scope and role, as the call's policy in its `.proto` file says.
 //!
 //! The access table has already checked the roles of a certificate. `served` has the services that such
 //! callers reach, and `console` those that take a token.
@@ -7,7 +7,7 @@
 mod entry;
 mod served;
 
-use postino_proto::calls::{Audit, Reach};
+use postino_proto::calls::{Audit, Reach, Role};
 use tonic::{Request, Status};
 
 use super::audit::{Act, AuditLog, Caller, is_handed_on};
@@ -52,6 +52,16 @@ pub(super) async fn enter(
             let why = "this needs a global administrator";
             return Err(Status::permission_denied(why));
         }
+        // A call without a scope is a step of a console call that has passed this check.
+        (Principal::Administrator(session), _)
+            if call.scope.is_some() && session.person.role < call.role =>
+        {
+            let why = format!(
+                "the role {} does not allow this",
+                session.person.role.name()
+            );
+            return Err(Status::permission_denied(why));
+        }
         (_, None) => Act::unrecorded(),
         (Principal::Forwarder(_), _) if !is_on_mailboxes => Act::unrecorded(),
         (Principal::Process(caller) | Principal::Forwarder(caller), Some(how)) => {
@@ -65,6 +75,13 @@ pub(super) async fn enter(
     if let Principal::Administrator(session) = principal
         && !is_global_only
         && let Err(refusal) = session.check(&entry.claims).await
+    {
+        return act.end(Err(refusal));
+    }
+    if let Principal::Administrator(session) = principal
+        && session.person.role != Role::Full
+        && call.role != Role::ReadOnly
+        && let Err(refusal) = session.check_no_administrator(&entry.claims).await
     {
         return act.end(Err(refusal));
     }

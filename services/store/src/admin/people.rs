@@ -7,5 +7,6 @@ pub(super) mod directories;
 pub(super) mod disabling;
 pub(super) mod external;
 pub(super) mod forwards;
+mod help_desk;
 pub(super) mod names;
 pub(super) mod usage;

@@ -119,6 +119,9 @@ pub(crate) const SUBSCRIPTION_EVENTS: u32 = 8;
 const DISABLED_ACCOUNTS: u32 = 8;
 /// The level that brings sessions, API tokens, TOTP and administrators.
 const WEB_LOGINS: u32 = 8;
+/// The level that brings limited roles of administrators, and one-time passwords.
+#[doc(hidden)]
+pub const HELP_DESK: u32 = 10;
 /// The level at which a credential can hold an imported password hash.
 const IMPORTED_HASHES: u32 = 8;
 /// The level at which several messages are appended, or one is replaced, in one command.
@@ -204,7 +207,13 @@ pub fn needed(kind: &Kind) -> u32 {
     let has_proof = |credential: &Option<Credential>| {
         credential.iter().any(|known| known.import_id.contains(' '))
     };
+    let one_time = |it: &Option<Credential>| it.iter().any(Credential::is_one_time);
     match kind {
+        // An older store would take the grant for a full one.
+        Kind::SetGrant(set) if set.grant.iter().any(|grant| grant.role != 0) => HELP_DESK,
+        Kind::CreateAccount(create) if one_time(&create.credential) => HELP_DESK,
+        Kind::InitAccount(init) if one_time(&init.credential) => HELP_DESK,
+        Kind::SetCredential(set) if one_time(&set.credential) => HELP_DESK,
         Kind::IndexAliases(_) | Kind::InitAccounts(_) => LARGE_DIRECTORY,
         Kind::SetAccountName(_) | Kind::RenameAccount(_) | Kind::RenameDomain(_) => ORGANISATIONS,
         Kind::CreateAccount(create) if create.profile.is_some() => ORGANISATIONS,

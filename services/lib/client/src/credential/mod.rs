@@ -10,5 +10,5 @@ pub use external::ExternalLogins;
 pub use postino_credential::{
     AuthError, Authenticated, Authenticator, CredentialError, DEMO_PASSWORD, GivenPassword,
     HashError, Hashing, ImportedHash, Params, Weakness, check_strength, is_demo_password, make,
-    make_app_password, sasl,
+    make_app_password, make_one_time_password, sasl,
 };

@@ -64,6 +64,12 @@ fn step_of(totp: &Totp, code: &str, now_ms: u64) -> Option<u64> {
     (step > totp.last_step).then_some(step)
 }
 
+/// How long the next code must wait.
+pub(crate) fn code_wait_ms(totp: &Totp, now_ms: u64) -> u64 {
+    let until_ms = totp.failed_ms.saturating_add(wait_ms(totp.failures));
+    until_ms.saturating_sub(now_ms)
+}
+
 fn wait_ms(failures: u32) -> u64 {
     let doublings = failures.checked_sub(FREE_FAILURES);
     doublings.map_or(0, |count| {

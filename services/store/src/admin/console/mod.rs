@@ -15,6 +15,7 @@ use std::net::IpAddr;
 use postino_client::AdminToken;
 use postino_client::credential::Authenticator;
 use postino_config::AuthConfig;
+use postino_proto::calls::Role;
 use postino_store_cluster::shards::FORWARDED;
 use postino_store_identity::account::OwnAccounts;
 use postino_store_identity::administrators::Scope;
@@ -47,6 +48,7 @@ pub struct AdminConsole {
 pub(super) struct Person {
     pub(super) address: String,
     pub(super) scope: Scope,
+    pub(super) role: Role,
     /// As the web process reports it.
     pub(super) client: IpAddr,
     /// The web process.
@@ -75,10 +77,10 @@ impl AdminConsole {
 
     async fn session(&self, token: AdminToken, process: Caller) -> Result<Session, Status> {
         let group = self.context.shards.led(ShardId::CONTROL)?;
-        let administrator = self
+        let (administrator, role) = self
             .context
             .identity
-            .administrator(token.secret.expose())
+            .administrator_with_role(token.secret.expose())
             .await?;
         Ok(Session {
             context: self.context.clone(),
@@ -87,6 +89,7 @@ impl AdminConsole {
             person: Person {
                 address: administrator.address,
                 scope: administrator.scope,
+                role,
                 client: token.client,
                 process,
             },

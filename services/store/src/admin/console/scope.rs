@@ -33,6 +33,27 @@ impl Session {
         Ok(())
     }
 
+    /// Refuses a request that names an administrator's account, whatever its role and scope.
+    pub(in crate::admin) async fn check_no_administrator(
+        &self,
+        claims: &[Claim],
+    ) -> Result<(), Status> {
+        for (policy, names) in claims {
+            if *policy != FieldPolicy::OwnAccount {
+                continue;
+            }
+            for name in names {
+                let entry = lookup::find_account(&self.context.shards, &self.group, name).await?;
+                let scope = self.context.identity.scope_of(entry.account).await?;
+                if scope.is_some() {
+                    let why = "the help desk cannot change an administrator's account";
+                    return Err(Status::permission_denied(why));
+                }
+            }
+        }
+        Ok(())
+    }
+
     async fn check_own(&self, policy: FieldPolicy, name: &str) -> Result<(), Status> {
         match policy {
             FieldPolicy::OwnDomain => self.own_domain(name).map(drop),

@@ -6,6 +6,7 @@ mod import;
 mod lists;
 mod lockout;
 mod naming;
+mod one_time;
 mod scim;
 mod scripts;
 mod targets;

@@ -21,6 +21,9 @@ struct Login {
     address: String,
     password: String,
     code: Option<String>,
+    /// Replaces a one-time password.
+    #[serde(rename = "newPassword")]
+    new_password: Option<String>,
 }
 
 /// Who is logged in. With Basic there is no holder, and its members are null.
@@ -69,6 +72,7 @@ pub(super) async fn log_in(
         }),
         code: login.code.unwrap_or_default(),
         user_agent: user_agent.unwrap_or_default(),
+        new_password: login.new_password.unwrap_or_default(),
     };
     let issued = logins.store().log_in(request).await;
     let issued = issued.map_err(|error| refusal(error, StatusCode::UNAUTHORIZED))?;

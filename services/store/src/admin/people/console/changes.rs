@@ -4,6 +4,7 @@ use postino_proto::admin::v1::accounts_server::Accounts;
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::administrators_server::Administrators;
 use postino_proto::admin::v1::*;
+use postino_proto::calls::Role;
 use postino_proto::calls::admin::ADMIN;
 use postino_proto::console::v1::{Empty, NewPassword};
 use postino_store_identity::administrators::Scope;
@@ -94,6 +95,24 @@ impl Session {
         };
         let _guard = self.check_successor(&request.address, Some(kept)).await?;
         Administrators::grant_administrator(&self.context.identity, local(request)).await?;
+        Ok(Empty {})
+    }
+
+    pub(in crate::admin) async fn grant_role(
+        &self,
+        request: GrantRoleRequest,
+    ) -> Result<Empty, Status> {
+        let role = request.role.parse::<Role>();
+        if role.map_err(Status::invalid_argument)? == Role::Full {
+            let request = GrantAdministratorRequest {
+                address: request.address,
+                global: request.global,
+                domains: request.domains,
+            };
+            return self.grant_administrator(request).await;
+        }
+        let _guard = self.check_successor(&request.address, None).await?;
+        Administrators::grant_role(&self.context.identity, local(request)).await?;
         Ok(Empty {})
     }
 

@@ -252,6 +252,7 @@ impl Session {
         Ok(AdministratorEntry {
             address: self.person.address.clone(),
             global: self.person.scope == Scope::Global,
+            role: self.person.role.field(),
             domains: match &self.person.scope {
                 Scope::Global => Vec::new(),
                 Scope::Domains(domains) => domains.clone(),

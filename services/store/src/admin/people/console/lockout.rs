@@ -1,5 +1,6 @@
 //! Keeps the last administrator from losing access. The command line has no such limit.
 
+use postino_proto::calls::Role;
 use postino_proto::store::v1::AccountState;
 use postino_store_cluster::shards::broken;
 use postino_store_identity::administrators::Scope;
@@ -12,7 +13,7 @@ use crate::admin::console::Session;
 
 impl Session {
     /// Refuses to take an account's access to the console, or to narrow its grant to `kept`, unless
-    /// another administrator who can log in has at least its scope.
+    /// another full administrator who can log in has at least its scope. A limited role needs no successor.
     ///
     /// The caller holds the guard during the change, so two administrators cannot remove each other.
     pub(in crate::admin) async fn check_successor(
@@ -22,7 +23,9 @@ impl Session {
     ) -> Result<Option<MutexGuard<'_, ()>>, Status> {
         let shards = &self.context.shards;
         let entry = lookup::find_account(shards, &self.group, address).await?;
-        let scope = self.context.identity.scope_of(entry.account).await?;
+        let grant = self.context.identity.grant_of(entry.account).await?;
+        let grant = grant.filter(|grant| Role::of(grant.role) == Role::Full);
+        let scope = grant.map(Scope::from);
         let is_kept = |scope: &Scope| kept.as_ref().is_some_and(|kept| kept.includes(scope));
         let Some(scope) = scope.filter(|scope| !is_kept(scope)) else {
             return Ok(None);
@@ -34,7 +37,8 @@ impl Session {
                 let can_log_in = other.is_some_and(|it| {
                     it.state() == AccountState::Active && !it.disabled && !it.shared
                 });
-                if account != entry.account && can_log_in && Scope::from(grant).includes(&scope) {
+                let is_other = account != entry.account && Role::of(grant.role) == Role::Full;
+                if is_other && can_log_in && Scope::from(grant).includes(&scope) {
                     return Ok(true);
                 }
             }

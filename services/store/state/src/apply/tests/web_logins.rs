@@ -93,6 +93,7 @@ fn a_grant_loses_removed_domains_and_ends_with_its_account() {
     let grant = |domains: &[&str]| Grant {
         global: false,
         domains: domains.iter().map(|name| (*name).to_owned()).collect(),
+        role: 0,
     };
     let set = |domains: &[&str]| {
         Kind::SetGrant(SetGrantCommand {
@@ -164,8 +165,19 @@ fn rows_are_golden() {
     let grant = Grant {
         global: true,
         domains: vec!["d".into()],
+        role: 0,
     };
     assert_eq!(encode(&grant), &b"\x01\x08\x01\x12\x01d"[..]);
+    let limited = Grant {
+        role: postino_proto::calls::Role::HelpDesk.field(),
+        ..Grant::default()
+    };
+    assert_eq!(encode(&limited), &b"\x01\xe0\x1c\xcc\x03"[..]);
+    let set = Kind::SetGrant(SetGrantCommand {
+        account: 1,
+        grant: Some(limited),
+    });
+    assert_eq!(crate::levels::needed(&set), 10);
     let key = grants::key(Space::new(ShardId::CONTROL, 1), 7);
     assert_eq!(key.as_slice()[8..], [200, 0, 0, 0, 0, 0, 0, 0, 7]);
 }

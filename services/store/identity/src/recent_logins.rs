@@ -1,0 +1,214 @@
+//! The recent logins and failures of accounts, and what throttles them.
+//!
+//! The leader of an account's shard keeps them in memory, so a login costs no commit and a new leader
+//! starts without any. They belong to the account's id: a rename keeps them, and a later holder of the
+//! address sees none.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use postino_cache::Cache;
+use postino_clock::now_ms;
+use postino_proto::admin::v1::{LoginReport, RecentLogin};
+use postino_proto::store::v1::{
+    Account, ForgiveRequest, GetCredentialRequest, GetLoginEventsRequest, JudgeRequest, LoginEvent,
+    LoginOutcome, LoginProtocol, PasswordState,
+};
+use tonic::Status;
+
+use super::IdentityService;
+use super::web_login::code_wait_ms;
+
+/// Accounts for which a node keeps logins. Full lists take about 2 KiB each.
+const ACCOUNTS: u64 = 50_000;
+/// Entries of an account for successes, and as many for failures, so that guessing hides no login.
+const ENTRIES: usize = 10;
+/// An account's logins are dropped after this time without another.
+const IDLE: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// A [`LoginEvent`] of a fixed size.
+struct Entry {
+    protocol: LoginProtocol,
+    outcome: LoginOutcome,
+    client: IpAddr,
+    name_hash: u64,
+    network: u64,
+    at_ms: u64,
+    count: u32,
+}
+
+impl Entry {
+    fn is_success(&self) -> bool {
+        self.outcome == LoginOutcome::Accepted
+    }
+
+    fn is_repeated_by(&self, other: &Self) -> bool {
+        (self.protocol, self.outcome, self.client) == (other.protocol, other.outcome, other.client)
+    }
+}
+
+/// The recent logins on this node, by account and newest first. Clones share them.
+#[derive(Clone)]
+pub(crate) struct Histories(Cache<u64, Arc<Mutex<Vec<Entry>>>>);
+
+impl Histories {
+    pub(crate) fn new() -> Self {
+        Self(Cache::builder(ACCOUNTS).time_to_idle(IDLE).build())
+    }
+
+    pub(crate) fn add(&self, account: u64, event: &LoginEvent, at_ms: u64) -> Result<(), Status> {
+        let mut new = Entry {
+            protocol: event.protocol(),
+            outcome: event.outcome(),
+            client: client_address(&event.client)?,
+            name_hash: event.name_hash,
+            network: event.network,
+            at_ms,
+            count: 1,
+        };
+        let entries = self.0.get_with(&account, Arc::default);
+        let mut entries = entries.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(place) = entries.iter().position(|old| old.is_repeated_by(&new)) {
+            new.count = entries.remove(place).count.saturating_add(1);
+        }
+        let mut alike = 0;
+        entries.retain(|old| {
+            let is_alike = old.is_success() == new.is_success();
+            alike += usize::from(is_alike);
+            !is_alike || alike < ENTRIES
+        });
+        entries.insert(0, new);
+        Ok(())
+    }
+
+    pub(crate) fn of(&self, account: u64) -> Vec<LoginEvent> {
+        let entries = self.0.get(&account).unwrap_or_default();
+        let entries = entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let event = |entry: &Entry| LoginEvent {
+            protocol: entry.protocol.into(),
+            outcome: entry.outcome.into(),
+            client: entry.client.to_string(),
+            name_hash: entry.name_hash,
+            network: entry.network,
+            at_ms: entry.at_ms,
+            count: entry.count,
+        };
+        entries.iter().map(event).collect()
+    }
+}
+
+fn client_address(text: &str) -> Result<IpAddr, Status> {
+    match text.parse::<IpAddr>() {
+        Ok(address) => Ok(address.to_canonical()),
+        Err(_) => Err(Status::invalid_argument("the client must be an IP address")),
+    }
+}
+
+impl IdentityService {
+    /// An account's recent logins, each with the time that its client must wait; on any node.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn recent_logins(&self, account: Account) -> Result<LoginReport, Status> {
+        let (store, account) = (&self.everywhere, Some(account));
+        let found = store.get_login_events(GetLoginEventsRequest { account });
+        let mut report = LoginReport::default();
+        for event in found.await?.events {
+            let mut wait_ms = 0;
+            if event.outcome() != LoginOutcome::Accepted {
+                // An unseen password counts nowhere.
+                let question = JudgeRequest {
+                    shard: store.shard_of_hash(event.name_hash).await?.get(),
+                    account: event.name_hash,
+                    network: event.network,
+                    password: PasswordState::Unseen.into(),
+                    hash: 0,
+                };
+                let answer = store.judge(question).await?;
+                report.account_wait_ms = report.account_wait_ms.max(answer.account_wait_ms);
+                if answer.refused {
+                    wait_ms = answer.account_wait_ms.max(answer.network_wait_ms);
+                }
+            }
+            let event = Some(event);
+            report.logins.push(RecentLogin { event, wait_ms });
+        }
+        let stored = store.get_stored_credential(GetCredentialRequest { account });
+        let web = stored.await?.credential.and_then(|it| it.web);
+        let totp = web.and_then(|logins| logins.totp);
+        report.code_wait_ms = totp.map_or(0, |totp| code_wait_ms(&totp, now_ms()));
+        Ok(report)
+    }
+
+    /// Forgets an account's wrong passwords, and exempts its throttled clients, or only `client` unless
+    /// that is empty. Returns the exempted clients. Wrong TOTP codes still count.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn lift_throttle(
+        &self,
+        account: Account,
+        client: &str,
+    ) -> Result<Vec<String>, Status> {
+        let only = match client {
+            "" => None,
+            text => Some(client_address(text)?.to_string()),
+        };
+        let (mut names, mut clients) = (BTreeMap::<u64, Vec<u64>>::new(), Vec::new());
+        for login in self.recent_logins(account).await?.logins {
+            let event = login.event.unwrap_or_default();
+            if event.outcome() == LoginOutcome::Accepted {
+                continue;
+            }
+            let networks = names.entry(event.name_hash).or_default();
+            // A short wait may have just ended, and the next mistake would start a longer one.
+            let is_throttled = login.wait_ms > 0 || event.outcome() == LoginOutcome::Throttled;
+            if only.as_ref().map_or(is_throttled, |it| *it == event.client) {
+                networks.push(event.network);
+                clients.push(event.client);
+            }
+        }
+        if only.is_some() && clients.is_empty() {
+            let why = format!("no recent login from {client} has failed");
+            return Err(Status::not_found(why));
+        }
+        for (name, networks) in names {
+            let request = ForgiveRequest {
+                shard: self.everywhere.shard_of_hash(name).await?.get(),
+                account: name,
+                networks,
+            };
+            self.everywhere.forgive(request).await?;
+        }
+        clients.sort();
+        clients.dedup();
+        Ok(clients)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeats_share_an_entry_and_guessing_displaces_no_login() {
+        let histories = Histories::new();
+        let add = |outcome: LoginOutcome, host: u8| {
+            let event = LoginEvent {
+                outcome: outcome.into(),
+                client: format!("::ffff:192.0.2.{host}"),
+                ..LoginEvent::default()
+            };
+            histories.add(7, &event, host.into()).unwrap();
+        };
+        add(LoginOutcome::Accepted, 1);
+        for host in (1..=200).chain([195, 195]) {
+            add(LoginOutcome::WrongPassword, host);
+        }
+        let events = histories.of(7);
+        assert_eq!(events.len(), ENTRIES + 1);
+        assert_eq!((&*events[0].client, events[0].count), ("192.0.2.195", 3));
+        assert_eq!(events[ENTRIES].outcome(), LoginOutcome::Accepted);
+        assert!(histories.of(8).is_empty());
+    }
+}
