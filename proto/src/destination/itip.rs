@@ -52,6 +52,7 @@ impl Envelope {
                     authenticated: assessment.authenticated,
                     internal: self.origin.iter().any(|it| it.authenticated_account != 0),
                     recipient: recipient.original.clone(),
+                    leaver: self.calendar_origin().map_or(0, |it| it.leaver),
                     ..IncomingItip::default()
                 };
                 destination.get_or_insert_default().itip = source.encode_to_vec().into();

@@ -106,6 +106,7 @@ impl Outgoing {
                 SchedulingEffects {
                     messages,
                     processed: 0,
+                    leaver: 0,
                     actor,
                 },
                 this.into_state(),

@@ -72,7 +72,11 @@ impl Worker {
 
     /// The leader limits the number of open offers.
     async fn follow(&self, shard: u32) -> Result<(), CallError> {
-        let mut offers = self.store.take_itip(TakeItipRequest { shard }).await?;
+        let request = TakeItipRequest {
+            shard,
+            departures: false,
+        };
+        let mut offers = self.store.take_itip(request).await?;
         while let Some(mut offer) = offers.try_next().await? {
             if let Some(message) = offer.message.take() {
                 let span = span(&message, &offer);

@@ -101,6 +101,9 @@ pub const SPAM: u32 = 9;
 pub const ORGANISATIONS: u32 = 9;
 /// The level that brings calendars, address books and invitations.
 pub const CALENDARS: u32 = 9;
+/// The level that brings offboarding, the past holders of addresses, and cancellations for erased accounts.
+#[doc(hidden)]
+pub const DEPARTURES: u32 = 10;
 /// The level at which operators can rename groups.
 const GROUP_RENAMES: u32 = 10;
 /// The level that brings the rows of a restore, and lost bodies.
@@ -238,6 +241,10 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::SetMetadata(_) => METADATA,
         Kind::ChangeScripts(_) => SIEVE,
         Kind::ChangeSenders(_) => SPAM,
+        Kind::SetAccountKind(_) => DEPARTURES,
+        Kind::ChangeCollections(change) if change.scheduling.iter().any(|it| it.of_removed) => {
+            DEPARTURES
+        }
         Kind::ChangeCollections(_) => CALENDARS,
         Kind::ImportRows(import) if kind_of(import).is_some_and(RowType::is_of_collections) => {
             CALENDARS

@@ -1,12 +1,15 @@
 //! Calendars, address books and scheduling messages.
 
 use postino_proto::store::v1::collections_client::CollectionsClient;
+use postino_proto::store::v1::departures_client::DeparturesClient;
 use postino_proto::store::v1::scheduling_client::SchedulingClient;
 use postino_proto::store::v1::{
-    ChangeCollectionsRequest, ChangeCollectionsResponse, GetCollectionAclRequest, ItipOffer,
+    ChangeCollectionsRequest, ChangeCollectionsResponse, Departure, DepartureReport,
+    EndDepartureRequest, EndDepartureResponse, GetCollectionAclRequest, ItipOffer,
     ListCollectionsRequest, ListCollectionsResponse, ListDeletedObjectsRequest,
-    ListDeletedObjectsResponse, MailboxAcl, ReadObjectsRequest, ReadObjectsResponse,
-    SetAclResponse, SetCollectionAclRequest, TakeItipRequest,
+    ListDeletedObjectsResponse, MailboxAcl, ReadMeetingsRequest, ReadMeetingsResponse,
+    ReadObjectsRequest, ReadObjectsResponse, SetAclResponse, SetCollectionAclRequest,
+    TakeItipRequest,
 };
 use postino_types::ShardId;
 
@@ -33,6 +36,15 @@ unary! { CollectionsClient, patient:
     /// The same, with the objects that a legal hold keeps. For stores only.
     list_kept_objects(ListDeletedObjectsRequest) -> ListDeletedObjectsResponse,
         Place::Account(|r| &mut r.account);
+}
+
+unary! { DeparturesClient, patient:
+    /// Starts a departure, or waits briefly for its end. For stores only.
+    settle_meetings(Departure) -> DepartureReport, Place::Account(|r| &mut r.account);
+    /// A page of the meetings of a running departure.
+    read_meetings(ReadMeetingsRequest) -> ReadMeetingsResponse, Place::Account(|r| &mut r.account);
+    /// Reports a departure's result.
+    end_departure(EndDepartureRequest) -> EndDepartureResponse, Place::Account(|r| &mut r.account);
 }
 
 streaming! { SchedulingClient:

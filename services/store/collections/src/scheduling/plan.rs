@@ -93,6 +93,7 @@ impl Scheduler {
         let plan = planned.plan.insert(SchedulingPlan {
             processed: effects.processed,
             messages: Vec::new(),
+            of_removed: false,
         });
         if messages.is_empty() {
             return Ok(planned);
@@ -275,6 +276,7 @@ impl Checked {
                 calendar: Some(CalendarOrigin {
                     actor: actor.to_owned(),
                     after: self.after.clone(),
+                    leaver: 0,
                 }),
                 ..ScriptOrigin::default()
             }),

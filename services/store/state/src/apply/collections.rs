@@ -17,7 +17,7 @@ use postino_store_db::{DbError, Family};
 use super::commit::{Commit, Outcome};
 use super::scheduling;
 use crate::model::collections::{CollectionRow, Counters, Home};
-use crate::model::{fixed, mailbox};
+use crate::model::{account, fixed, mailbox};
 pub(super) use deleted::erase_oldest;
 pub(super) use lifecycle::{acl_of, announce_acls};
 
@@ -69,7 +69,15 @@ fn result(id: u64, version: u64) -> CollectionChangeResult {
 
 pub(super) fn change(commit: &mut Commit<'_>, mut command: ChangeCollectionsCommand) -> Outcome {
     let id = command.account;
-    let mut account = commit.account(id)?;
+    let of_removed = command.scheduling.iter().any(|it| it.of_removed);
+    let removed = match of_removed && command.changes.is_empty() {
+        true => account::row(&commit.rows, commit.space(), id)?,
+        false => None,
+    };
+    let mut account = match removed {
+        Some(row) if row.is_restorable() => row,
+        _ => commit.account(id)?,
+    };
     let home = Home::new(commit.space(), id);
     if let Some(earlier) = home.answer_to(&commit.rows, &command.request_id)? {
         return Ok(Answer::Collections(earlier));

@@ -287,6 +287,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::ChangeAccountStatus(command) => account_status::change(commit, command),
         Kind::SetAccountStatus(command) => shard_status::set(commit, &command),
         Kind::SetAccountName(command) => names::set_name(commit, &command),
+        Kind::SetAccountKind(command) => names::set_kind(commit, &command),
         Kind::RenameAccount(command) => names::rename_account(commit, &command),
         Kind::RenameDomain(command) => domain_rename::rename(commit, &command),
         Kind::SetAlias(command) => directory::set_alias(commit, command),

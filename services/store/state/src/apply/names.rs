@@ -5,7 +5,7 @@ pub(super) mod former;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AccountProfile, AccountState, Done, RefusalKind, RemoveAliasCommand, RenameAccountCommand,
-    SetAccountNameCommand,
+    SetAccountKindCommand, SetAccountNameCommand,
 };
 use postino_store_db::Family;
 
@@ -35,6 +35,29 @@ pub(super) fn set_name(commit: &mut Commit<'_>, command: &SetAccountNameCommand)
     let id = command.account;
     let row = active(commit, id)?;
     change_profile(commit, id, |it| it.name.clone_from(&command.name))?;
+    // Writing the entry makes other processes drop their cached lookups.
+    let key = directory::account(commit.space(), id);
+    commit.put(Family::Directory, key, &row);
+    Ok(Answer::Done(Done {}))
+}
+
+pub(super) fn set_kind(commit: &mut Commit<'_>, command: &SetAccountKindCommand) -> Outcome {
+    let (id, shared) = (command.account, command.shared || command.room);
+    let mut row = active(commit, id)?;
+    if shared != names::profile(&commit.rows, commit.space(), id)?.shared {
+        // The credential stays disabled. Only a user's listing says so.
+        row.disabled = !shared;
+        change_profile(commit, id, |it| it.disabled_by_source = false)?;
+    }
+    change_profile(commit, id, |it| {
+        (it.shared, it.room) = (shared, command.room)
+    })?;
+    if shared {
+        super::grants::forget_account(commit, id)?;
+    }
+    if command.leave_groups {
+        super::groups::leave_all(commit, id)?;
+    }
     // Writing the entry makes other processes drop their cached lookups.
     let key = directory::account(commit.space(), id);
     commit.put(Family::Directory, key, &row);

@@ -1191,6 +1191,15 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01 e21205 0801 120161",
         ),
         (
+            Kind::SetAccountKind(proto::SetAccountKindCommand {
+                account: 1,
+                shared: true,
+                room: true,
+                leave_groups: true,
+            }),
+            "01 921c08 0801 1001 1801 2001",
+        ),
+        (
             Kind::RenameAccount(proto::RenameAccountCommand {
                 account: 1,
                 domain: "b".into(),

@@ -1,7 +1,9 @@
-//! Accounts with a display name, and shared ones.
+//! Accounts with a display name, shared ones, and offboarding.
 
-use postino_proto::admin::v1::AddNamedAccountRequest;
 use postino_proto::admin::v1::names_server::Names;
+use postino_proto::admin::v1::{
+    AddNamedAccountRequest, OffboardAccountRequest, OffboardAccountResponse,
+};
 use postino_proto::calls::admin::NAMES;
 use postino_proto::console::v1::{Empty, NewNamedAccount};
 use postino_types::Secret;
@@ -11,6 +13,15 @@ use crate::admin::console::{Session, local};
 use crate::admin::gate::Entry;
 
 impl Session {
+    pub(in crate::admin) async fn offboard_account(
+        &self,
+        request: OffboardAccountRequest,
+    ) -> Result<OffboardAccountResponse, Status> {
+        let _guard = self.check_successor(&request.address, None).await?;
+        let response = Names::offboard_account(&self.context.directory, local(request)).await?;
+        Ok(response.into_inner())
+    }
+
     pub(in crate::admin) async fn add_named_account(
         &self,
         request: NewNamedAccount,

@@ -57,6 +57,7 @@ fn reply(bench: &mut Bench, processed: u64, number: u64, if_version: u64) -> boo
         scheduling: Some(SchedulingPlan {
             processed,
             messages: vec![message],
+            of_removed: false,
         }),
         ..ChangeCollectionsCommand::default()
     };
