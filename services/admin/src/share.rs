@@ -118,6 +118,7 @@ pub async fn run(action: ShareAction, target: Target) -> Result<(), AdminError> 
                     send_on_behalf,
                     calendar: calendar.unwrap_or_default(),
                     address_book: address_book.unwrap_or_default(),
+                    suspended: false,
                 },
             )
             .await
@@ -190,6 +191,7 @@ async fn add(admin: &AdminClient, json: bool, share: Share) -> Result<(), AdminE
         send_on_behalf: share.send_on_behalf,
         calendar: share.calendar,
         address_book: share.address_book,
+        within_organisation: false,
     };
     admin.add_share(request).await?;
     output::done(json, &sentence, &result);

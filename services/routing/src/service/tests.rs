@@ -34,6 +34,7 @@ impl Directory for Entries {
             _ => None,
         };
         Ok(LookupResponse {
+            organisation: String::new(),
             stale: false,
             domain_is_local: address.ends_with("@example.org"),
             entry,

@@ -78,6 +78,9 @@ impl Collections for CollectionService {
         self.acls
             .name_grantees(std::slice::from_mut(&mut acl))
             .await?;
+        self.acls
+            .mark_suspended(account, std::slice::from_mut(&mut acl))
+            .await?;
         Ok(Response::new(acl))
     }
 

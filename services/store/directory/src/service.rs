@@ -7,7 +7,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::lookup::account_entry;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Flow, Rows, groups, last_u64, names};
+use postino_store_state::model::{Flow, Rows, groups, last_u64, names, organisations};
 use postino_types::ShardId;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -114,6 +114,7 @@ fn lookup(
 ) -> Result<LookupResponse, DbError> {
     if domain.is_empty() && local_part.is_empty() {
         return Ok(LookupResponse {
+            organisation: String::new(),
             stale: false,
             domain_is_local: true,
             entry: oldest_account(rows, space)?.map(Entry::Account),
@@ -146,6 +147,7 @@ fn lookup(
         },
     };
     Ok(LookupResponse {
+        organisation: organisations::of_domain(rows, space, domain)?,
         stale: false,
         domain_is_local: true,
         entry,

@@ -46,6 +46,7 @@ impl Sharing for MailboxService {
         let mut acls = read.await?;
         self.acls().name_grantees(&mut acls).await?;
         acls.retain(|acl| !acl.entries.is_empty());
+        self.acls().mark_suspended(owner, &mut acls).await?;
         Ok(Response::new(GetAclsResponse { acls }))
     }
 
@@ -80,11 +81,9 @@ impl Sharing for MailboxService {
             request.into_inner().owner,
         );
         let read = self.shards.read(&group, move |rows, space| {
-            shares::send_grants(rows, space, owner).map_err(broken)
+            shares::grants(rows, space, owner).map_err(broken)
         });
-        Ok(Response::new(GetSendGrantsResponse {
-            grants: read.await?,
-        }))
+        read.await.map(Response::new)
     }
 
     async fn set_send_grant(

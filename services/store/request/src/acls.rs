@@ -5,8 +5,8 @@ use postino_proto::sharing::{ANYONE, ANYONE_NAME, MAX_ENTRIES};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    AclChange, AclMode, DelegatedCommand, MailboxAcl, NamedAclEntry, SetAclCommand, SetAclResponse,
-    SetShareHintsCommand,
+    AclChange, AclMode, DelegatedCommand, GetSendGrantsRequest, MailboxAcl, NamedAclEntry,
+    SetAclCommand, SetAclResponse, SetShareHintsCommand,
 };
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::{Shards, broken, unexpected};
@@ -46,6 +46,7 @@ pub fn unnamed(mailbox: u64, name: String, acl: AclRow) -> MailboxAcl {
         mailbox,
         name,
         entries: acl.entries.into_iter().map(entry).collect(),
+        suspended: Vec::new(),
     }
 }
 
@@ -60,6 +61,14 @@ fn target(rows: &impl Rows, space: Space, command: &SetAclCommand) -> Result<Acl
     id.map_or(Ok(AclRow::default()), |id| {
         acls::find(rows, space, command.account, id)
     })
+}
+
+fn grants(change: &AclChange) -> bool {
+    change.rights != 0 && matches!(change.mode(), AclMode::Replace | AclMode::Add)
+}
+
+fn unknown_grantee() -> Status {
+    Status::invalid_argument("the grantee is not an account or a group")
 }
 
 /// The ACLs of the accounts on a node.
@@ -105,6 +114,36 @@ impl Acls {
         Ok(())
     }
 
+    /// Moves the named entries that cross to another organisation without consent to `suspended`.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn mark_suspended(&self, owner: u64, acls: &mut [MailboxAcl]) -> Result<(), Status> {
+        let Some(own) = self.everywhere.cached_principal(owner).await? else {
+            return Ok(());
+        };
+        let mut crosses = false;
+        for acl in &*acls {
+            for entry in &acl.entries {
+                crosses = crosses
+                    || (entry.principal != ANYONE
+                        && !self
+                            .everywhere
+                            .may_share(&own.address, &entry.grantee)
+                            .await?);
+            }
+        }
+        if crosses {
+            let request = GetSendGrantsRequest { owner };
+            let suspended = self.everywhere.get_send_grants(request).await?.suspended;
+            for acl in acls {
+                let entries = std::mem::take(&mut acl.entries).into_iter();
+                (acl.suspended, acl.entries) = entries
+                    .partition(|entry| suspended.iter().any(|it| it.principal == entry.principal));
+            }
+        }
+        Ok(())
+    }
+
     /// Changes one ACL, and then its hints. `delegate` has the principals of a caller who is not the owner.
     #[postino_boxed::boxed]
     pub async fn set(
@@ -119,14 +158,23 @@ impl Acls {
         }
         self.shards
             .check_level(group.shard(), &Kind::SetAcl(SetAclCommand::default()))?;
-        for change in &mut command.changes {
+        let (mut changes, mut across) = (std::mem::take(&mut command.changes), Vec::new());
+        for change in &mut changes {
+            let named = change.grantee.clone();
             self.resolve(change).await?;
+            if std::mem::take(&mut change.across) {
+                across.push(change.principal);
+            } else if self.crosses(command.account, change, &named).await? {
+                self.check_adds_nothing(&group, command.clone(), change)
+                    .await?;
+            }
         }
+        command.changes = changes;
         // The hints must follow, also if the caller goes away.
         let (acls, work) = (self.clone(), self.work.begin());
         let change = async move {
             let _work = work;
-            acls.change(&group, command, delegate).await
+            acls.change(&group, command, delegate, across).await
         };
         let changed = tokio::spawn(change.in_current_span()).await;
         changed.map_err(|_| Fault::new(FaultKind::Unknown, "the change was interrupted"))?
@@ -135,16 +183,53 @@ impl Acls {
     /// Replaces a grantee's address by its id. Only a principal that exists can gain rights.
     async fn resolve(&self, change: &mut AclChange) -> Result<(), Status> {
         let grantee = std::mem::take(&mut change.grantee);
-        let grants = change.rights != 0 && matches!(change.mode(), AclMode::Replace | AclMode::Add);
+        let grants = grants(change);
         let found = match (change.principal, grantee.parse::<EmailAddress>()) {
             (0, Ok(address)) => self.everywhere.principal_at(&address).await?,
             (0, Err(_)) => grantee.eq_ignore_ascii_case(ANYONE_NAME).then_some(ANYONE),
             (id, _) if id == ANYONE || !grants => Some(id),
             (id, _) => self.everywhere.cached_principal(id).await?.map(|it| it.id),
         };
-        change.principal = found
-            .ok_or_else(|| Status::invalid_argument("the grantee is not an account or a group"))?;
+        change.principal = found.ok_or_else(unknown_grantee)?;
         Ok(())
+    }
+
+    /// Whether a resolved change gives rights to another organisation, or uses one of its aliases.
+    async fn crosses(&self, owner: u64, change: &AclChange, named: &str) -> Result<bool, Status> {
+        if !grants(change) || change.principal == ANYONE {
+            return Ok(false);
+        }
+        let store = &self.everywhere;
+        let found = store.cached_principals(&[owner, change.principal]).await?;
+        let [Some(owner), Some(grantee)] = &found[..] else {
+            return Ok(false);
+        };
+        Ok(!store.may_share(&owner.address, &grantee.address).await?
+            || !(named.is_empty() || store.may_share(&owner.address, named).await?))
+    }
+
+    /// A user may repeat or reduce what another organisation has. The refusal does not reveal that the
+    /// grantee exists.
+    async fn check_adds_nothing(
+        &self,
+        group: &Group,
+        command: SetAclCommand,
+        change: &AclChange,
+    ) -> Result<(), Status> {
+        let (owner, principal) = (command.account, change.principal);
+        let acl = self.shards.read(group, move |rows, space| {
+            target(rows, space, &command).map_err(broken)
+        });
+        let present = acl.await?.entries.get(&principal).copied().unwrap_or(0);
+        if change.rights & !present != 0 {
+            return Err(unknown_grantee());
+        }
+        let request = GetSendGrantsRequest { owner };
+        let suspended = self.everywhere.get_send_grants(request).await?.suspended;
+        match suspended.iter().any(|it| it.principal == principal) {
+            true => Err(unknown_grantee()),
+            false => Ok(()),
+        }
     }
 
     async fn change(
@@ -152,6 +237,7 @@ impl Acls {
         group: &Group,
         mut command: SetAclCommand,
         delegate: Option<Vec<u64>>,
+        across: Vec<u64>,
     ) -> Result<SetAclResponse, Status> {
         let propose = |command| {
             self.shards.propose(
@@ -178,6 +264,7 @@ impl Acls {
             present: response.present.clone(),
             absent: response.absent.clone(),
             with_collections: response.with_collections.clone(),
+            across,
         };
         let hinted = self.change_links(Kind::SetShareHints(hints)).await;
         hinted.map_err(|status| Fault::new(FaultKind::Unknown, status.message()))?;

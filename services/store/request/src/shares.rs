@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use postino_proto::sharing::ANYONE;
-use postino_proto::store::v1::{Account, SendGrant, ShareOwner, SharedWith};
+use postino_proto::store::v1::{Account, GetSendGrantsResponse, SendGrant, ShareOwner, SharedWith};
 use postino_store_db::{DbError, Space};
-use postino_store_state::model::{Rows, directory, groups, share_links};
+use postino_store_state::model::{Rows, directory, groups, organisations, share_links};
 
 use super::principals;
 
@@ -23,12 +23,15 @@ pub fn shared_with(rows: &impl Rows, space: Space, user: u64) -> Result<SharedWi
     };
     let named = std::iter::once(user).chain(groups::containing(rows, space, user)?);
     let anyone = (ANYONE, share_links::audience_of(&own.domain));
+    let organisation = organisations::of_domain(rows, space, &own.domain)?;
     let mut found = BTreeMap::<u64, Vec<u64>>::new();
     for (principal, audience) in named.map(|id| (id, id)).chain([anyone]) {
         for owner in share_links::owners(rows, space, audience, 0, MAX_OWNERS)? {
-            let applies = principal != ANYONE
-                || directory::find_account(rows, space, owner)?
-                    .is_some_and(|it| it.domain == own.domain);
+            let applies = match principal {
+                ANYONE => directory::find_account(rows, space, owner)?
+                    .is_some_and(|it| it.domain == own.domain),
+                _ => reaches(rows, space, (owner, principal), &organisation)?,
+            };
             if applies && owner != user && (found.len() < MAX_OWNERS || found.contains_key(&owner))
             {
                 found.entry(owner).or_default().push(principal);
@@ -39,6 +42,22 @@ pub fn shared_with(rows: &impl Rows, space: Space, user: u64) -> Result<SharedWi
         answer.owners.extend(describe(rows, space, id, principals)?);
     }
     Ok(answer)
+}
+
+/// Whether a link holds for a user in `organisation`. A group passes rights only to the members in its own
+/// organisation, or in the owner's.
+fn reaches(
+    rows: &impl Rows,
+    space: Space,
+    (owner, principal): (u64, u64),
+    organisation: &str,
+) -> Result<bool, DbError> {
+    let is_near = |id| organisations::of_principal(rows, space, id).map(|it| it == organisation);
+    Ok(match (is_near(owner)?, is_near(principal)?) {
+        (true, true) => true,
+        (false, false) => false,
+        _ => !share_links::is_suspended(rows, space, owner, principal)?,
+    })
 }
 
 fn describe(
@@ -80,18 +99,31 @@ fn describe(
 
 /// The accounts and groups that may send from an owner's address.
 pub fn send_grants(rows: &impl Rows, space: Space, owner: u64) -> Result<Vec<SendGrant>, DbError> {
-    let mut grants = Vec::new();
+    Ok(grants(rows, space, owner)?.grants)
+}
+
+/// The same, with the owner's suspended links.
+#[doc(hidden)]
+pub fn grants(
+    rows: &impl Rows,
+    space: Space,
+    owner: u64,
+) -> Result<GetSendGrantsResponse, DbError> {
+    let mut found = GetSendGrantsResponse::default();
     for (principal, link) in share_links::of_owner(rows, space, owner)? {
-        if link.send_as || link.send_on_behalf {
-            grants.extend(
-                principals::find(rows, space, principal)?.map(|entry| SendGrant {
-                    principal,
-                    grantee: entry.address,
-                    send_as: link.send_as,
-                    send_on_behalf: link.send_on_behalf,
-                }),
-            );
-        }
+        let list = match share_links::is_suspended(rows, space, owner, principal)? {
+            true => &mut found.suspended,
+            false if link.send_as || link.send_on_behalf => &mut found.grants,
+            false => continue,
+        };
+        list.extend(
+            principals::find(rows, space, principal)?.map(|entry| SendGrant {
+                principal,
+                grantee: entry.address,
+                send_as: link.send_as,
+                send_on_behalf: link.send_on_behalf,
+            }),
+        );
     }
-    Ok(grants)
+    Ok(found)
 }

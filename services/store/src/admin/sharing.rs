@@ -3,4 +3,5 @@
 pub(super) mod collections;
 mod console;
 pub(super) mod groups;
+mod organisations;
 pub(super) mod shares;

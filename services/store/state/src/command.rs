@@ -92,6 +92,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::SetAccountKind(_)
         | Kind::RenameAccount(_)
         | Kind::RenameGroup(_)
+        | Kind::SetOrganisation(_)
         | Kind::RenameDomain(_)
         | Kind::ImportRows(_) => false,
         Kind::EditMailbox(command) => command.edit.as_ref().is_some_and(|edit| edit.mailbox != 0),
@@ -301,6 +302,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::SetAccountKind(_)
         | Kind::RenameAccount(_)
         | Kind::RenameGroup(_)
+        | Kind::SetOrganisation(_)
         | Kind::RenameDomain(_)
         | Kind::LinkExternal(_)
         | Kind::SetDisabled(_) => None,

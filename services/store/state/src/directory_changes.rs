@@ -16,7 +16,7 @@ use crate::model::grants::GRANT;
 use crate::model::groups::GROUP;
 use crate::model::records::RECORD;
 use crate::model::share_links::SHARE_LINK;
-use crate::model::{Rows, decode};
+use crate::model::{Rows, decode, organisations};
 
 /// The changes that this process has applied to shard 0.
 #[derive(Default)]
@@ -79,6 +79,7 @@ impl DirectoryChanges {
                     changed.extend(name.split(|byte| *byte == 0).nth(1).map(slot));
                     changed.push(SENDERS);
                 }
+                [organisations::MEMBER, ..] => all_changed = true,
                 [GRANT, id @ ..] => changed.push(slot(id)),
                 [SHARE_LINK, ..] => changed.push(SENDERS),
                 [ACCOUNT, id @ ..] => {

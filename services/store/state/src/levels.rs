@@ -106,6 +106,8 @@ pub const CALENDARS: u32 = 9;
 pub const DEPARTURES: u32 = 10;
 /// The level at which operators can rename groups.
 const GROUP_RENAMES: u32 = 10;
+/// The level at which domains form organisations.
+const DOMAIN_SETS: u32 = 10;
 /// The level that brings the rows of a restore, and lost bodies.
 #[doc(hidden)]
 pub const RESTORES: u32 = 10;
@@ -250,6 +252,9 @@ pub fn needed(kind: &Kind) -> u32 {
             CALENDARS
         }
         Kind::SetAcl(_) | Kind::Delegated(_) => ORGANISATIONS,
+        Kind::SetOrganisation(_) => DOMAIN_SETS,
+        Kind::SetShareHints(hints) if !hints.across.is_empty() => DOMAIN_SETS,
+        Kind::SetSendGrant(grant) if grant.across => DOMAIN_SETS,
         Kind::SetShareHints(_) | Kind::SetSendGrant(_) => ORGANISATIONS,
         Kind::ImportRows(import) if kind_of(import) == Some(RowType::Acl) => ORGANISATIONS,
         Kind::LinkExternal(_) => ORGANISATIONS,

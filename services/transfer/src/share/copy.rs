@@ -49,6 +49,7 @@ pub(crate) async fn apply(
                 grantee: grantee.clone(),
                 mailbox: mailbox.clone(),
                 rights: rights.clone(),
+                within_organisation: true,
                 ..AddShareRequest::default()
             };
             let is_done = [last.get(grantee), present.get(grantee)].contains(&Some(rights));

@@ -95,6 +95,7 @@ async fn set(
         grantee: grantee.to_owned(),
         mode: mode.into(),
         rights: rights.bits(),
+        across: false,
     };
     match account.set_acl(mailbox, change).await {
         Err(StoreError::Refused(_)) => {

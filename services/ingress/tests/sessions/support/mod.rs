@@ -121,6 +121,7 @@ impl Node {
             ..AccountEntry::default()
         };
         LookupResponse {
+            organisation: String::new(),
             stale: false,
             domain_is_local: true,
             entry: (address == "alice@example.org").then_some(Entry::Account(entry)),

@@ -6,6 +6,7 @@
 
 mod colleagues;
 mod known;
+mod organisations;
 mod outage;
 mod principals;
 mod settings;

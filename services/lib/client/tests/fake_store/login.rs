@@ -42,6 +42,7 @@ fn account(state: AccountState) -> LookupResponse {
         ..AccountEntry::default()
     };
     LookupResponse {
+        organisation: String::new(),
         stale: false,
         domain_is_local: true,
         entry: Some(Entry::Account(entry)),

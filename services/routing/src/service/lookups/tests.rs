@@ -37,6 +37,7 @@ impl Members {
             }),
         };
         LookupResponse {
+            organisation: String::new(),
             domain_is_local: address.ends_with(".test"),
             entry,
             stale: self.stale,

@@ -32,7 +32,7 @@ macro_rules! handlers {
 
 handlers! {
     directory: crate::admin::DirectoryAdmin = admin accounts aliases bulk forwards names usage;
-    directory: crate::admin::DirectoryAdmin = groups shares account_collections;
+    directory: crate::admin::DirectoryAdmin = groups organisations shares account_collections;
     directory: crate::admin::DirectoryAdmin = deleted_mail removed_accounts retention;
     directory: crate::admin::DirectoryAdmin = legal_holds discovery web acme;
     identity: crate::admin::IdentityService = administrators sso;

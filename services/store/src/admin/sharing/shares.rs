@@ -21,8 +21,8 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::Space;
 use postino_store_raft::Group;
 use postino_store_request::{convert, lookup, names, principals};
-use postino_store_state::model::{Rows, share_links};
-use tonic::{Request, Response, Status};
+use postino_store_state::model::{Rows, organisations, share_links};
+use tonic::{Code, Request, Response, Status};
 
 use crate::admin::service::DirectoryAdmin;
 
@@ -68,6 +68,12 @@ fn acl_change(
         }],
         ..SetAclRequest::default()
     }
+}
+
+/// The entries of both lists, each with whether it is suspended.
+fn marked<T>(active: Vec<T>, suspended: Vec<T>) -> impl Iterator<Item = (T, bool)> {
+    let active = active.into_iter().map(|it| (it, false));
+    active.chain(suspended.into_iter().map(|it| (it, true)))
 }
 
 /// The owners of one page.
@@ -130,6 +136,56 @@ impl DirectoryAdmin {
         read.await
     }
 
+    /// Whether a new share crosses to another organisation. The consent covers all that the grantee has from
+    /// the owner, so this first removes the shares that are suspended.
+    async fn prepare_crossing(
+        &self,
+        group: &Group,
+        owner: &PrincipalEntry,
+        principal: u64,
+        request: &AddShareRequest,
+    ) -> Result<bool, Status> {
+        let id = owner.id;
+        let read = self.shards.read(group, move |rows, space| {
+            let boundary = organisations::boundary(rows, space, id, principal).map_err(broken)?;
+            let suspended = share_links::is_suspended(rows, space, id, principal);
+            Ok((boundary.is_some(), suspended.map_err(broken)?))
+        });
+        let (crosses, is_suspended) = read.await?;
+        if crosses && request.within_organisation {
+            let why = format!("{} is in another organisation", request.grantee);
+            return Err(Status::failed_precondition(why));
+        }
+        if is_suspended {
+            if !request.mailbox.is_empty() {
+                self.check_mailbox(owner, &request.mailbox).await?;
+            }
+            let all = RemoveShareRequest {
+                owner: request.owner.clone(),
+                grantee: request.grantee.clone(),
+                ..RemoveShareRequest::default()
+            };
+            match self.remove_share(Request::new(all)).await {
+                Err(status) if status.code() != Code::NotFound => return Err(status),
+                _ => {}
+            }
+        }
+        Ok(crosses)
+    }
+
+    /// Refuses an unknown mailbox, by an ACL change that changes nothing.
+    async fn check_mailbox(&self, owner: &PrincipalEntry, name: &str) -> Result<(), Status> {
+        let nothing = acl_change(
+            owner,
+            name.to_owned(),
+            ANYONE,
+            AclMode::Remove,
+            Rights::NONE,
+        );
+        self.everywhere.set_acl(nothing).await?;
+        Ok(())
+    }
+
     /// An owner's shares with one principal or with all, by grantee and mailbox.
     async fn shares_of_owner(
         &self,
@@ -139,10 +195,12 @@ impl DirectoryAdmin {
         let is_wanted = |principal| only.is_none_or(|only| only == principal);
         let mut shares = BTreeMap::<(String, String), Share>::new();
         let request = GetSendGrantsRequest { owner: owner.id };
-        for grant in self.everywhere.get_send_grants(request).await?.grants {
-            if is_wanted(grant.principal) {
+        let found = self.everywhere.get_send_grants(request).await?;
+        for (grant, suspended) in marked(found.grants, found.suspended) {
+            if is_wanted(grant.principal) && (grant.send_as || grant.send_on_behalf) {
                 let share = shares.entry((grant.grantee, String::new())).or_default();
                 (share.send_as, share.send_on_behalf) = (grant.send_as, grant.send_on_behalf);
+                share.suspended = suspended;
             }
         }
         let acls = match account(owner) {
@@ -158,9 +216,11 @@ impl DirectoryAdmin {
             }
         };
         for acl in acls {
-            for entry in acl.entries.into_iter().filter(|it| is_wanted(it.principal)) {
+            let entries = marked(acl.entries, acl.suspended);
+            for (entry, suspended) in entries.filter(|(it, _)| is_wanted(it.principal)) {
                 let share = shares.entry((entry.grantee, acl.name.clone())).or_default();
                 share.rights = Rights::from_bits(entry.rights).to_string();
+                share.suspended = suspended;
             }
         }
         let named = |((grantee, mailbox), share)| Share {
@@ -183,7 +243,7 @@ impl Shares for DirectoryAdmin {
         let rights = request.rights.parse::<Rights>();
         let rights = rights.map_err(|error| Status::invalid_argument(error.to_string()))?;
         let (owner, principal) = self
-            .share_parties(&group, request.owner, request.grantee)
+            .share_parties(&group, request.owner.clone(), request.grantee.clone())
             .await?;
         let named = [&request.mailbox, &request.calendar, &request.address_book];
         let collection = self
@@ -211,11 +271,16 @@ impl Shares for DirectoryAdmin {
         if let Some((_, why)) = mistakes.into_iter().find(|(applies, _)| *applies) {
             return Err(Status::invalid_argument(why));
         }
+        let across = self
+            .prepare_crossing(&group, &owner, principal, &request)
+            .await?;
+        let mut change = acl_change(&owner, request.mailbox, principal, AclMode::Replace, rights);
+        for entry in &mut change.changes {
+            entry.across = across;
+        }
         if let Some(collection) = collection {
-            self.share_collection(&owner, collection, principal, rights)
-                .await?;
+            self.share_collection(collection, change).await?;
         } else if !rights.is_empty() {
-            let change = acl_change(&owner, request.mailbox, principal, AclMode::Replace, rights);
             self.everywhere.set_acl(change).await?;
         }
         if sends {
@@ -224,6 +289,7 @@ impl Shares for DirectoryAdmin {
                 principal,
                 send_as: request.send_as.then_some(true),
                 send_on_behalf: request.send_on_behalf.then_some(true),
+                across,
             };
             self.everywhere.set_send_grant(grant).await?;
         }
@@ -278,6 +344,7 @@ impl Shares for DirectoryAdmin {
                 principal,
                 send_as: send_as.then_some(false),
                 send_on_behalf: on_behalf.then_some(false),
+                across: false,
             };
             self.everywhere.set_send_grant(grant).await?;
         }

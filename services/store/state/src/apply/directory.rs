@@ -122,6 +122,7 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
     let key = directory::domain(commit.space(), &command.domain);
     commit.rows.delete(Family::Directory, key);
     super::grants::forget_domain(commit, &command.domain)?;
+    super::organisations::leave(commit, &command.domain)?;
     super::records::delete(commit, RecordKind::Dkim, &command.domain)?;
     super::records::delete(commit, RecordKind::Sieve, &command.domain)?;
     super::records::delete(commit, RecordKind::Retention, &command.domain)?;

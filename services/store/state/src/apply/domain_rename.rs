@@ -60,6 +60,7 @@ fn begin(commit: &mut Commit<'_>, from: &str, to: &str) -> Outcome<()> {
     if let Some(why) = obstacle(commit, from, to)? {
         return Err(refuse(RefusalKind::FailedPrecondition, why));
     }
+    super::organisations::follow(commit, to, from)?;
     let alias = |domain: &str, target: &str| SetDomainAliasCommand {
         domain: domain.into(),
         target: target.into(),

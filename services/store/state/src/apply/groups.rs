@@ -59,6 +59,7 @@ pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome
 pub(super) fn rename(commit: &mut Commit<'_>, command: RenameGroupCommand) -> Outcome {
     let group = existing(commit, command.group)?;
     commit.check_not_renaming(&group.domain)?;
+    super::organisations::check_group_move(commit, &group.domain, &command.domain)?;
     // Its source would create a second group, and the other domain's source would delete this one.
     for source in [ExternalSource::Ldap, ExternalSource::Scim] {
         if command.domain != group.domain

@@ -49,6 +49,7 @@ mod mailbox_edit;
 pub mod mend;
 mod metadata;
 mod names;
+mod organisations;
 mod overlay;
 mod packs;
 mod placement;
@@ -293,6 +294,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::SetAlias(command) => directory::set_alias(commit, command),
         Kind::PutGroup(command) => groups::put(commit, &command).map(Answer::Group),
         Kind::RenameGroup(command) => groups::rename(commit, command),
+        Kind::SetOrganisation(command) => organisations::set(commit, command),
         Kind::DeleteGroup(command) => groups::remove(commit, &command),
         Kind::SetForward(command) => forwards::set_forward(commit, command),
         Kind::SetDomainAlias(command) => forwards::set_domain_alias(commit, command),

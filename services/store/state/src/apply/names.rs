@@ -89,6 +89,7 @@ pub(super) fn rename_account(commit: &mut Commit<'_>, command: &RenameAccountCom
         return Ok(Answer::Done(Done {}));
     }
     vacate(commit, &old, command)?;
+    super::organisations::move_account(commit, command.account, &old.domain, &command.domain)?;
     former::drop_others(commit, &command.address, command.account)?;
     commit.count_address(&command.domain, |count| count + 1)?;
     commit.count_address(&old.domain, |count| count.saturating_sub(1))?;

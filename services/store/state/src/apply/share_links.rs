@@ -7,7 +7,7 @@ use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use crate::model::share_links::{self, LinkRow};
-use crate::model::{directory, fixed, groups};
+use crate::model::{directory, fixed, groups, organisations};
 
 /// Records which principals the owner's ACLs name. Commands may arrive in any order: a stale hint is
 /// harmless, and a needed one is never removed.
@@ -28,17 +28,42 @@ pub(super) fn set_hints(commit: &mut Commit<'_>, command: &SetShareHintsCommand)
             update(&mut link.collections_mod_seq, &command.with_collections);
         })?;
     }
+    for principal in &command.across {
+        allow(commit, command.owner, *principal)?;
+    }
     Ok(Answer::Done(Done {}))
 }
 
 pub(super) fn set_send_grant(commit: &mut Commit<'_>, command: &SetSendGrantCommand) -> Outcome {
     require(commit, command.owner)?;
     require(commit, command.principal)?;
-    change(commit, command.owner, command.principal, |link| {
+    let (space, owner, principal) = (commit.space(), command.owner, command.principal);
+    let old = share_links::find(&commit.rows, space, owner, principal)?;
+    let adds =
+        (command.send_as() && !old.send_as) || (command.send_on_behalf() && !old.send_on_behalf);
+    if adds
+        && !command.across
+        && organisations::boundary(&commit.rows, space, owner, principal)?.is_some()
+    {
+        let why = "the grantee is in another organisation";
+        return Err(refuse(RefusalKind::Invalid, why));
+    }
+    change(commit, owner, principal, |link| {
         link.send_as = command.send_as.unwrap_or(link.send_as);
         link.send_on_behalf = command.send_on_behalf.unwrap_or(link.send_on_behalf);
     })?;
+    if command.across {
+        allow(commit, owner, principal)?;
+    }
     Ok(Answer::Done(Done {}))
+}
+
+/// Lets a link cross the boundary that now lies between its ends. The consent ends with the link.
+fn allow(commit: &mut Commit<'_>, owner: u64, principal: u64) -> Outcome<()> {
+    let boundary = organisations::boundary(&commit.rows, commit.space(), owner, principal)?;
+    change(commit, owner, principal, |link| {
+        link.boundary = boundary.unwrap_or_default();
+    })
 }
 
 /// Removes the links from and to an account or group that cannot come back.

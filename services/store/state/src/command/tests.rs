@@ -1243,6 +1243,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                     grantee: String::new(),
                     mode: proto::AclMode::Add.into(),
                     rights: 3,
+                    across: false,
                 }],
                 replace: true,
                 collection: 4,
@@ -1265,6 +1266,7 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 present: vec![7],
                 absent: vec![8],
                 with_collections: vec![8],
+                across: Vec::new(),
             }),
             "01 b2150e 0801 1002 1a0107 220108 f2150108",
         ),
@@ -1288,8 +1290,31 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 principal: 7,
                 send_as: Some(true),
                 send_on_behalf: Some(false),
+                across: false,
             }),
             "01 ba1508 0801 1007 1801 2000",
+        ),
+        (
+            Kind::SetSendGrant(proto::SetSendGrantCommand {
+                across: true,
+                ..Default::default()
+            }),
+            "01 ba1503 d01901",
+        ),
+        (
+            Kind::SetShareHints(proto::SetShareHintsCommand {
+                across: vec![7],
+                ..Default::default()
+            }),
+            "01 b21504 d2190107",
+        ),
+        (
+            Kind::SetOrganisation(proto::SetOrganisationCommand {
+                name: "n".into(),
+                domains: vec!["d".into()],
+                leave: true,
+            }),
+            "01 d21908 0a016e 120164 1801",
         ),
         (
             Kind::LinkExternal(proto::LinkExternalCommand {

@@ -15,6 +15,7 @@
 //! | Directory 11, 12                    | see `records`                                  |
 //! | Directory 20 to 22                  | see `tracking`                                 |
 //! | Directory 80, 81                    | see `names`                                    |
+//! | Directory 146, 147                  | see `organisations`                            |
 //! | Directory 200                       | see `grants`                                   |
 //! | Directory 202, 203                  | see `aliases`                                  |
 //! | Directory 210, 211                  | see `apply::bulk_audit`                        |

@@ -44,6 +44,12 @@ pub(crate) fn membership(space: Space, principal: u64, group: u64) -> Key {
     space.key().u8(MEMBERSHIP).u64(principal).u64(group)
 }
 
+/// All direct memberships. Each key ends with the member and the group.
+#[doc(hidden)]
+pub fn memberships(space: Space) -> Range {
+    Range::prefix(space.key().u8(MEMBERSHIP))
+}
+
 /// The group with this id.
 pub fn find(rows: &impl Rows, space: Space, id: u64) -> Result<Option<GroupEntry>, DbError> {
     rows.row(Family::Directory, key(space, id))

@@ -31,6 +31,7 @@
 //! | `restored`  | Spool, Directory    | the queue's hold and the pause of erasure after a restore |
 //! | `grants`    | Directory           | administrators' grants                                  |
 //! | `groups`    | Directory           | groups, their members, and groups by member             |
+//! | `organisations` | Directory       | the domains of each organisation                        |
 //! | `account_status` | Directory      | legal holds and removed accounts                        |
 //! | `aliases`   | Directory           | aliases by their targets                                |
 //! | `external`  | Directory           | links to LDAP, SCIM and OpenID Connect                  |
@@ -62,6 +63,8 @@ pub mod mailbox;
 pub mod message;
 pub mod metadata;
 pub mod names;
+#[doc(hidden)]
+pub mod organisations;
 pub mod packs;
 pub mod records;
 pub mod recovery;

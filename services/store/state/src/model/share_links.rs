@@ -9,7 +9,7 @@
 
 use postino_store_db::{DbError, Family, Key, Space};
 
-use super::{Range, Rows, decode, last_u64};
+use super::{Range, Rows, decode, last_u64, organisations};
 
 pub(crate) const SHARE_LINK: u8 = 113;
 pub(crate) const BY_AUDIENCE: u8 = 114;
@@ -32,6 +32,9 @@ pub struct LinkRow {
     /// As `acl_mod_seq`, for the ACLs of calendars and address books, which that leaves out.
     #[prost(uint64, tag = "5")]
     pub collections_mod_seq: u64,
+    /// The boundary between organisations that a global administrator has allowed the link to cross.
+    #[prost(string, tag = "6")]
+    pub(crate) boundary: String,
 }
 
 /// The audience of "anyone" in a domain. No principal has such an id, but two domains may share one.
@@ -58,6 +61,27 @@ pub fn find(
 ) -> Result<LinkRow, DbError> {
     let row = rows.row(Family::Directory, key(space, owner, principal))?;
     Ok(row.unwrap_or_default())
+}
+
+/// All links. Each key ends with the owner and the principal.
+#[doc(hidden)]
+pub fn all(space: Space) -> Range {
+    Range::prefix(space.key().u8(SHARE_LINK))
+}
+
+/// Whether a link leads to another organisation without a global administrator's consent. Such a link
+/// gives no rights.
+#[doc(hidden)]
+pub fn is_suspended(
+    rows: &impl Rows,
+    space: Space,
+    owner: u64,
+    principal: u64,
+) -> Result<bool, DbError> {
+    match organisations::boundary(rows, space, owner, principal)? {
+        None => Ok(false),
+        Some(boundary) => Ok(find(rows, space, owner, principal)?.boundary != boundary),
+    }
 }
 
 /// An owner's links, by principal.

@@ -147,6 +147,7 @@ async fn change(
             principal: id,
             send_as: Some(new.send_as),
             send_on_behalf: Some(new.send_on_behalf),
+            across: false,
         };
         call.store()
             .set_send_grant(command)

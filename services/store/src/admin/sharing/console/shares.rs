@@ -1,9 +1,9 @@
 //! Shares: rights on an account's mail, and grants to send.
 
 use postino_proto::admin::v1::shares_server::Shares;
-use postino_proto::admin::v1::{ListSharesRequest, Share};
-use postino_proto::console::v1::{ShareListing, SharePage};
-use tonic::Status;
+use postino_proto::admin::v1::{ListSharesRequest, RemoveShareRequest, Share};
+use postino_proto::console::v1::{Empty, ShareListing, SharePage};
+use tonic::{Code, Status};
 
 use crate::admin::console::view::Side;
 use crate::admin::console::{SEARCHED_PAGES, Session, id_cursor, local, page_size};
@@ -17,13 +17,11 @@ impl Session {
         if !owner.is_empty() {
             self.check_owner(&owner).await?;
         }
-        let (listed, view) = (self.view(&listing.domain).await?, self.view("").await?);
+        let listed = self.view(&listing.domain).await?;
         let (text, limit) = (listing.text.to_lowercase(), page_size(listing.limit));
         let has_text = |value: &str| value.to_lowercase().contains(&text);
         let is_shown = |it: &Share| {
-            listed.side(&it.owner) == Side::Own
-                && view.side(&it.grantee) != Side::Other
-                && (has_text(&it.owner) || has_text(&it.grantee))
+            listed.side(&it.owner) == Side::Own && (has_text(&it.owner) || has_text(&it.grantee))
         };
         let (mut after, mut shares) = (id_cursor(&listing.after)?, Vec::new());
         for _ in 0..SEARCHED_PAGES {
@@ -32,7 +30,7 @@ impl Session {
                 grantee: String::new(),
                 domain: listed.only_domain(),
                 after,
-                collections: false,
+                collections: true,
             };
             let page = Shares::list_shares(&self.context.directory, local(request));
             let page = page.await?.into_inner();
@@ -47,5 +45,21 @@ impl Session {
             after => after.to_string(),
         };
         Ok(SharePage { shares, next })
+    }
+
+    /// Removes a share with a grantee of any domain. A refusal reveals nothing about another
+    /// administrator's addresses.
+    pub(in crate::admin) async fn remove_share(
+        &self,
+        request: RemoveShareRequest,
+    ) -> Result<Empty, Status> {
+        let grantee = request.grantee.clone();
+        match Shares::remove_share(&self.context.directory, local(request)).await {
+            Err(status) if status.code() == Code::NotFound => {
+                self.check_principals(vec![grantee]).await?;
+                Err(status)
+            }
+            removed => removed.map(|_| Empty {}),
+        }
     }
 }

@@ -4,11 +4,11 @@ use postino_proto::admin::v1::Share;
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{
     AclMode, Collection, CollectionKind, GetCollectionAclRequest, ListCollectionsRequest,
-    PrincipalEntry, SetCollectionAclRequest,
+    PrincipalEntry, SetAclRequest, SetCollectionAclRequest,
 };
 use tonic::Status;
 
-use super::{DirectoryAdmin, account, acl_change};
+use super::{DirectoryAdmin, account, acl_change, marked};
 
 impl DirectoryAdmin {
     async fn collections_of(&self, owner: &PrincipalEntry) -> Result<Vec<Collection>, Status> {
@@ -63,14 +63,13 @@ impl DirectoryAdmin {
                 collection: collection.id,
                 ..GetCollectionAclRequest::default()
             };
-            let entries = self
-                .everywhere
-                .get_collection_acl(request)
-                .await?
-                .entries
-                .into_iter();
-            for entry in entries.filter(|it| only.is_none_or(|only| only == it.principal)) {
+            let acl = self.everywhere.get_collection_acl(request).await?;
+            let entries = marked(acl.entries, acl.suspended);
+            for (entry, suspended) in
+                entries.filter(|(it, _)| only.is_none_or(|only| only == it.principal))
+            {
                 let mut share = Share {
+                    suspended,
                     owner: owner.address.clone(),
                     grantee: entry.grantee,
                     rights: Rights::from_bits(entry.rights).to_string(),
@@ -86,18 +85,16 @@ impl DirectoryAdmin {
         Ok(shares)
     }
 
-    /// Replaces a principal's rights.
+    /// Makes the changes of a request on a collection's ACL.
     pub(super) async fn share_collection(
         &self,
-        owner: &PrincipalEntry,
         collection: u64,
-        principal: u64,
-        rights: Rights,
+        change: SetAclRequest,
     ) -> Result<(), Status> {
         let request = SetCollectionAclRequest {
-            account: account(owner),
+            account: change.account,
             collection,
-            changes: acl_change(owner, String::new(), principal, AclMode::Replace, rights).changes,
+            changes: change.changes,
             ..SetCollectionAclRequest::default()
         };
         self.everywhere.set_collection_acl(request).await?;
@@ -114,8 +111,14 @@ impl DirectoryAdmin {
         let mut shares = self.collection_shares(owner, Some(principal)).await?;
         shares.retain(|(id, _)| only.is_none_or(|only| only == *id));
         for (id, _) in &shares {
-            self.share_collection(owner, *id, principal, Rights::NONE)
-                .await?;
+            let change = acl_change(
+                owner,
+                String::new(),
+                principal,
+                AclMode::Replace,
+                Rights::NONE,
+            );
+            self.share_collection(*id, change).await?;
         }
         Ok(!shares.is_empty())
     }

@@ -12,6 +12,7 @@ use crate::apply::account_status::start_domain;
 use crate::apply::commit::{Commit, Outcome};
 use crate::apply::external::SOURCES;
 use crate::model::directory::{self, AccountRow, AddressRow, DomainRow};
+use crate::model::organisations::{self, MemberRow};
 use crate::model::share_links::{self, LinkRow};
 use crate::model::{
     Rows, account_status, aliases, decode, external, fixed, grants, groups, last_u64, names,
@@ -21,7 +22,7 @@ use crate::model::{
 const FAMILY: Family = Family::Directory;
 
 /// The rows that nothing else can replace.
-const ORIGINALS: [(&[u8], &str); 10] = [
+const ORIGINALS: [(&[u8], &str); 11] = [
     (&[directory::DOMAIN], "domain aliases and empty domains"),
     (&[directory::ADDRESS], "aliases and forwarding"),
     (&[directory::AUDIT], "audit records"),
@@ -33,6 +34,7 @@ const ORIGINALS: [(&[u8], &str); 10] = [
     (&[groups::GROUP, groups::MEMBER], "groups and their members"),
     (&[external::LINK], "links to LDAP, SCIM and single sign-on"),
     (&[share_links::SHARE_LINK], "shares and send-as rights"),
+    (&[organisations::MEMBER], "organisations"),
     (&[grants::GRANT], "administrators' rights"),
     (&[account_status::STATUS], "the reasons of legal holds"),
 ];
@@ -65,6 +67,7 @@ pub(super) fn repair(shard: &Shard, findings: &mut Findings) -> Result<(), DbErr
     index_accounts(shard)?;
     index_groups(shard)?;
     index_links(shard)?;
+    index_organisations(shard)?;
     count_addresses(shard)
 }
 
@@ -199,6 +202,18 @@ fn index_links(shard: &Shard) -> Result<(), DbError> {
         commit.rows.put(FAMILY, key, fixed(&[]));
         Ok(())
     })
+}
+
+/// Each of a domain's two rows restores the other.
+fn index_organisations(shard: &Shard) -> Result<(), DbError> {
+    for tag in [organisations::MEMBER, organisations::BY_NAME] {
+        shard.each(FAMILY, &shard.tagged(tag), &mut |commit, _, value| {
+            let row: MemberRow = decode(value)?;
+            crate::apply::organisations::join(commit, &row.organisation, &row.domain);
+            Ok(())
+        })?;
+    }
+    Ok(())
 }
 
 /// Gives each domain the number of its addresses, and each address a domain.

@@ -271,6 +271,7 @@ fn a_late_removal_keeps_a_newer_hint() {
             present: vec![present],
             absent: vec![absent],
             with_collections: Vec::new(),
+            across: Vec::new(),
         }));
         let found = share_links::owners(
             &bench.db,
@@ -296,11 +297,17 @@ fn rows_are_golden() {
         collections_mod_seq: 6,
         send_as: true,
         send_on_behalf: true,
+        boundary: String::new(),
     };
     assert_eq!(
         encode(&link)[..],
         [1, 8, 7, 0x10, 5, 0x18, 1, 0x20, 1, 0x28, 6]
     );
+    let allowed = LinkRow {
+        boundary: "a/".into(),
+        ..LinkRow::default()
+    };
+    assert_eq!(encode(&allowed)[..], [1, 0x32, 2, b'a', b'/']);
     let space = Space::new(SHARD, 1);
     for (key, golden) in [
         (acls::key(space, 1, 2), space.key().u64(1).u8(112).u64(2)),

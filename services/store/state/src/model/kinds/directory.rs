@@ -42,6 +42,8 @@ const TAGS: &[u8] = &[
     external::BY_ID,
     share_links::SHARE_LINK,
     share_links::BY_AUDIENCE,
+    crate::model::organisations::MEMBER,
+    crate::model::organisations::BY_NAME,
     grants::GRANT,
     account_status::STATUS,
     account_status::PENDING,

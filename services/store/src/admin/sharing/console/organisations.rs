@@ -1,0 +1,88 @@
+//! The changes with which only a global administrator can cross from one organisation to another.
+
+use postino_proto::admin::v1::groups_server::Groups;
+use postino_proto::admin::v1::names_server::Names;
+use postino_proto::admin::v1::shares_server::Shares;
+use postino_proto::admin::v1::{AddShareRequest, ChangeGroupRequest, RenameAccountRequest};
+use postino_proto::console::v1::Empty;
+use postino_store_cluster::shards::broken;
+use postino_store_db::Family;
+use postino_store_request::{names, principals};
+use postino_store_state::model::{Rows, directory, organisations};
+use tonic::Status;
+
+use crate::admin::console::{Session, local};
+
+impl Session {
+    /// Refuses a domain administrator the hosted addresses outside the organisation of `own`.
+    async fn check_within(&self, own: &str, others: Vec<String>) -> Result<(), Status> {
+        if self.is_global() {
+            return Ok(());
+        }
+        let own = own.to_owned();
+        let checked = self.context.shards.read(&self.group, move |rows, space| {
+            let domain_of = |text: &str| -> Result<String, Status> {
+                let found = principals::at(rows, space, text)?.map(|it| it.address);
+                Ok(names::address(found.as_deref().unwrap_or(text))?.domain)
+            };
+            let own = domain_of(&own)?;
+            for other in others.iter().filter(|it| it.contains('@')) {
+                let domain = domain_of(other)?;
+                let hosted = rows.get(Family::Directory, directory::domain(space, &domain));
+                if hosted.map_err(broken)?.is_some()
+                    && !organisations::may_share(rows, space, &own, &domain).map_err(broken)?
+                {
+                    return Err(Status::permission_denied(format!(
+                        "{other} is in another organisation; this needs a global administrator"
+                    )));
+                }
+            }
+            Ok(())
+        });
+        checked.await
+    }
+
+    pub(in crate::admin) async fn add_share(
+        &self,
+        mut request: AddShareRequest,
+    ) -> Result<Empty, Status> {
+        self.check_within(&request.owner, vec![request.grantee.clone()])
+            .await?;
+        request.within_organisation |= !self.is_global();
+        Shares::add_share(&self.context.directory, local(request)).await?;
+        Ok(Empty {})
+    }
+
+    async fn check_group_change(&self, request: &ChangeGroupRequest) -> Result<(), Status> {
+        let named = [&request.add[..], &request.senders[..]].concat();
+        self.check_within(&request.address, named).await
+    }
+
+    pub(in crate::admin) async fn add_group(
+        &self,
+        request: ChangeGroupRequest,
+    ) -> Result<Empty, Status> {
+        self.check_group_change(&request).await?;
+        Groups::add_group(&self.context.directory, local(request)).await?;
+        Ok(Empty {})
+    }
+
+    pub(in crate::admin) async fn change_group(
+        &self,
+        request: ChangeGroupRequest,
+    ) -> Result<Empty, Status> {
+        self.check_group_change(&request).await?;
+        Groups::change_group(&self.context.directory, local(request)).await?;
+        Ok(Empty {})
+    }
+
+    pub(in crate::admin) async fn rename_account(
+        &self,
+        request: RenameAccountRequest,
+    ) -> Result<Empty, Status> {
+        self.check_within(&request.address, vec![request.new_address.clone()])
+            .await?;
+        Names::rename_account(&self.context.directory, local(request)).await?;
+        Ok(Empty {})
+    }
+}
