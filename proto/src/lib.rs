@@ -25,6 +25,8 @@ pub mod senders;
 pub mod sharing;
 pub mod sieve;
 pub mod spam;
+#[doc(hidden)]
+pub mod sso;
 mod tracking;
 pub mod uid_set;
 mod unary;

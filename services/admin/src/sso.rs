@@ -1,15 +1,19 @@
 //! `postino sso`: OpenID Connect providers, and the login rule for administrators.
 
+mod vendors;
+
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use postino_client::AdminClient;
+use postino_client::{AdminClient, CallError};
 use postino_command::input;
 use postino_proto::admin::v1::{
     AddProviderRequest, DomainProvider, ListProvidersRequest, RemoveProviderRequest,
     RequireStrongLoginsRequest, SsoProvider, UnlinkAccountRequest,
 };
+use postino_proto::sso::{self, AddressTrust};
 use serde_json::json;
+use tonic::Code;
 
 use crate::next_step::{ACCOUNTS, DOMAINS};
 use crate::target::Target;
@@ -41,7 +45,7 @@ pub enum SsoAction {
         #[arg(long)]
         off: bool,
     },
-    /// Let the next single sign-on link an account that has TOTP, or an administrator with a local password.
+    /// Let the next single sign-on link an account that has TOTP, or a local administrator.
     #[non_exhaustive]
     Allow {
         /// The account's address.
@@ -60,6 +64,9 @@ pub enum SsoAction {
 pub struct NewProvider {
     /// The hosted domain.
     domain: String,
+    /// The provider's product. Applies its rules for tokens, and prints the steps to take there.
+    #[arg(long, value_name = "PRODUCT", value_parser = sso::VENDORS)]
+    provider: Option<String>,
     /// The provider's issuer, exactly as in its tokens.
     #[arg(long, value_name = "URL")]
     issuer: String,
@@ -75,6 +82,12 @@ pub struct NewProvider {
     /// The claim with the account's address. Users must not be able to edit it.
     #[arg(long, value_name = "CLAIM", default_value = "email")]
     address_claim: String,
+    /// Which addresses count. The default depends on --provider, and is unless-denied without it.
+    #[arg(long, value_name = "RULE", value_parser = sso::ADDRESS_TRUSTS)]
+    address_trust: Option<String>,
+    /// What SCIM does with passwords in this domain. A password logs in without the provider's second factor.
+    #[arg(long, value_name = "RULE", value_parser = sso::SCIM_PASSWORDS)]
+    scim_passwords: Option<String>,
     /// An accepted audience of access tokens, besides the client id. May be repeated.
     #[arg(long, value_name = "AUDIENCE")]
     audience: Vec<String>,
@@ -146,29 +159,43 @@ pub async fn run(action: SsoAction, target: Target) -> Result<(), AdminError> {
 
 async fn add(admin: &AdminClient, new: NewProvider, json: bool) -> Result<(), AdminError> {
     let sentence = format!("users of {} can log in through {}", new.domain, new.issuer);
-    let result = json!({ "domain": new.domain, "issuer": new.issuer });
     let text = |path: Option<PathBuf>| path.map_or(Ok(String::new()), |path| read(&path));
+    let provider = SsoProvider {
+        issuer: new.issuer,
+        client_id: new.client_id,
+        client_secret: text(new.client_secret_file)?,
+        name: new.name.unwrap_or_default(),
+        address_claim: new.address_claim,
+        audiences: new.audience,
+        ca_pem: text(new.ca_file)?,
+        create_accounts: new.create_accounts,
+        vendor: new.provider.unwrap_or_default(),
+        address_trust: new.address_trust.unwrap_or_default(),
+        scim_passwords: new.scim_passwords.unwrap_or_default(),
+    };
+    let (steps, warnings) = (vendors::steps(&provider), vendors::warnings(&provider));
+    let hint = vendors::issuer_hint(&provider);
+    let result = json!({ "domain": new.domain, "issuer": provider.issuer, "steps": steps, "warnings": warnings });
     let request = AddProviderRequest {
         domain: new.domain,
-        provider: Some(SsoProvider {
-            issuer: new.issuer,
-            client_id: new.client_id,
-            client_secret: text(new.client_secret_file)?,
-            name: new.name.unwrap_or_default(),
-            address_claim: new.address_claim,
-            audiences: new.audience,
-            ca_pem: text(new.ca_file)?,
-            create_accounts: new.create_accounts,
-        }),
+        provider: Some(provider),
         replace: new.replace,
     };
     let added = admin.add_provider(request).await;
+    let is_unusable = |error: &CallError| error.code() == Some(Code::FailedPrecondition);
+    if let Some(hint) = hint.filter(|_| !json && added.as_ref().is_err_and(is_unusable)) {
+        output::aside(&hint);
+    }
     added.map_err(|error| AdminError::from(error).or_see(DOMAINS, "--replace changes it"))?;
     output::done(json, &sentence, &result);
     if !json {
         output::aside(
             &"Register the redirect URI https://HOST/api/sso/callback for web mail and for the console.",
         );
+        for step in steps {
+            output::aside(&step);
+        }
+        output::warnings(&warnings);
     }
     Ok(())
 }
@@ -185,6 +212,9 @@ async fn list(admin: &AdminClient, json: bool) -> Result<(), AdminError> {
             "address_claim": provider.address_claim,
             "audiences": provider.audiences,
             "create_accounts": provider.create_accounts,
+            "provider": provider.vendor,
+            "address_trust": AddressTrust::of(&provider).name(),
+            "scim_passwords": if provider.scim_passwords == sso::IGNORE { sso::IGNORE } else { "accept" },
         })
     };
     let rows = Vec::from_iter(listed.providers.into_iter().map(row));

@@ -91,6 +91,13 @@ impl Link {
         }
     }
 
+    /// Makes room for an access token before login, as much as submission and POP3 have (RFC 4954 section 4).
+    pub(super) fn allow_tokens(&mut self, config: &ImapConfig) {
+        let mut limits = config.limits_before_login();
+        limits.line = limits.line.max(12_288);
+        self.receiver.set_limits(limits);
+    }
+
     /// Somebody has logged in, and may stay and say more.
     pub(super) fn logged_in(&mut self, limits: Limits) {
         self.receiver.set_limits(limits);

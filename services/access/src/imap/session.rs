@@ -136,7 +136,10 @@ pub(super) struct Session {
 impl Session {
     pub(super) fn new(server: Arc<Server>, connection: Connection) -> Self {
         let peer = connection.peer_address();
-        let link = Link::new(connection, &server.config);
+        let mut link = Link::new(connection, &server.config);
+        if server.logins.mechanisms().contains(&"XOAUTH2") {
+            link.allow_tokens(&server.config);
+        }
         Self {
             link,
             server,

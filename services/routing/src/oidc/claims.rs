@@ -2,12 +2,13 @@
 
 use postino_proto::admin::v1::SsoProvider;
 use postino_proto::routing::v1::ProviderUser;
+use postino_proto::sso::{AddressTrust, Vendor};
 use postino_types::EmailAddress;
 use serde_json::Value;
 use tonic::Status;
 
 use super::http::excerpt;
-use super::refused;
+use super::{refused, vendor};
 
 /// OpenID Connect Core section 2.
 const MAX_SUBJECT: usize = 255;
@@ -22,7 +23,7 @@ pub(super) fn unverified_issuer(token: &str) -> Option<String> {
 pub(super) struct Claims(pub(super) Value);
 
 impl Claims {
-    fn has(&self, name: &str) -> bool {
+    pub(super) fn has(&self, name: &str) -> bool {
         !self.0[name].is_null()
     }
 
@@ -51,7 +52,7 @@ impl Claims {
     }
 
     /// Refuses ID, refresh and logout tokens, and tokens that need a proof of possession.
-    pub(super) fn check_access_token(&self) -> Result<(), Status> {
+    pub(super) fn check_access_token(&self, provider: &SsoProvider) -> Result<(), Status> {
         let kinds = ["typ", "token_type", "token_use"].map(|name| self.0[name].as_str());
         let is_access = |kind: &str| {
             ["bearer", "access", "access_token"]
@@ -59,7 +60,12 @@ impl Claims {
                 .any(|it| it.eq_ignore_ascii_case(kind))
         };
         let has_scope = self.has("scope") || self.has("scp");
-        let is_id_token = !has_scope && (self.has("nonce") || self.has("at_hash"));
+        let is_id_token = match Vendor::of(provider) {
+            Some(Vendor::Entra) => !has_scope,
+            // Its access token is the ID token with `azp` and `uid`. Only some versions add the scope.
+            Some(Vendor::Authentik) => !(has_scope || (self.has("azp") && self.has("uid"))),
+            _ => !has_scope && (self.has("nonce") || self.has("at_hash")),
+        };
         let is_other = is_id_token || self.has("events") || self.has("cnf");
         match !is_other && kinds.into_iter().flatten().all(is_access) {
             true => Ok(()),
@@ -73,10 +79,15 @@ impl Claims {
         info: &Value,
         provider: &SsoProvider,
     ) -> Result<Self, Status> {
-        if !self.has("sub") || info["sub"] != self.0["sub"] {
+        let own = if self.is_okta_access_token() {
+            "uid"
+        } else {
+            "sub"
+        };
+        if !self.has(own) || info["sub"] != self.0[own] {
             return Err(refused("the UserInfo response is about another user"));
         }
-        for name in [&*provider.address_claim, "email_verified", "name"] {
+        for name in [&*provider.address_claim, "email_verified", "hd", "name"] {
             if let Some(value) = info.get(name) {
                 self.0[name] = value.clone();
             }
@@ -84,45 +95,108 @@ impl Claims {
         Ok(self)
     }
 
-    /// The user's folded address.
-    pub(super) fn address(&self, provider: &SsoProvider) -> Result<String, Status> {
-        let (claim, verified) = (&provider.address_claim, &self.0["email_verified"]);
-        let address = self.0[claim]
-            .as_str()
-            .and_then(|text| text.parse::<EmailAddress>().ok());
-        let address =
-            address.ok_or_else(|| refused(format!("the claim {claim} has no address")))?;
-        match claim == "email" && (verified == false || verified == "false") {
-            true => Err(refused(format!("the provider has not verified {address}"))),
-            false => Ok(address.folded()),
+    fn is_entra(&self) -> bool {
+        self.has("oid") && self.has("tid")
+    }
+
+    /// Okta's access tokens have the login name in `sub`, and the `sub` of its ID tokens in `uid`.
+    fn is_okta_access_token(&self) -> bool {
+        self.has("uid") && self.has("cid")
+    }
+
+    /// A boolean, which some providers send as text.
+    fn flag(&self, name: &str) -> Option<bool> {
+        match &self.0[name] {
+            Value::Bool(flag) => Some(*flag),
+            Value::Null => None,
+            other => Some(other == 1 || other == "1" || other == "true" || other == "True"),
         }
     }
 
-    /// The user, if the token is for an audience of `provider`.
+    /// A user of another tenant or of another provider, who was invited to this Entra tenant.
+    fn is_guest(&self) -> bool {
+        let tenant = self.0["tid"].as_str().unwrap_or_default();
+        let home = self.0["idp"].as_str();
+        self.flag("acct") == Some(true) || home.is_some_and(|it| !it.contains(tenant))
+    }
+
+    /// What the token says on whether the address is verified.
+    fn verification(&self, provider: &SsoProvider) -> Option<bool> {
+        let stated = match provider.address_claim == "email" {
+            true => [self.flag("email_verified"), self.flag("xms_edov")]
+                .into_iter()
+                .flatten()
+                .min(),
+            // The flags are about `email`. The operator vouches for another claim.
+            false => Some(true),
+        };
+        match Vendor::of(provider) {
+            Some(Vendor::Entra) if self.is_guest() && self.flag("xms_edov") != Some(true) => {
+                Some(false)
+            }
+            // Anyone who once received mail at an address can have a private Google account with it.
+            Some(Vendor::Google) if !self.has("hd") => Some(false),
+            _ => stated,
+        }
+    }
+
+    /// The folded address in the token; empty if there is none.
+    pub(super) fn address(&self, provider: &SsoProvider) -> Result<String, Status> {
+        let text = self.0[&provider.address_claim].as_str();
+        let Some(address) = text.and_then(|text| text.parse::<EmailAddress>().ok()) else {
+            return Ok(String::new());
+        };
+        match (AddressTrust::of(provider), self.verification(provider)) {
+            (AddressTrust::Always, _) | (AddressTrust::UnlessDenied, None) | (_, Some(true)) => {
+                Ok(address.folded())
+            }
+            _ => Err(refused(format!(
+                "the provider has not verified {address}; see --address-trust of postino sso add"
+            ))),
+        }
+    }
+
+    /// The provider's lasting id of the user.
+    pub(super) fn subject(&self) -> Result<&str, Status> {
+        // Entra ID gives each application another `sub`. Its `oid` is the same for all.
+        let name = match (self.is_entra(), self.is_okta_access_token()) {
+            (true, _) => "oid",
+            (_, true) => "uid",
+            _ => "sub",
+        };
+        let subject = self.0[name].as_str();
+        let subject = subject.filter(|subject| (1..=MAX_SUBJECT).contains(&subject.len()));
+        subject.ok_or_else(|| refused("the token has no subject"))
+    }
+
+    fn check_audience(&self, provider: &SsoProvider) -> Result<(), Status> {
+        let client = vendor::client_claim(provider).and_then(|name| self.0[name].as_str());
+        let mut accepted = provider.audiences.iter().chain([&provider.client_id]);
+        if accepted.any(|it| self.is_for(it) || client == Some(it.as_str()))
+            || (self.is_entra() && self.is_for(&format!("api://{}", provider.client_id)))
+        {
+            return Ok(());
+        }
+        let audiences = excerpt(&Value::from(self.audiences()).to_string());
+        Err(refused(format!("the token's audience is {audiences}")))
+    }
+
+    /// The user of the account at `address`, if `provider`, which is that of its domain, accepts the token.
     pub(super) fn user(
         &self,
         provider: &SsoProvider,
         address: String,
     ) -> Result<ProviderUser, Status> {
-        if !provider
-            .audiences
-            .iter()
-            .chain([&provider.client_id])
-            .any(|it| self.is_for(it))
-        {
-            let audiences = excerpt(&Value::from(self.audiences()).to_string());
-            return Err(refused(format!("the token's audience is {audiences}")));
-        }
-        // Entra ID gives each application another `sub`. Its `oid` is the same for all.
-        let is_entra = self.has("oid") && self.has("tid");
-        let subject = self.0[if is_entra { "oid" } else { "sub" }].as_str();
-        let subject = subject.filter(|subject| (1..=MAX_SUBJECT).contains(&subject.len()));
+        self.check_audience(provider)?;
+        let former_subject = self.0["sub"]
+            .as_str()
+            .filter(|_| self.is_okta_access_token());
         Ok(ProviderUser {
             issuer: provider.issuer.clone(),
-            subject: subject
-                .ok_or_else(|| refused("the token has no subject"))?
-                .to_owned(),
+            subject: self.subject()?.to_owned(),
+            former_subject: former_subject.unwrap_or_default().to_owned(),
             address,
+            claimed_address: self.address(provider)?,
             expires_ms: self.0["exp"].as_u64().unwrap_or(0).saturating_mul(1000),
             name: excerpt(self.0["name"].as_str().unwrap_or_default()),
             create_account: provider.create_accounts,

@@ -1,13 +1,14 @@
 //! `Oidc`: OpenID Connect for the store. No other role talks to providers or reads their secrets.
 //!
 //! `provider` makes the requests, `metadata` caches endpoints and keys, and `claims` holds the rules for
-//! tokens. `flow` is the browser's login.
+//! tokens. `flow` is the browser's login, and `vendor` has what departs from the standards.
 
 mod claims;
 mod flow;
 mod http;
 mod metadata;
 mod provider;
+mod vendor;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,7 +21,10 @@ use postino_proto::account::v1::{
 use postino_proto::admin::v1::SsoProvider;
 use postino_proto::routing::v1::oidc_server::{Oidc, OidcServer};
 use postino_proto::routing::v1::{ProbeProviderResponse, ProviderUser};
-use postino_proto::store::v1::{ListStoredRecordsRequest, Record, RecordKind};
+use postino_proto::sso::link_id;
+use postino_proto::store::v1::{
+    ListStoredRecordsRequest, Record, RecordKind, ResolveSignOnRequest, ResolveSignOnResponse,
+};
 use tokio::sync::Mutex;
 use tonic::{Code, Request, Response, Status};
 
@@ -43,6 +47,10 @@ fn refused(why: impl Into<String>) -> Status {
 /// The provider is down or misconfigured. Callers would repeat UNAVAILABLE until their deadline.
 fn unavailable(why: impl Into<String>) -> Status {
     Status::failed_precondition(why)
+}
+
+fn domain_of(address: &str) -> &str {
+    address.rsplit('@').next().unwrap_or_default()
 }
 
 fn settings(record: &Record) -> Result<SsoProvider, Status> {
@@ -125,24 +133,73 @@ impl OidcService {
         let only = domains.first().map(|(_, first)| first.issuer.clone());
         let only = only.filter(|issuer| domains.iter().all(|(_, it)| it.issuer == *issuer));
         let issuer = claims::unverified_issuer(&token.token).or(only);
-        let fitting = domains
-            .iter()
-            .filter(|(_, it)| Some(&it.issuer) == issuer.as_ref());
+        let fitting = domains.iter().filter(|(_, it)| {
+            issuer
+                .as_ref()
+                .is_some_and(|named| vendor::issuers(it).contains(named))
+        });
         Ok(fitting.map(|(domain, _)| domain.clone()).collect())
     }
 
-    /// The user in verified claims. The settings of the user's own domain must accept them too.
+    /// The accounts that verified claims may be for.
+    async fn resolve(
+        &self,
+        provider: &SsoProvider,
+        claims: &Claims,
+    ) -> Result<ResolveSignOnResponse, Status> {
+        let address = claims.address(provider)?;
+        let request = ResolveSignOnRequest {
+            external_id: link_id(&provider.issuer, claims.subject()?),
+            address: address.clone(),
+        };
+        match self.store.resolve_sign_on(request).await {
+            Err(error) if error.is_unknown_method() => Ok(ResolveSignOnResponse {
+                address,
+                ..ResolveSignOnResponse::default()
+            }),
+            resolved => Ok(resolved?),
+        }
+    }
+
+    /// The user in verified claims: the linked account wherever it is now, or else the claimed address. The
+    /// settings of the user's own domain must accept the claims too.
     async fn user(&self, provider: &Provider, claims: &Claims) -> Result<ProviderUser, Status> {
-        let address = claims.address(&provider.settings)?;
-        let own = self
-            .provider(address.rsplit('@').next().unwrap_or_default())
-            .await?;
+        let ResolveSignOnResponse {
+            mut linked,
+            removed,
+            address,
+        } = self.resolve(&provider.settings, claims).await?;
+        // 0.2.0 linked one user in each domain.
+        linked.sort_by_key(|it| domain_of(it) != domain_of(&address));
+        for own_address in linked {
+            match self.provider(domain_of(&own_address)).await {
+                Ok(own) if own.settings.is_same_client(&provider.settings) => {
+                    let user = claims.user(&own.settings, own_address)?;
+                    return Ok(ProviderUser {
+                        create_account: false,
+                        ..user
+                    });
+                }
+                Err(status) if status.code() != Code::NotFound => return Err(status),
+                _ => {}
+            }
+        }
+        if address.is_empty() {
+            let claim = &provider.settings.address_claim;
+            return Err(refused(format!(
+                "the claim {claim} has no address, and the user has no linked account"
+            )));
+        }
+        let own = self.provider(domain_of(&address)).await?;
         if !own.settings.is_same_client(&provider.settings)
-            || claims.address(&own.settings)? != address
+            || claims.address(&own.settings)? != claims.address(&provider.settings)?
         {
             return Err(refused(format!("{address} belongs to another provider")));
         }
-        claims.user(&own.settings, address)
+        let mut user = claims.user(&own.settings, address)?;
+        // An empty account would block the restore of the removed one.
+        user.create_account &= !removed;
+        Ok(user)
     }
 
     async fn token_user(&self, domain: &str, token: &str) -> Result<ProviderUser, Status> {

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use data_encoding::BASE64;
 use jsonwebtoken::Validation;
 use postino_proto::admin::v1::SsoProvider;
+use postino_proto::sso::Vendor;
 use tonic::Status;
 
 use super::claims::{Claims, unverified_issuer};
 use super::http::{Client, Reply, Url, excerpt, form};
 use super::metadata::{Metadata, MetadataCache};
-use super::refused;
+use super::{refused, unavailable, vendor};
 
 /// The allowed difference between the provider's clock and ours.
 const LEEWAY_SECONDS: u64 = 60;
@@ -66,8 +67,11 @@ impl Provider {
         for key in metadata.keys(header.kid.as_deref()) {
             // The key decides the algorithm, not the token (RFC 8725 section 3.1).
             let mut rules = Validation::new_for_family(key.family());
-            rules.set_issuer(&[&self.settings.issuer]);
-            rules.set_required_spec_claims(&["iss", "aud", "sub", "exp"]);
+            rules.set_issuer(&vendor::issuers(&self.settings));
+            match vendor::client_claim(&self.settings) {
+                Some(_) => rules.set_required_spec_claims(&["iss", "sub", "exp"]),
+                None => rules.set_required_spec_claims(&["iss", "aud", "sub", "exp"]),
+            }
             rules.leeway = LEEWAY_SECONDS;
             rules.validate_nbf = true;
             rules.validate_aud = false;
@@ -81,12 +85,31 @@ impl Provider {
 
     /// The claims of an access token.
     pub(super) async fn access_claims(&self, token: &str) -> Result<Claims, Status> {
+        let settings = &self.settings;
         let claims = match unverified_issuer(token) {
-            Some(_) => self.verify(token).await?,
-            None => self.introspect(token).await?,
+            Some(_) if !vendor::is_opaque(settings) => self.verify(token).await?,
+            None if vendor::has_token_info(settings) => self.token_info(token).await?,
+            _ => self.introspect(token).await?,
         };
-        claims.check_access_token()?;
-        self.with_address(claims, token).await
+        claims.check_access_token(settings)?;
+        match Vendor::of(settings) {
+            // Its UserInfo endpoint takes only tokens for Microsoft Graph.
+            Some(Vendor::Entra) => Ok(claims),
+            _ => self.with_address(claims, token).await,
+        }
+    }
+
+    /// Asks Google's `/tokeninfo`, which is beside its `/token`, but not in its metadata.
+    async fn token_info(&self, token: &str) -> Result<Claims, Status> {
+        let metadata = self.metadata(None).await?;
+        let url = Url::parse(&format!("{}info", metadata.token.0));
+        let url = url.ok_or_else(|| unavailable("the provider has no tokeninfo endpoint"))?;
+        let query = form(&[("access_token", token)]);
+        let reply = self.client.send(&url, None, Some(query)).await?;
+        match reply.status.as_u16() {
+            400 | 401 => Err(refused("the token is not active")),
+            _ => reply.success(&url).map(vendor::token_info),
+        }
     }
 
     /// RFC 7662.
@@ -105,18 +128,19 @@ impl Provider {
         }
         let json = reply.success(url)?;
         match json["active"] == true {
-            true => Ok(Claims(json)),
+            true => Ok(vendor::introspected(&self.settings, json)),
             false => Err(refused("the token is not active")),
         }
     }
 
-    /// Asks the UserInfo endpoint if the claims lack the address.
+    /// Asks the UserInfo endpoint if the claims lack the address, or Google's hosted domain.
     pub(super) async fn with_address(
         &self,
         claims: Claims,
         access_token: &str,
     ) -> Result<Claims, Status> {
-        if claims.0[&self.settings.address_claim].is_string() {
+        let lacks_domain = Vendor::of(&self.settings) == Some(Vendor::Google) && !claims.has("hd");
+        if claims.0[&self.settings.address_claim].is_string() && !lacks_domain {
             return Ok(claims);
         }
         let metadata = self.metadata(None).await?;

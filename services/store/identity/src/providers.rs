@@ -10,6 +10,7 @@ use postino_proto::admin::v1::{
 };
 use postino_proto::login::SSO_SETTINGS;
 use postino_proto::store::v1::{ListStoredRecordsRequest, PutRecordRequest, RecordKind, WebLogins};
+use postino_proto::{CREATED_AT_LEVEL, sso};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::internal;
 use postino_store_request::lookup::{self, existing_domain, in_force};
@@ -56,7 +57,34 @@ fn check(provider: &SsoProvider) -> Result<(), Status> {
         );
         return Err(Status::invalid_argument(why));
     }
+    for (what, text, known) in choices(provider) {
+        if !text.is_empty() && !known.contains(&text) {
+            let why = format!("{what} must be one of: {}", known.join(", "));
+            return Err(Status::invalid_argument(why));
+        }
+    }
     Ok(())
+}
+
+/// The settings that need [`levels::SSO_VENDORS`], each with its name and its possible values.
+fn choices(provider: &SsoProvider) -> [(&'static str, &str, &'static [&'static str]); 3] {
+    [
+        (
+            "the kind of provider",
+            provider.vendor.as_str(),
+            sso::VENDORS.as_slice(),
+        ),
+        (
+            "the trust in addresses",
+            provider.address_trust.as_str(),
+            sso::ADDRESS_TRUSTS.as_slice(),
+        ),
+        (
+            "the rule for SCIM passwords",
+            provider.scim_passwords.as_str(),
+            sso::SCIM_PASSWORDS.as_slice(),
+        ),
+    ]
 }
 
 fn put(kind: RecordKind, key: String, value: Vec<u8>, version: u64) -> PutRecordRequest {
@@ -90,6 +118,34 @@ impl IdentityService {
                 "single sign-on needs feature level 9; finish the upgrade first",
             )),
         }
+    }
+
+    /// Whether the cluster was created with the stricter defaults of single sign-on; on any node.
+    pub(crate) async fn has_strict_sign_on(&self) -> Result<bool, Status> {
+        let record = self
+            .everywhere
+            .cached_record(RecordKind::Cluster, CREATED_AT_LEVEL);
+        let created = record.await?.unwrap_or_default().value;
+        let created = String::from_utf8_lossy(&created).parse::<u32>();
+        Ok(created.is_ok_and(|level| level >= levels::SSO_VENDORS))
+    }
+
+    /// Refuses settings that older processes would ignore, and decides on SCIM's passwords.
+    async fn complete(&self, provider: &mut SsoProvider) -> Result<(), Status> {
+        let is_used = choices(provider)
+            .iter()
+            .any(|(_, text, _)| !text.is_empty());
+        if is_used && self.shards.level(ShardId::CONTROL) < levels::SSO_VENDORS {
+            return Err(Status::failed_precondition(
+                "--provider, --address-trust and --scim-passwords need feature level 10; finish the upgrade first",
+            ));
+        }
+        if provider.scim_passwords.is_empty()
+            && (!provider.vendor.is_empty() || self.has_strict_sign_on().await?)
+        {
+            sso::IGNORE.clone_into(&mut provider.scim_passwords);
+        }
+        Ok(())
     }
 
     /// Whether administrators must use single sign-on or TOTP; on any node.
@@ -180,9 +236,10 @@ impl Sso for IdentityService {
     async fn add_provider(&self, request: Request<AddProviderRequest>) -> Answer<SsoChanged> {
         let (group, request) = control_or_forward!(self, request, sso_at.add_provider);
         self.check_sso_level()?;
-        let provider = required(request.provider, "the provider")?;
+        let mut provider = required(request.provider, "the provider")?;
         check(&provider)?;
         let domain = existing_domain(&self.shards, &group, &request.domain).await?;
+        self.complete(&mut provider).await?;
         let old = self.records().get(RecordKind::Sso, domain.clone()).await?;
         let value = provider.encode_to_vec();
         if !request.replace && old.as_ref().is_some_and(|old| old.value != value) {
@@ -268,9 +325,20 @@ mod tests {
             audiences: vec!["a".into()],
             ca_pem: "p".into(),
             create_accounts: true,
+            ..SsoProvider::default()
         };
         let bytes = b"\x0a\x01i\x12\x01c\x1a\x01s\x22\x01n\x2a\x01e\x32\x01a\x3a\x01p\x40\x01";
         assert_eq!(provider.encode_to_vec(), bytes);
+        let provider = SsoProvider {
+            vendor: "v".into(),
+            address_trust: "t".into(),
+            scim_passwords: "p".into(),
+            ..SsoProvider::default()
+        };
+        assert_eq!(
+            provider.encode_to_vec(),
+            b"\xf2\x1a\x01v\xfa\x1a\x01t\x82\x1b\x01p"
+        );
         let settings = SsoSettings {
             in_use: false,
             strong_admin_logins: true,

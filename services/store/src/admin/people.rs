@@ -9,4 +9,5 @@ pub(super) mod external;
 pub(super) mod forwards;
 mod help_desk;
 pub(super) mod names;
+mod scim_addresses;
 pub(super) mod usage;

@@ -99,6 +99,9 @@ pub const RECOVERY: u32 = 9;
 pub const SPAM: u32 = 9;
 /// The level that brings renames, groups, external identities and sharing.
 pub const ORGANISATIONS: u32 = 9;
+/// The level that brings the vendors of OpenID providers, and their settings for addresses and SCIM passwords.
+#[doc(hidden)]
+pub const SSO_VENDORS: u32 = 10;
 /// The level that brings calendars, address books and invitations.
 pub const CALENDARS: u32 = 9;
 /// The level that brings offboarding, the past holders of addresses, and cancellations for erased accounts.

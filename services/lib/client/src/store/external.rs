@@ -5,7 +5,7 @@ use postino_proto::store::v1::{
     ChangeExternalMembersRequest, ChangeExternalMembersResponse, GetExternalRequest,
     GetExternalResponse, ListExternalMembersRequest, ListExternalMembersResponse,
     ListExternalRequest, ListExternalResponse, PutExternalRequest, PutExternalResponse,
-    UnlinkExternalRequest, UnlinkExternalResponse,
+    ResolveSignOnRequest, ResolveSignOnResponse, UnlinkExternalRequest, UnlinkExternalResponse,
 };
 use postino_types::ShardId;
 
@@ -15,6 +15,9 @@ use crate::CallError;
 unary! { ExternalIdentitiesClient, quick:
     /// One user or group. Not cached.
     get_external(GetExternalRequest) -> GetExternalResponse, Place::Shard(|_| Ok(ShardId::CONTROL));
+    /// The accounts that a single sign-on may be for.
+    resolve_sign_on(ResolveSignOnRequest) -> ResolveSignOnResponse,
+        Place::Shard(|_| Ok(ShardId::CONTROL));
     /// A page of a domain's users or groups.
     list_external(ListExternalRequest) -> ListExternalResponse,
         Place::Shard(|_| Ok(ShardId::CONTROL));

@@ -105,10 +105,15 @@ impl Authenticator {
         let Some(holder) = self.token_holder(token, domain).await? else {
             return Ok(None);
         };
-        let login = login.unwrap_or(holder.address);
-        let found = self
+        let login = login.unwrap_or_else(|| holder.address.clone());
+        let mut found = self
             .find(&login, self.throttle.claim(&login, client))
             .await?;
+        // The provider may know the user by an alias, or by an address from before a rename.
+        if found.is_none() && !folded.is_empty() && folded == holder.claimed_address {
+            let claim = self.throttle.claim(&holder.address, client);
+            found = self.find(&holder.address, claim).await?;
+        }
         Ok(found
             .map(|(user, _)| user)
             .filter(|user| user.account.get() == holder.account))

@@ -382,6 +382,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.store.v1.Documents/WriteDocuments", &[ACCESS]),
     ("/postino.store.v1.Domains/ListHosted", &[ACCESS]),
     ("/postino.store.v1.ExternalIdentities/GetExternal", &[STORE, ROUTING]),
+    ("/postino.store.v1.ExternalIdentities/ResolveSignOn", &[ROUTING]),
     ("/postino.store.v1.ExternalIdentities/ListExternal", &[STORE, ROUTING]),
     ("/postino.store.v1.ExternalIdentities/PutExternal", &[STORE, ROUTING]),
     ("/postino.store.v1.ExternalIdentities/UnlinkExternal", &[STORE, ROUTING]),

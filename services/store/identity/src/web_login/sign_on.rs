@@ -8,9 +8,10 @@ use postino_proto::account::v1::{
     GetSignOnOfferRequest, IssuedToken, SignOnOffer,
 };
 use postino_proto::routing::v1::ProviderUser;
+use postino_proto::sso::link_id;
 use postino_proto::store::v1::get_external_request::Key;
 use postino_proto::store::v1::{
-    ExternalEntry, ExternalKind, ExternalScope, ExternalSource, GetExternalRequest,
+    ExternalEntry, ExternalKind, ExternalScope, ExternalSource, GetExternalRequest, LoginTokenKind,
     PutExternalRequest, UnlinkExternalRequest, WebLogins,
 };
 use postino_store_request::lookup::addition_in_force;
@@ -68,22 +69,27 @@ impl IdentityService {
                 key: Some(key),
             })
         };
-        // An issuer is a URL, and has no space.
-        let issuer = format!("{} ", user.issuer);
-        let id = format!("{issuer}{}", user.subject);
+        let [issuer, id, former_id] = ["", user.subject.as_str(), user.former_subject.as_str()]
+            .map(|it| link_id(&user.issuer, it));
         if let Some(entry) = get(Key::ExternalId(id.clone())).await?.entry {
             return Ok(entry.principal);
         }
         match get(Key::Address(address.clone())).await?.entry {
             None if user.create_account => {}
             None => return Err(Status::not_found(format!("there is no account {address}"))),
-            Some(entry) if !entry.linked => check_may_link(&self.stored(entry.principal).await?)?,
+            Some(entry) if !entry.linked => {
+                let stored = self.stored(entry.principal).await?;
+                check_may_link(&stored)?;
+                self.check_not_service(&stored).await?;
+            }
             Some(entry) if entry.external_id == id => return Ok(entry.principal),
-            Some(entry) if entry.external_id.starts_with(&issuer) => {
+            Some(entry)
+                if entry.external_id.starts_with(&issuer) && entry.external_id != former_id =>
+            {
                 let why = format!("{address} is linked to another user; see postino sso unlink");
                 return Err(Status::not_found(why));
             }
-            // The domain has changed its provider, or an operator has allowed the link.
+            // The domain has changed its provider, an operator has allowed the link, or it has a former subject.
             Some(entry) => self.unlink(address, entry.principal).await?,
         }
         let account = self.link(user, id).await?;
@@ -93,6 +99,38 @@ impl IdentityService {
             "account linked to a provider"
         );
         Ok(account)
+    }
+
+    /// Refuses a service account: an administrator whom neither LDAP nor SCIM knows as a person. In an older
+    /// cluster, that takes an admin token too.
+    async fn check_not_service(&self, stored: &Stored) -> Result<(), Status> {
+        let (entry, tokens) = (&stored.entry, &stored.logins.tokens);
+        let has_token = tokens.iter().any(|it| it.kind() == LoginTokenKind::Admin);
+        if stored.grant.is_none() || !(has_token || self.has_strict_sign_on().await?) {
+            return Ok(());
+        }
+        for source in [ExternalSource::Ldap, ExternalSource::Scim] {
+            let mut scope = scope(&entry.address)?;
+            scope.set_source(source);
+            let request = GetExternalRequest {
+                scope: Some(scope),
+                key: Some(Key::Principal(entry.account)),
+            };
+            if self
+                .everywhere
+                .get_external(request)
+                .await?
+                .entry
+                .is_some_and(|it| it.linked)
+            {
+                return Ok(());
+            }
+        }
+        let why = format!(
+            "{} is a service account; see postino sso allow",
+            entry.address
+        );
+        Err(Status::not_found(why))
     }
 
     /// Gives an unlinked account a link of no issuer, which its next login replaces.
@@ -193,6 +231,7 @@ impl SignOn for IdentityService {
             account: stored.entry.account,
             address: stored.entry.address,
             expires_ms: user.expires_ms,
+            claimed_address: user.claimed_address,
         }))
     }
 }

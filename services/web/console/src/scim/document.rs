@@ -117,6 +117,7 @@ pub(super) fn of(kind: &Kind, entry: &ExternalEntry) -> Value {
     if !entry.linked {
         document["emails"] = json!([{ "value": entry.address, "type": "work", "primary": true }]);
     }
+    super::departure::hide(&mut document);
     let is_assigned = document[UNASSIGNED].take() != entry.disabled;
     document["active"] = is_assigned.then_some(!entry.disabled).into();
     document

@@ -109,6 +109,13 @@ impl Error {
         }
     }
 
+    pub(super) fn of_type(self, scim_type: &'static str) -> Self {
+        Self {
+            scim_type: Some(scim_type),
+            ..self
+        }
+    }
+
     pub(super) fn not_found() -> Self {
         Self::new(StatusCode::NOT_FOUND, "There is no such resource.")
     }

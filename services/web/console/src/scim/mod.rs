@@ -2,6 +2,7 @@
 //!
 //! As for the console, the store authorises and audits. These modules convert to and from SCIM's JSON.
 
+mod departure;
 mod discovery;
 mod document;
 mod filter;

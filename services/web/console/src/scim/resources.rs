@@ -1,17 +1,21 @@
 //! Creates, reads, changes and deletes one user or group (RFC 7644 sections 3.3 to 3.6).
 
+use std::ops::Range;
+
 use axum::Extension;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse as _;
+use postino_clock::now_ms;
 use postino_proto::console::v1::find_resources_request::Key;
-use postino_proto::console::v1::{FindResourcesRequest, Resource, ResourceId};
+use postino_proto::console::v1::{FindResourcesRequest, PutResourceRequest, Resource, ResourceId};
 use serde_json::Value;
 use tonic::Code;
 
+use super::departure;
 use super::document::{self, Members};
 use super::http::{Body, Call, Error, Object, Reply, member, respond};
 use super::patch;
-use super::schema::Kind;
+use super::schema::{Kind, USER};
 use super::search::Projection;
 use crate::extract::Named;
 
@@ -61,16 +65,52 @@ fn overwrite(kind: &Kind, body: &Object, document: &mut Value) -> Result<Members
     Ok(members)
 }
 
+/// False if another request has changed the resource since it was read, and a retry is left.
+async fn put(
+    call: &Call,
+    request: PutResourceRequest,
+    retries: &mut Range<usize>,
+) -> Result<bool, Error> {
+    match call.store.put_resource(request).await {
+        Err(error) if error.code() == Some(Code::Aborted) && retries.next().is_some() => Ok(false),
+        outcome => Ok(outcome.map(|_| true)?),
+    }
+}
+
+async fn deactivate(call: &Call, id: u64) -> Result<(), Error> {
+    let mut retries = 0..RETRIES;
+    loop {
+        let previous = find(call, USER, id, None).await?.entry.unwrap_or_default();
+        if previous.disabled || put(call, departure::request(previous)?, &mut retries).await? {
+            return Ok(());
+        }
+    }
+}
+
+/// A refused request changes nothing, except that it still ends a leaver's access.
 async fn update(call: &Call, kind: &Kind, id: u64, body: &Object, edit: Edit) -> Result<(), Error> {
     let mut retries = 0..RETRIES;
     loop {
         let previous = find(call, kind, id, None).await?.entry.unwrap_or_default();
         let mut document = document::of(kind, &previous);
-        let members = edit(kind, body, &mut document)?;
-        let request = document::request(kind, Some(previous), &document, members)?;
-        match call.store.put_resource(request).await {
-            Err(error) if error.code() == Some(Code::Aborted) && retries.next().is_some() => {}
-            outcome => return Ok(outcome.map(drop)?),
+        let members = edit(kind, body, &mut document);
+        let mut leaves = !kind.is_group() && departure::is_asked_for(&document);
+        let request =
+            members.and_then(|it| document::request(kind, Some(previous.clone()), &document, it));
+        let outcome = match request {
+            Ok(mut request) => match kind.is_group() || departure::admits(&mut request, now_ms()) {
+                true => put(call, request, &mut retries).await,
+                false => {
+                    leaves = true;
+                    Err(departure::successor(&previous))
+                }
+            },
+            Err(error) => Err(error),
+        };
+        match outcome {
+            Ok(false) => {}
+            Err(error) if leaves => return deactivate(call, id).await.and(Err(error)),
+            outcome => return outcome.map(drop),
         }
     }
 }

@@ -58,16 +58,40 @@ fn key(kind: &Kind, condition: &Condition<'_>) -> Option<Key> {
     }
 }
 
+/// The key for `emails[type eq "work"].value eq "…"` and `emails[value eq "…"]`. It finds the user who receives
+/// that address's mail.
+fn email_key(kind: &Kind, condition: &Condition<'_>) -> Option<Key> {
+    let Condition { path, value } = condition;
+    if kind.is_group() || !path.name.eq_ignore_ascii_case("emails") {
+        return None;
+    }
+    let is_value = |name: &str| name.eq_ignore_ascii_case("value");
+    let address = match value.as_str() {
+        Some(text) if path.part.is_empty() || is_value(path.part) => text,
+        _ => path
+            .filter
+            .iter()
+            .find(|it| is_value(it.path.name))?
+            .value
+            .as_str()?,
+    };
+    Some(Key::Email(address.to_owned()))
+}
+
 /// The key of a filter, and the conditions that are left to check.
 fn plan<'a>(kind: &'a Kind, text: &'a Value) -> Option<(Option<Key>, Vec<Condition<'a>>)> {
     if text.is_null() {
         return Some((None, Vec::new()));
     }
     let mut conditions = filter::parse(kind, text.as_str()?)?;
-    let (place, key) = conditions
+    let keyed = conditions
         .iter()
         .enumerate()
-        .find_map(|(place, it)| Some((place, key(kind, it)?)))?;
+        .find_map(|(place, it)| Some((place, key(kind, it)?)));
+    let Some((place, key)) = keyed else {
+        let key = conditions.iter().find_map(|it| email_key(kind, it))?;
+        return Some((Some(key), conditions));
+    };
     // Different names of groups can have the same address.
     if !kind.is_group() {
         conditions.remove(place);
@@ -84,7 +108,7 @@ async fn run(call: &Call, kinds: &[&Kind], query: &Object) -> Reply {
         .filter_map(|kind| Some((kind, plan(kind, member(query, "filter"))?)));
     let plans: Vec<_> = plans.collect();
     if plans.is_empty() {
-        let detail = "A filter needs an eq condition on id, externalId, userName or a group's displayName. \
+        let detail = "A filter needs an eq condition on id, externalId, userName, emails.value or a group's displayName. \
             Only eq and and are supported.";
         return Err(Error::invalid("invalidFilter", detail));
     }

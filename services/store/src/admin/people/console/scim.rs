@@ -1,7 +1,9 @@
 //! `Scim`: finds the users and groups of an administrator's domains. `write` and `delete` change them.
 
+mod addresses;
 mod audit;
 mod delete;
+mod restore;
 mod write;
 
 use std::collections::HashSet;
@@ -25,6 +27,7 @@ use prost::Message as _;
 use tonic::{Code, Status};
 
 use crate::admin::console::{PAGE, Session};
+use crate::admin::people::scim_addresses;
 
 /// A page takes no more resources once it has this many bytes.
 const PAGE_BYTES: usize = 512 << 10;
@@ -99,6 +102,21 @@ fn all_ids(
     Ok(ids)
 }
 
+/// Follows a domain's alias for an address, and any alias for an email.
+fn exact_key(rows: &impl Rows, space: Space, key: Key) -> Result<Key, Status> {
+    Ok(match &key {
+        Key::Address(text) => match names::address(text) {
+            Ok(name) => Key::Address(scim_addresses::current(rows, space, name)?.address),
+            Err(_) => key,
+        },
+        Key::Email(text) if names::address(text).is_ok() => {
+            let found = principals::at(rows, space, text)?;
+            found.map_or(key, |it| Key::Id(it.id))
+        }
+        _ => key,
+    })
+}
+
 /// The principals of a page, and the number on all pages.
 fn select(
     rows: &impl Rows,
@@ -117,6 +135,8 @@ fn select(
     };
     let mut ids = match &request.key {
         None => all_ids(rows, space, scope, request.kind())?,
+        // `exact_key` has replaced an email that leads to a principal.
+        Some(Key::Email(_)) => Vec::new(),
         Some(Key::Id(id)) => vec![*id],
         Some(Key::ExternalId(id)) => {
             model::external::principals(rows, space, ExternalSource::Scim, id)?
@@ -161,6 +181,8 @@ impl Session {
         let with_members = request.with_members && request.kind() == ExternalKind::Group;
         let scope = self.person.scope.clone();
         let selected = self.context.shards.read(&self.group, move |rows, space| {
+            let key = request.key.take();
+            request.key = key.map(|key| exact_key(rows, space, key)).transpose()?;
             select(rows, space, &scope, &request).map_err(broken)
         });
         let (principals, total) = selected.await?;

@@ -7,6 +7,7 @@ mod members;
 mod plan;
 mod put;
 mod scope;
+mod sign_on;
 mod unlink;
 
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use postino_proto::store::v1::{
     ListExternalRequest, ListExternalResponse, PutExternalRequest, PutExternalResponse,
     UnlinkExternalRequest, UnlinkExternalResponse,
 };
+use postino_proto::store::v1::{ResolveSignOnRequest, ResolveSignOnResponse};
 use postino_store_cluster::shards::Shards;
 use postino_store_raft::Group;
 use postino_store_request::names;
@@ -101,6 +103,17 @@ impl ExternalIdentities for ExternalService {
         });
         let entry = found.await?.map(|found| found.entry);
         Ok(Response::new(GetExternalResponse { entry }))
+    }
+
+    async fn resolve_sign_on(
+        &self,
+        request: Request<ResolveSignOnRequest>,
+    ) -> Result<Response<ResolveSignOnResponse>, Status> {
+        let (group, request) = (self.shards.led(ShardId::CONTROL)?, request.into_inner());
+        let resolved = self.shards.read(&group, move |rows, space| {
+            sign_on::resolve(rows, space, &request)
+        });
+        resolved.await.map(Response::new)
     }
 
     async fn list_external(

@@ -2,22 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use postino_proto::admin::v1::SetPasswordRequest;
 use postino_proto::admin::v1::admin_server::Admin;
+use postino_proto::admin::v1::{SetPasswordRequest, SsoProvider};
 use postino_proto::calls::console::SCIM;
 use postino_proto::console::v1::find_resources_request::Key;
 use postino_proto::console::v1::{PutResourceRequest, ResourceId};
 use postino_proto::directory::slot;
+use postino_proto::sso;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
     Credential, ExternalEntry, ExternalKind, GroupMember, PutExternalRequest, PutGroupCommand,
-    RenameAccountCommand,
+    RecordKind, RenameAccountCommand,
 };
-use postino_store_cluster::shards::broken;
+use postino_store_cluster::shards::{broken, internal};
 use postino_store_request::lookup::{self, addition_in_force, in_force};
 use postino_store_request::names::{self, Folded};
 use postino_store_request::required;
-use postino_store_state::model::directory;
+use postino_store_state::model::records;
 use postino_types::Secret;
 use tokio::sync::{Mutex, MutexGuard};
 use tonic::{Code, Status};
@@ -56,6 +57,9 @@ impl Session {
                 .map_or(self.default_domain(), |it| domain_of(&it.address));
             entry.address = format!("{}@{domain}", entry.address);
         }
+        entry.address = self
+            .current_address(&entry.address, previous.as_ref())
+            .await?;
         let entry = entry.clone();
         let _lock = match entry.principal {
             0 if entry.external_id.is_empty() => lock(entry.address.as_bytes()).await,
@@ -86,12 +90,19 @@ impl Session {
         request: &PutResourceRequest,
         mut entry: ExternalEntry,
     ) -> Result<u64, Status> {
-        let (kind, old) = (request.kind(), request.previous.clone().unwrap_or_default());
-        let (admin, is_new) = (&self.context.directory, old.principal == 0);
+        let (kind, mut old) = (request.kind(), request.previous.clone().unwrap_or_default());
         let address = self.check_resource(request, &entry).await?;
         entry.address.clone_from(&address.address);
         entry.aliases = self.managed_aliases(&entry, &old).await?;
         let credential = self.new_credential(request, &entry.address).await?;
+        if kind == ExternalKind::User
+            && old.principal == 0
+            && let Some(restored) = self.restore_user(&entry).await?
+        {
+            entry.principal = restored.principal;
+            old = restored;
+        }
+        let (admin, is_new) = (&self.context.directory, old.principal == 0);
         let is_renamed = !is_new && !entry.address.eq_ignore_ascii_case(&old.address);
         let is_account = kind == ExternalKind::User && !is_new;
         let mut _demotion = None;
@@ -179,27 +190,15 @@ impl Session {
         }
     }
 
-    /// The wanted aliases that are free or already SCIM's. So SCIM never removes a former address, or an
-    /// operator's alias.
-    async fn managed_aliases(
-        &self,
-        entry: &ExternalEntry,
-        old: &ExternalEntry,
-    ) -> Result<Vec<String>, Status> {
-        let (wanted, managed) = (entry.aliases.clone(), old.aliases.clone());
+    /// Whether the provider of an address's domain is set to ignore SCIM's passwords.
+    async fn ignores_passwords(&self, address: &str) -> Result<bool, Status> {
+        let domain = domain_of(address).to_owned();
         let read = self.context.shards.read(&self.group, move |rows, space| {
-            let mut kept = Vec::new();
-            for alias in wanted.iter().filter_map(|it| names::address(it).ok()) {
-                let row = directory::find_address(rows, space, &alias.domain, &alias.local_part);
-                if row.map_err(broken)?.is_none()
-                    || managed.contains(&alias.address.to_ascii_lowercase())
-                {
-                    kept.push(alias.address);
-                }
-            }
-            Ok(kept)
+            // A provider's record never expires.
+            records::find(rows, space, (RecordKind::Sso, &domain), 0).map_err(broken)
         });
-        read.await
+        let provider = SsoProvider::from_record(&read.await?.unwrap_or_default());
+        Ok(provider.map_err(internal)?.scim_passwords == sso::IGNORE)
     }
 
     async fn new_credential(
@@ -214,6 +213,9 @@ impl Session {
         else {
             return Ok(None);
         };
+        if self.ignores_passwords(address).await? {
+            return Ok(None);
+        }
         match self
             .passwords
             .credential_for(address, Secret::new(given.password.clone()))
@@ -227,7 +229,11 @@ impl Session {
         }
     }
 
-    async fn check_entry(&self, kind: ExternalKind, entry: &ExternalEntry) -> Result<u64, Status> {
+    pub(super) async fn check_entry(
+        &self,
+        kind: ExternalKind,
+        entry: &ExternalEntry,
+    ) -> Result<u64, Status> {
         self.put_entry(PutExternalRequest {
             dry_run: true,
             ..put_request(kind, entry)

@@ -1,0 +1,77 @@
+//! The values of the text fields of `SsoProvider`.
+
+use crate::admin::v1::SsoProvider;
+
+/// The values of `SsoProvider::vendor`, in the order of [`Vendor`].
+pub const VENDORS: [&str; 5] = ["entra", "okta", "keycloak", "authentik", "google"];
+/// The values of `SsoProvider::address_trust`, in the order of [`AddressTrust`].
+pub const ADDRESS_TRUSTS: [&str; 3] = ["verified", "unless-denied", "always"];
+/// The values of `SsoProvider::scim_passwords`.
+pub const SCIM_PASSWORDS: [&str; 2] = ["accept", IGNORE];
+/// The value of `SsoProvider::scim_passwords` that drops passwords.
+pub const IGNORE: &str = "ignore";
+
+/// A product whose tokens have rules of their own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Vendor {
+    /// Microsoft Entra ID.
+    Entra,
+    /// Okta.
+    Okta,
+    /// Keycloak.
+    Keycloak,
+    /// authentik.
+    Authentik,
+    /// Google Workspace and Cloud Identity.
+    Google,
+}
+
+impl Vendor {
+    /// `None` for a standard provider.
+    pub fn of(provider: &SsoProvider) -> Option<Self> {
+        let all = [
+            Self::Entra,
+            Self::Okta,
+            Self::Keycloak,
+            Self::Authentik,
+            Self::Google,
+        ];
+        let place = VENDORS.iter().position(|it| *it == provider.vendor)?;
+        Some(all[place])
+    }
+}
+
+/// Which of a provider's addresses count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AddressTrust {
+    /// Those that the token calls verified.
+    Verified,
+    /// All but those that the token calls unverified.
+    UnlessDenied,
+    /// All.
+    Always,
+}
+
+impl AddressTrust {
+    /// The provider's setting, or else its vendor's default.
+    pub fn of(provider: &SsoProvider) -> Self {
+        match (provider.address_trust.as_str(), Vendor::of(provider)) {
+            // authentik calls every address unverified, and by default only administrators set them.
+            ("always", _) | ("", Some(Vendor::Authentik)) => Self::Always,
+            ("unless-denied", _) | ("", None | Some(Vendor::Entra | Vendor::Okta)) => {
+                Self::UnlessDenied
+            }
+            _ => Self::Verified,
+        }
+    }
+
+    /// Its value in `SsoProvider::address_trust`.
+    pub fn name(self) -> &'static str {
+        ADDRESS_TRUSTS[self as usize]
+    }
+}
+
+/// The external id that links a provider's user to an account. An issuer is a URL, and has no space.
+pub fn link_id(issuer: &str, subject: &str) -> String {
+    format!("{issuer} {subject}")
+}
