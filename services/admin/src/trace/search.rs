@@ -25,7 +25,7 @@ pub struct SearchArgs {
     /// Find messages and refusals for this recipient address or domain.
     #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
     to: Option<String>,
-    /// Find those from this envelope sender or domain; '<>' finds DSNs.
+    /// Find those with this address or domain in the envelope sender or the From field; '<>' finds DSNs.
     #[arg(long, value_name = "ADDRESS", value_parser = NonEmptyStringValueParser::new())]
     from: Option<String>,
     /// Find those with this Message-ID, with or without angle brackets.
@@ -183,6 +183,7 @@ fn print(first: &TrackingEvent, state: &str, timeline: &Timeline, stopped: &[Sto
     let sender = first.sender.as_ref().map(|sender| format!("<{sender}>"));
     for (name, value) in [
         ("from", &sender.unwrap_or_default()),
+        ("header-from", &first.header_from),
         ("message-id", &first.message_id),
         ("client", &first.client),
         ("helo", &first.helo),

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 
 use postino_client::Tracker;
-use postino_message::{first_field, message_ids};
+use postino_message::{AddressItem, addresses, first_field, message_ids};
 use postino_net::{TlsError, Unserved};
 use postino_proto::store::v1::{FilterReport, TrackingEvent, TrackingKind};
 use postino_smtp::server::{Action, Subject};
@@ -15,14 +15,33 @@ use super::Session;
 use super::finish::Finish;
 use crate::checks::Findings;
 
+/// Bytes of a From field that are parsed.
+const FROM_BYTES: usize = 4096;
+
 /// What is known of a transaction. It lasts until the last reply, which the transaction does not.
 pub(super) struct Tracked {
     span: Span,
     sender: String,
+    /// Empty if it is the same as `sender`.
+    header_from: String,
     /// The accepted recipients, from the start of the message.
     recipients: Vec<String>,
     message_id: String,
     findings: Findings,
+}
+
+/// The first address in the From field. It need not be valid: an operator searches for what the user saw.
+fn author(header: &[u8]) -> Option<String> {
+    let value = first_field(header, "From")?.unfolded();
+    let items = addresses(&value[..value.len().min(FROM_BYTES)]);
+    items.into_iter().find_map(|item| {
+        let AddressItem::Mailbox(mailbox) = item else {
+            return None;
+        };
+        let domain = mailbox.domain.filter(|domain| !domain.is_empty())?;
+        let address = [mailbox.local, domain].join(&b'@');
+        Some(String::from_utf8_lossy(&address).into_owned())
+    })
 }
 
 /// Records a connection that got no session.
@@ -62,13 +81,14 @@ impl Session {
         self.tracked = Some(Box::new(Tracked {
             span: span.clone(),
             sender: sender.to_string(),
+            header_from: String::new(),
             recipients: Vec::new(),
             message_id: String::new(),
             findings: Findings::default(),
         }));
     }
 
-    /// Notes the Message-ID in a header block, and what the checks have found.
+    /// Notes the Message-ID and the author in a header block, and what the checks have found.
     pub(super) fn track_message(&mut self, header: &[u8]) {
         let (Some(tracked), Some(checks)) = (&mut self.tracked, &mut self.checks) else {
             return;
@@ -76,6 +96,8 @@ impl Session {
         let field = first_field(header, "Message-ID");
         let id = field.and_then(|field| message_ids(&field.unfolded(), 1).pop());
         tracked.message_id = id.unwrap_or_default();
+        let author = author(header).filter(|it| !it.eq_ignore_ascii_case(&tracked.sender));
+        tracked.header_from = author.unwrap_or_default();
         tracked.findings = checks.take_findings();
     }
 
@@ -212,11 +234,30 @@ impl Session {
         };
         if let Some(tracked) = &self.tracked {
             event.sender = Some(tracked.sender.clone());
+            event.header_from.clone_from(&tracked.header_from);
             event.recipients.clone_from(&tracked.recipients);
             event.message_id.clone_from(&tracked.message_id);
             event.authentication = tracked.findings.authentication.clone();
             event.spam.clone_from(&tracked.findings.spam);
         }
         event
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::author;
+
+    #[test]
+    fn the_author_is_the_first_address_and_not_the_display_name() {
+        for (field, expected) in [
+            ("from: \"ceo@a.test\"\r\n <Bill@b.test>, c@d", Some("Bill@b.test")),
+            ("From: team: nobody, a@b.test;", Some("a@b.test")),
+            ("From: <>", None),
+            ("Sender: a@b.test", None),
+        ] {
+            let header = format!("{field}\r\n\r\n");
+            assert_eq!(author(header.as_bytes()).as_deref(), expected, "{field}");
+        }
     }
 }

@@ -22,7 +22,7 @@ use crate::page::{Reply, converted, number};
 pub(crate) struct SearchQuery {
     /// A recipient's address or domain.
     to: String,
-    /// The envelope sender's address or domain; `<>` is the null sender.
+    /// An address or domain in the envelope sender or the From field; `<>` is the null sender.
     from: String,
     /// `to` and `from` are any part of an address. A page then covers at most about 100,000 events.
     partial: bool,
@@ -47,6 +47,8 @@ pub(crate) struct Timeline {
     started_at: u64,
     /// Empty for the null sender; null before MAIL.
     sender: Option<String>,
+    /// The address in the From field, which anyone can forge. Empty if it is the same as `sender`.
+    header_from: String,
     recipients: Vec<String>,
     message_id: String,
     size: u64,
@@ -181,6 +183,7 @@ fn timeline(found: admin::Timeline, jaeger_url: &str) -> Timeline {
         queue_id: first(|event| &event.queue_id),
         started_at: events.first().map_or(0, |event| event.at_ms),
         sender: events.iter().find_map(|event| event.sender.clone()),
+        header_from: first(|event| &event.header_from),
         recipients,
         message_id: first(|event| &event.message_id),
         size: events.iter().map(|event| event.size).max().unwrap_or(0),

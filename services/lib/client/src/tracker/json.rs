@@ -20,6 +20,8 @@ pub struct EventJson<'a> {
     user: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     sender: Option<&'a str>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    header_from: &'a str,
     recipients: &'a [String],
     #[serde(skip_serializing_if = "str::is_empty")]
     original_recipient: &'a str,
@@ -63,6 +65,7 @@ impl<'a> From<&'a TrackingEvent> for EventJson<'a> {
             helo: &event.helo,
             user: &event.user,
             sender: event.sender.as_deref(),
+            header_from: &event.header_from,
             recipients: &event.recipients,
             original_recipient: &event.original_recipient,
             message_id: &event.message_id,

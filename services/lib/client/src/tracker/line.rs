@@ -16,6 +16,7 @@ pub(super) fn prepare(event: &mut TrackingEvent) {
     let names = [
         &mut event.helo,
         &mut event.user,
+        &mut event.header_from,
         &mut event.original_recipient,
         &mut event.remote,
         &mut event.mailbox,

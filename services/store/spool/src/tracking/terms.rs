@@ -44,7 +44,8 @@ pub fn of_event(event: &TrackingEvent, terms: &mut Vec<u64>) {
     let original = Some(&event.original_recipient).filter(|address| !address.is_empty());
     let recipients = || event.recipients.iter().chain(original);
     terms.extend(recipients().flat_map(|to| forms(to)).map(|to| term(TO, to)));
-    if let Some(sender) = &event.sender {
+    let author = Some(&event.header_from).filter(|address| !address.is_empty());
+    for sender in event.sender.iter().chain(author) {
         terms.extend(forms(sender).map(|from| term(FROM, from)));
         // A busy sender and a busy recipient are in every batch, but seldom in one event.
         let from = term(FROM, sender);

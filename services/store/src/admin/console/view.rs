@@ -129,6 +129,7 @@ impl View {
         if event.kind() == TrackingKind::TlsFailed && !event.queue_id.is_empty() {
             return None;
         }
+        // The From field decides nothing: with it, any sender could show a message to any domain.
         let claimed = event.sender.as_deref().unwrap_or_default();
         let sender = self.sender(claimed, &event.user);
         let original = &event.original_recipient;
