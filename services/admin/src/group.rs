@@ -13,6 +13,7 @@ use crate::target::Target;
 use crate::{AdminError, confirmation, output};
 
 const EXISTING: &str = "postino group list, account list and alias list show the addresses in use";
+const REMOVED: &str = "postino group list --removed shows the groups that can be restored";
 
 /// The subcommands of `postino group`.
 #[derive(Debug, Subcommand)]
@@ -49,6 +50,9 @@ pub enum GroupAction {
         /// Only the groups that contain this account or group, directly or by nesting.
         #[arg(long, value_name = "ADDRESS")]
         member: Option<String>,
+        /// List the groups that LDAP or SCIM has removed, and that can be restored.
+        #[arg(long, conflicts_with = "member")]
+        removed: bool,
     },
     /// Show a group and its direct members.
     #[non_exhaustive]
@@ -72,6 +76,12 @@ pub enum GroupAction {
         address: String,
         /// Its new address, in any hosted domain.
         new_address: String,
+    },
+    /// Restore a group that LDAP or SCIM has removed, with its members, shares and senders.
+    #[non_exhaustive]
+    Restore {
+        /// The address that the group had.
+        address: String,
     },
 }
 
@@ -117,7 +127,16 @@ pub async fn run(action: GroupAction, target: Target) -> Result<(), AdminError> 
         GroupAction::Add { members, settings } => change::create(&target, members, settings).await,
         GroupAction::Set { address, settings } => change::set(&target, address, settings).await,
         GroupAction::Member(action) => change::members(&target, action).await,
-        GroupAction::List { domain, member } => listing::list(&target, domain, member).await,
+        GroupAction::List {
+            domain,
+            removed: true,
+            ..
+        } => listing::removed(&target, domain).await,
+        GroupAction::Restore { address } => {
+            let done = change::restore(&target, address).await;
+            return done.map_err(|error| error.or_see(REMOVED, REMOVED));
+        }
+        GroupAction::List { domain, member, .. } => listing::list(&target, domain, member).await,
         GroupAction::Show { address } => listing::show(&target, address).await,
         GroupAction::Remove { address, yes } => {
             if !yes && confirmation::is_interactive(&target) {

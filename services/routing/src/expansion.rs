@@ -213,6 +213,7 @@ impl<'a> Expansion<'a> {
             _ if !found.domain_is_local => self.remote(&open, is_ours),
             Some(Entry::Account(account)) => self.account(open, &account),
             Some(Entry::Alias(alias)) => self.alias(&open, &alias.targets),
+            Some(Entry::Group(group)) if group.without_address => self.nobody(&open),
             Some(Entry::Group(group)) => self.group(&open, &group),
             None => self.next_stage(open),
         }

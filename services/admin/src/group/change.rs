@@ -2,7 +2,7 @@
 
 use postino_client::AdminClient;
 use postino_command::input;
-use postino_proto::admin::v1::{ChangeGroupRequest, ChangeGroupResponse};
+use postino_proto::admin::v1::{ChangeGroupRequest, ChangeGroupResponse, RestoreGroupRequest};
 use postino_proto::groups::{MAX_CHANGES, MAX_MEMBERS};
 use postino_textfile::table::trimmed;
 use postino_types::EmailAddress;
@@ -45,6 +45,13 @@ pub(super) async fn set(
         .change_group(settings.request(address))
         .await?;
     report(target, "changed the group", changed);
+    Ok(())
+}
+
+pub(super) async fn restore(target: &Target, address: String) -> Result<(), AdminError> {
+    let request = RestoreGroupRequest { address };
+    let restored = target.admin()?.restore_group(request).await?;
+    report(target, "restored the group", restored);
     Ok(())
 }
 

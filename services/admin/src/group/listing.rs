@@ -1,6 +1,8 @@
 //! `postino group list` and `postino group show`.
 
-use postino_proto::admin::v1::{GetGroupRequest, GroupSummary, ListGroupsRequest, ListedMember};
+use postino_proto::admin::v1::{
+    GetGroupRequest, GroupSummary, ListGroupsRequest, ListRemovedGroupsRequest, ListedMember,
+};
 use serde_json::{Value, json};
 
 use crate::target::Target;
@@ -51,6 +53,30 @@ pub(super) async fn list(
     groups.sort_by(|a, b| a.address.cmp(&b.address));
     let rows = Vec::from_iter(groups.iter().map(row));
     output::rows(target.json, &["address", "name", "size", "senders"], &rows);
+    Ok(())
+}
+
+pub(super) async fn removed(target: &Target, domain: Option<String>) -> Result<(), AdminError> {
+    let (admin, mut rows) = (target.admin()?, Vec::new());
+    let mut request = ListRemovedGroupsRequest {
+        domain: domain.unwrap_or_default(),
+        after: 0,
+    };
+    loop {
+        let page = admin.list_removed_groups(request.clone()).await?;
+        for removed in page.groups {
+            let mut row = row(&removed.group.unwrap_or_default());
+            row["removed"] = output::time(removed.removed_ms).into();
+            row["expires"] = output::time(removed.expires_ms).into();
+            rows.push(row);
+        }
+        if page.next == 0 {
+            break;
+        }
+        request.after = page.next;
+    }
+    let columns = ["address", "name", "size", "removed", "expires"];
+    output::rows(target.json, &columns, &rows);
     Ok(())
 }
 

@@ -251,7 +251,10 @@ mod tests {
     #[test]
     fn the_author_is_the_first_address_and_not_the_display_name() {
         for (field, expected) in [
-            ("from: \"ceo@a.test\"\r\n <Bill@b.test>, c@d", Some("Bill@b.test")),
+            (
+                "from: \"ceo@a.test\"\r\n <Bill@b.test>, c@d",
+                Some("Bill@b.test"),
+            ),
             ("From: team: nobody, a@b.test;", Some("a@b.test")),
             ("From: <>", None),
             ("Sender: a@b.test", None),

@@ -1,9 +1,12 @@
 //! `GroupReads`: the members of a group, and the principals of a domain.
 
+use postino_proto::groups::NAME_PREFIX;
 use postino_proto::store::v1::group_reads_server::GroupReads;
+use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
-    AccountState, FoundMember, GroupMember, ListPrincipalsRequest, ListPrincipalsResponse,
-    ReadMembersRequest, ReadMembersResponse, SearchPrincipalsRequest, SearchPrincipalsResponse,
+    AccountState, FoundMember, GroupMember, GroupSenders, ListPrincipalsRequest,
+    ListPrincipalsResponse, ReadMembersRequest, ReadMembersResponse, SearchPrincipalsRequest,
+    SearchPrincipalsResponse,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
@@ -73,9 +76,17 @@ fn page(
         if let Some(address) = address_of(rows, space, member).map_err(broken)? {
             let name = names::address(&address)?;
             let folded = format!("{}@{}", name.local_part, name.domain);
+            let mut found = find(rows, space, &folded)?;
+            // A nested group without an address stands for its members.
+            if let Some(Entry::Group(inner)) = &mut found.entry
+                && inner.without_address
+            {
+                inner.without_address = false;
+                inner.set_senders(GroupSenders::Anyone);
+            }
             let found = FoundMember {
                 address,
-                found: Some(find(rows, space, &folded)?),
+                found: Some(found),
                 cursor: cursor.clone().into(),
             };
             bytes += found.encoded_len();
@@ -118,9 +129,18 @@ fn search(
     };
     let domain = directory::addresses_of(space, &request.domain).start;
     let domain = space.key().bytes(&domain[space.key().as_slice().len()..]);
-    let range = Range::prefix(domain.bytes(request.prefix.to_lowercase().as_bytes()));
+    let prefix = request.prefix.to_lowercase();
+    let starting = |prefix: &str| {
+        let range = Range::prefix(domain.clone().bytes(prefix.as_bytes()));
+        rows.page(Family::Directory, &range, SEARCHED)
+    };
+    let mut matches = starting(&prefix)?;
+    // Groups without an address are also found by their names.
+    if !NAME_PREFIX.starts_with(&prefix) {
+        matches.extend(starting(&format!("{NAME_PREFIX}{prefix}"))?);
+    }
     let mut found = SearchPrincipalsResponse::default();
-    for (_, row) in rows.page(Family::Directory, &range, SEARCHED)? {
+    for (_, row) in matches {
         let id = decode::<AddressRow>(row)?.account;
         found.principals.extend(principals::find(rows, space, id)?);
         if found.principals.len() >= limit as usize {
@@ -146,7 +166,8 @@ fn list(
         if directory::find_account(rows, space, id)?.is_some_and(|it| it.disabled) {
             continue;
         }
-        if let Some(mut entry) = principals::find(rows, space, id)? {
+        if let Some(mut entry) = principals::find(rows, space, id)?.filter(|it| !it.without_address)
+        {
             // An account's move is no change of the listing.
             entry.shard = 0;
             let mut hash = [0; 8];

@@ -143,7 +143,7 @@ fn lookup(
             account, forward, ..
         }) => match account_entry(rows, space, account)? {
             Some(entry) => Some(Entry::Account(AccountEntry { forward, ..entry })),
-            None => groups::find(rows, space, account)?.map(Entry::Group),
+            None => groups::find(rows, space, account)?.map(|it| Entry::Group(it.into_answer())),
         },
     };
     Ok(LookupResponse {

@@ -25,6 +25,7 @@ pub fn find(rows: &impl Rows, space: Space, id: u64) -> Result<Option<PrincipalE
             shard: account.shard,
             shared: account.shared,
             room: account.room,
+            without_address: false,
         }));
     }
     Ok(groups::find(rows, space, id)?.map(|group| PrincipalEntry {
@@ -32,6 +33,7 @@ pub fn find(rows: &impl Rows, space: Space, id: u64) -> Result<Option<PrincipalE
         address: group.address,
         name: group.name,
         is_group: true,
+        without_address: group.without_address,
         ..PrincipalEntry::default()
     }))
 }

@@ -93,6 +93,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::RenameAccount(_)
         | Kind::RenameGroup(_)
         | Kind::SetOrganisation(_)
+        | Kind::RestoreGroup(_)
         | Kind::RenameDomain(_)
         | Kind::ImportRows(_) => false,
         Kind::EditMailbox(command) => command.edit.as_ref().is_some_and(|edit| edit.mailbox != 0),
@@ -177,6 +178,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::ChangeAccountStatus(_)
         | Kind::SetAccountStatus(_)
         | Kind::DeleteGroup(_)
+        | Kind::RemoveGroup(_)
         | Kind::LinkExternal(_)
         | Kind::SetDisabled(_) => true,
     }
@@ -297,6 +299,8 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::ChangeAccountStatus(_)
         | Kind::SetAccountStatus(_)
         | Kind::PutGroup(_)
+        | Kind::RemoveGroup(_)
+        | Kind::RestoreGroup(_)
         | Kind::DeleteGroup(_)
         | Kind::SetAccountName(_)
         | Kind::SetAccountKind(_)

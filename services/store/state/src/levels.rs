@@ -111,6 +111,9 @@ pub const DEPARTURES: u32 = 10;
 const GROUP_RENAMES: u32 = 10;
 /// The level at which domains form organisations.
 const DOMAIN_SETS: u32 = 10;
+/// The level that brings restorable groups, groups without an address, and a directory's sender policies.
+#[doc(hidden)]
+pub const SOURCE_GROUPS: u32 = 10;
 /// The level that brings the rows of a restore, and lost bodies.
 #[doc(hidden)]
 pub const RESTORES: u32 = 10;
@@ -303,6 +306,8 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::EndSchedule(_) => SCHEDULES,
         Kind::WriteDocuments(_) | Kind::WriteBlob(_) => DOCUMENTS,
         Kind::ControlRecipients(_) | Kind::SetSuspension(_) => QUEUE_CONTROL,
+        Kind::RemoveGroup(_) | Kind::RestoreGroup(_) => SOURCE_GROUPS,
+        Kind::PutGroup(put) if put.senders_from_source => SOURCE_GROUPS,
         Kind::PutGroup(_) | Kind::DeleteGroup(_) => ORGANISATIONS,
         Kind::RenameGroup(_) => GROUP_RENAMES,
         Kind::PutRecord(put) if crate::model::layout::is_shard_count(put) => GROWTH,

@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use postino_proto::admin::v1::{
-    ChangeGroupRequest, GroupSummary, ListedMember, RemoveGroupRequest,
+    ChangeGroupRequest, GroupSummary, ListedMember, RemoveGroupRequest, RestoreGroupRequest,
 };
 use postino_proto::console::v1::{ListMembersRequest, Listing, Name};
 use postino_web_login::{Json, Problem};
@@ -144,6 +144,15 @@ pub(crate) async fn change_group(
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_group(Admin(admin): Admin, Named(address): Named) -> Done {
     admin.remove_group(RemoveGroupRequest { address }).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Restore a group that LDAP or SCIM has removed.
+#[utoipa::path(post, path = "/api/admin/groups/{address}/restore",
+    params(("address" = String, Path)),
+    responses((status = 204, description = "Restored")))]
+pub(crate) async fn restore_group(Admin(admin): Admin, Named(address): Named) -> Done {
+    admin.restore_group(RestoreGroupRequest { address }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

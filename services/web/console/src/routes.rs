@@ -108,6 +108,7 @@ routes! {
     patch "/api/admin/groups/{address}" => groups::change_group;
     delete "/api/admin/groups/{address}" => groups::remove_group;
     post "/api/admin/groups/{address}/rename" => names::rename_group;
+    post "/api/admin/groups/{address}/restore" => groups::restore_group;
     get "/api/admin/groups/{address}/members" => groups::list_members;
     get "/api/admin/shares" => shares::list_shares;
     get "/api/admin/shares/{address}" => shares::list_owner_shares;

@@ -74,6 +74,7 @@ impl Run<'_> {
                 group: *group,
                 add,
                 remove,
+                ..ChangeExternalMembersRequest::default()
             };
             if !self.dry_run {
                 for error in self.store.change_external_members(request).await?.errors {

@@ -1,4 +1,4 @@
-//! The control group's leader purges removed accounts after the recovery period, and keeps the clock by
+//! The control group's leader purges removed accounts and groups after the recovery period, and keeps the clock by
 //! which they and retention rules expire.
 //!
 //! That clock follows the wall clock at no more than twice the real rate. It runs only while there is a
@@ -10,13 +10,13 @@ use std::time::Duration;
 use postino_clock::now_ms;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
-    ChangeAccountStatusCommand, PutRecordRequest, RecordKind, StatusChange,
+    ChangeAccountStatusCommand, PutRecordRequest, RecordKind, RemoveGroupCommand, StatusChange,
 };
 use postino_store_cluster::ExpiryClock;
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
 use postino_store_raft::Group;
-use postino_store_state::model::{Rows, account_status, last_u64, records, restored};
+use postino_store_state::model::{Rows, account_status, groups, last_u64, records, restored};
 use postino_types::ShardId;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -81,6 +81,7 @@ async fn expire(
         }
     }
     let before_ms = clock_ms.saturating_sub(admin.shards.recovery().period.as_millis());
+    purge_groups(admin, group, before_ms).await?;
     loop {
         let next = admin.shards.look(ShardId::CONTROL, move |snapshot, space| {
             next_purge(snapshot, space, before_ms).map_err(broken)
@@ -97,12 +98,43 @@ async fn expire(
     }
 }
 
+async fn purge_groups(
+    admin: &DirectoryAdmin,
+    control: &Group,
+    before_ms: u64,
+) -> Result<(), Status> {
+    loop {
+        let next = admin.shards.look(ShardId::CONTROL, move |rows, space| {
+            let is_paused = restored::is_erasure_paused(rows, space).map_err(broken)?;
+            let oldest = groups::removed::oldest(rows, space).map_err(broken)?;
+            Ok(oldest.filter(|(removed_ms, _)| !is_paused && *removed_ms < before_ms))
+        });
+        let Some((_, group)) = next.await? else {
+            return Ok(());
+        };
+        let purge = RemoveGroupCommand {
+            group,
+            purge_before_ms: Some(before_ms),
+        };
+        admin.control(control, Kind::RemoveGroup(purge)).await?;
+        tracing::info!(
+            group,
+            "a removed group was erased after the recovery period"
+        );
+    }
+}
+
 /// A time that has certainly passed; `None` if nothing waits to expire.
 fn start_ms(rows: &impl Rows, space: Space) -> Result<Option<u64>, DbError> {
     let removed = account_status::oldest_removed(rows, space)?.map(|(at_ms, _)| at_ms);
     let domains = policies::page(rows, space, "")?.domains;
     let rules = domains.iter().flat_map(|domain| &domain.rules);
-    let oldest = rules.map(|rule| rule.set_ms).chain(removed).min();
+    let group = groups::removed::oldest(rows, space)?.map(|(at_ms, _)| at_ms);
+    let oldest = rules
+        .map(|rule| rule.set_ms)
+        .chain(removed)
+        .chain(group)
+        .min();
     let saved = records::find(rows, space, (RecordKind::Cluster, CLOCK), 0)?;
     let saved = saved.map_or(Ok(0), |record| last_u64(&record.value))?;
     Ok(oldest.map(|oldest| oldest.max(saved)))

@@ -2,18 +2,19 @@
 
 mod change;
 mod listing;
+mod removed;
 
 use postino_client::Channel;
 use postino_proto::admin::v1::groups_client::GroupsClient;
 use postino_proto::admin::v1::groups_server::Groups;
 use postino_proto::admin::v1::{
     ChangeGroupRequest, ChangeGroupResponse, GetGroupRequest, GetGroupResponse, ListGroupsRequest,
-    ListGroupsResponse, RemoveGroupRequest, RemoveGroupResponse, RenameGroupRequest,
-    RenameGroupResponse,
+    ListGroupsResponse, ListRemovedGroupsRequest, ListRemovedGroupsResponse, RemoveGroupRequest,
+    RemoveGroupResponse, RenameGroupRequest, RenameGroupResponse, RestoreGroupRequest,
 };
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::{DeleteGroupCommand, PutGroupCommand, RenameGroupCommand};
+use postino_proto::store::v1::{DeleteGroupCommand, RenameGroupCommand};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::{broken, unexpected};
 use postino_store_raft::Group;
@@ -32,9 +33,9 @@ impl DirectoryAdmin {
     async fn commit_group(
         &self,
         control: &Group,
-        command: PutGroupCommand,
+        command: Kind,
     ) -> Result<Response<ChangeGroupResponse>, Status> {
-        let changed = match self.control(control, Kind::PutGroup(command)).await? {
+        let changed = match self.control(control, command).await? {
             Answer::Group(changed) => changed,
             answer => return unexpected(&answer),
         };
@@ -64,7 +65,8 @@ impl Groups for DirectoryAdmin {
         let command = self.shards.read(&control, move |rows, space| {
             change::creation(rows, space, &request)
         });
-        self.commit_group(&control, command.await?).await
+        self.commit_group(&control, Kind::PutGroup(command.await?))
+            .await
     }
 
     async fn change_group(
@@ -76,7 +78,8 @@ impl Groups for DirectoryAdmin {
             let group = listing::find(rows, space, &request.address)?.id;
             change::command(rows, space, group, &request)
         });
-        self.commit_group(&control, command.await?).await
+        self.commit_group(&control, Kind::PutGroup(command.await?))
+            .await
     }
 
     async fn rename_group(
@@ -119,6 +122,34 @@ impl Groups for DirectoryAdmin {
             .await?;
         addition_in_force().await;
         Ok(Response::new(RemoveGroupResponse {}))
+    }
+
+    async fn restore_group(
+        &self,
+        request: Request<RestoreGroupRequest>,
+    ) -> Result<Response<ChangeGroupResponse>, Status> {
+        let (control, request) = control_or_forward!(self, request, groups_at.restore_group);
+        let command = self.shards.read(&control, move |rows, space| {
+            removed::restoration(rows, space, &request.address)
+        });
+        self.commit_group(&control, Kind::RestoreGroup(command.await?))
+            .await
+    }
+
+    async fn list_removed_groups(
+        &self,
+        request: Request<ListRemovedGroupsRequest>,
+    ) -> Result<Response<ListRemovedGroupsResponse>, Status> {
+        let (control, mut request) =
+            control_or_forward!(self, request, groups_at.list_removed_groups);
+        if !request.domain.is_empty() {
+            request.domain = existing_domain(&self.shards, &control, &request.domain).await?;
+        }
+        let period_ms = self.shards.recovery().period.as_millis();
+        let page = self.shards.read(&control, move |rows, space| {
+            removed::page(rows, space, &request, period_ms)
+        });
+        page.await.map(Response::new)
     }
 
     async fn list_groups(

@@ -260,6 +260,10 @@ impl Shares for DirectoryAdmin {
                 "the owner always has all rights",
             ),
             (
+                owner.without_address,
+                "the group has no mail address to send from",
+            ),
+            (
                 owner.is_group && !rights.is_empty(),
                 "a group has no mailboxes; it can only grant send-as or send-on-behalf",
             ),

@@ -123,6 +123,7 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
     commit.rows.delete(Family::Directory, key);
     super::grants::forget_domain(commit, &command.domain)?;
     super::organisations::leave(commit, &command.domain)?;
+    super::groups::removed::follow_domain(commit, &command.domain, None)?;
     super::records::delete(commit, RecordKind::Dkim, &command.domain)?;
     super::records::delete(commit, RecordKind::Sieve, &command.domain)?;
     super::records::delete(commit, RecordKind::Retention, &command.domain)?;

@@ -73,6 +73,7 @@ fn begin(commit: &mut Commit<'_>, from: &str, to: &str) -> Outcome<()> {
     }
     forwards::set_domain_alias(commit, alias(from, to))?;
     super::grants::follow_domain(commit, from, to)?;
+    super::groups::removed::follow_domain(commit, from, Some(to))?;
     copy_records(commit, from, to)?;
     let rename = DomainRename {
         from: from.into(),

@@ -1,6 +1,8 @@
 //! Groups and their members. Groups may form cycles, as they do in Active Directory.
 
-use postino_proto::groups::MAX_MEMBERS;
+pub(super) mod removed;
+
+use postino_proto::groups::{MAX_MEMBERS, NAME_PREFIX};
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     DeleteGroupCommand, Done, ExternalSource, GroupChanged, GroupEntry, GroupMember,
@@ -10,6 +12,7 @@ use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::names::former;
+use crate::levels;
 use crate::model::directory::{self, AddressRow};
 use crate::model::{Rows, external, fixed, groups};
 
@@ -29,6 +32,7 @@ pub(super) fn put(commit: &mut Commit<'_>, command: &PutGroupCommand) -> Outcome
     if let Some(senders) = command.senders {
         group.senders = senders;
         group.named_senders.clone_from(&command.named_senders);
+        group.senders_from_source = command.senders_from_source;
     }
     let (mut added, mut removed) = (0, 0);
     for member in &command.remove {
@@ -122,11 +126,19 @@ fn set_address(
         None => {
             commit.count_address(&to.domain, |count| count + 1)?;
             former::drop_others(commit, &to.address, group.id)?;
+            let without_address = to.local_part.starts_with(NAME_PREFIX)
+                && commit.shard.level() >= levels::SOURCE_GROUPS;
             if !group.address.is_empty() {
                 release_address(commit, group)?;
-                let name = (group.domain.as_str(), group.local_part.as_str());
-                former::leave(commit, group.id, name, &group.address, &to.address)?;
+                if without_address || group.without_address {
+                    // A name takes no mail, so no alias leads to it or from it.
+                    former::drop_others(commit, &group.address, 0)?;
+                } else {
+                    let name = (group.domain.as_str(), group.local_part.as_str());
+                    former::leave(commit, group.id, name, &group.address, &to.address)?;
+                }
             }
+            group.without_address = without_address;
         }
     }
     group.address.clone_from(&to.address);
@@ -154,6 +166,7 @@ fn exists(commit: &Commit<'_>, member: &GroupMember) -> Outcome<bool> {
         id => {
             commit.directory_account(id)?.is_some()
                 || groups::find(&commit.rows, commit.space(), id)?.is_some()
+                || groups::removed::find(&commit.rows, commit.space(), id)?.is_some()
         }
     })
 }

@@ -296,6 +296,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::RenameGroup(command) => groups::rename(commit, command),
         Kind::SetOrganisation(command) => organisations::set(commit, command),
         Kind::DeleteGroup(command) => groups::remove(commit, &command),
+        Kind::RemoveGroup(command) => groups::removed::remove(commit, &command),
+        Kind::RestoreGroup(command) => groups::removed::restore(commit, command).map(Answer::Group),
         Kind::SetForward(command) => forwards::set_forward(commit, command),
         Kind::SetDomainAlias(command) => forwards::set_domain_alias(commit, command),
         Kind::RemoveAlias(command) => directory::remove_alias(commit, &command),

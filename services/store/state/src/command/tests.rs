@@ -1157,12 +1157,37 @@ fn golden() -> Vec<(Kind, &'static str)> {
                 named_senders: vec![7],
                 add: vec![proto::GroupMember::default()],
                 remove: vec![proto::GroupMember::default()],
+                senders_from_source: false,
             }),
             "01 b21317 0801 120161 1a0164 22016c 2a016e 3003 3a0107 4a00 5200",
         ),
         (
             Kind::DeleteGroup(proto::DeleteGroupCommand { group: 1 }),
             "01 ba1302 0801",
+        ),
+        (
+            Kind::PutGroup(proto::PutGroupCommand {
+                senders_from_source: true,
+                ..Default::default()
+            }),
+            "01 b21303 b01d01",
+        ),
+        (
+            Kind::RemoveGroup(proto::RemoveGroupCommand {
+                group: 1,
+                purge_before_ms: Some(2),
+            }),
+            "01 b21d04 0801 1002",
+        ),
+        (
+            Kind::RestoreGroup(proto::RestoreGroupCommand {
+                group: 1,
+                address: "A@b".into(),
+                domain: "b".into(),
+                local_part: "a".into(),
+                source: 2,
+            }),
+            "01 ba1d0f 0801 1203414062 1a0162 220161 2802",
         ),
         (
             Kind::RenameGroup(proto::RenameGroupCommand {

@@ -10,6 +10,9 @@
 //! A group's `AddressRow` has its id in `account`. Every change of members rewrites the group's row,
 //! which invalidates cached answers.
 
+#[doc(hidden)]
+pub mod removed;
+
 use std::collections::BTreeSet;
 
 use postino_proto::store::v1::{GroupEntry, GroupMember};

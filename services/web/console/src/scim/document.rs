@@ -72,12 +72,7 @@ pub(super) fn address_of(kind: &Kind, name: &str) -> String {
     if !kind.is_group() || (name.contains('@') && !name.contains(' ')) {
         return name.to_owned();
     }
-    let words = name.split(|c: char| !c.is_alphanumeric() && c != '_');
-    words
-        .filter(|word| !word.is_empty())
-        .collect::<Vec<_>>()
-        .join("-")
-        .to_lowercase()
+    postino_proto::groups::local_part_of(name)
 }
 
 fn display_name(document: &Value) -> String {

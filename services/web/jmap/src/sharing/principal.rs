@@ -114,7 +114,7 @@ fn to_json(principal: &PrincipalEntry) -> Value {
         "type": kind,
         "name": if principal.name.is_empty() { &principal.address } else { &principal.name },
         "description": null,
-        "email": Some(&principal.address).filter(|it| !it.is_empty()),
+        "email": Some(&principal.address).filter(|it| !it.is_empty() && !principal.without_address),
         "timeZone": null,
         "capabilities": {},
     })
@@ -212,7 +212,11 @@ impl Condition {
 
     fn holds(&self, principal: &PrincipalEntry) -> bool {
         match self {
-            Self::Prefix(text) => principal.address.to_lowercase().starts_with(text),
+            Self::Prefix(text) => {
+                let address = principal.address.to_lowercase();
+                let name = address.strip_prefix(postino_proto::groups::NAME_PREFIX);
+                address.starts_with(text) || name.is_some_and(|name| name.starts_with(text))
+            }
             Self::Name(text) => principal.name.to_lowercase().contains(text),
             Self::Type(kind) => to_json(principal)["type"] == *kind,
             Self::Accounts(ids) => ids.contains(&id::ACCOUNT.format(principal.id).into()),

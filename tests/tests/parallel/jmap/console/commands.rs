@@ -85,6 +85,7 @@ group member add: PATCH /groups/{address}
 group member remove: PATCH /groups/{address}
 group rename: POST /groups/{address}/rename
 group remove: DELETE /groups/{address}
+group restore: POST /groups/{address}/restore
 hold add: PUT /holds/{address}
 hold list: GET /holds
 hold lift: DELETE /holds/{address}

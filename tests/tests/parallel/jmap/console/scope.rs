@@ -153,6 +153,7 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         ("POST /domains/{domain}/rename", json!({"to": "new.test"})),
         ("POST /groups", json!({"address": "new@example.org"})),
         ("PATCH /groups/{address}", json!({"add": [OLGA]})),
+        ("POST /groups/{address}/restore", json!({})),
         (
             "POST /groups/{address}/rename",
             json!({"to": "taken@other.test"}),

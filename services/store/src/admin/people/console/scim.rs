@@ -3,6 +3,7 @@
 mod addresses;
 mod audit;
 mod delete;
+mod group_names;
 mod restore;
 mod write;
 
@@ -144,7 +145,8 @@ fn select(
         Some(Key::Address(address)) => match names::address(address) {
             Ok(name) => {
                 let row = directory::find_address(rows, space, &name.domain, &name.local_part)?;
-                row.iter().map(|row| row.account).collect()
+                let named = group_names::without_address(rows, space, &name)?;
+                row.iter().chain(&named).map(|row| row.account).collect()
             }
             Err(_) => Vec::new(),
         },

@@ -1,5 +1,6 @@
 //! The members of a source's groups.
 
+use postino_proto::groups::MAX_NAMED_SENDERS;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
     ChangeExternalMembersRequest, GroupMember, ListExternalMembersRequest,
@@ -40,14 +41,22 @@ impl ExternalService {
             check_group(rows, space, &scope, request.group)?;
             let found = groups::members(rows, space, request.group, &request.after, PAGE);
             let found = found.map_err(broken)?;
-            let mut page = ListExternalMembersResponse::default();
+            let mut page = ListExternalMembersResponse {
+                group: groups::find(rows, space, request.group).map_err(broken)?,
+                ..ListExternalMembersResponse::default()
+            };
+            let suffix = format!("@{}", scope.domain);
             if let Some((cursor, _)) = found.get(PAGE - 1) {
                 page.next = cursor.clone().into();
             }
             for (_, member) in found {
                 // This leaves out outside addresses and removed accounts.
                 let principal = principals::find(rows, space, member.principal).map_err(broken)?;
-                page.members.extend(principal.map(|it| it.id));
+                page.members.extend(principal.as_ref().map(|it| it.id));
+                let address = principal.map_or(member.address, |it| it.address);
+                if !address.is_empty() && !address.ends_with(&suffix) {
+                    page.outside.push(address);
+                }
             }
             Ok(page)
         });
@@ -66,8 +75,15 @@ impl ExternalService {
             let mut command = PutGroupCommand {
                 group: request.group,
                 remove: request.remove.into_iter().map(member).collect(),
+                senders_from_source: request.senders.is_some(),
+                senders: request.senders,
+                named_senders: request.named_senders,
                 ..PutGroupCommand::default()
             };
+            if command.named_senders.len() > MAX_NAMED_SENDERS {
+                let why = format!("at most {MAX_NAMED_SENDERS} senders can be named");
+                return Err(Status::invalid_argument(why));
+            }
             let mut errors = Vec::new();
             for id in request.add {
                 match principals::find(rows, space, id).map_err(broken)? {
@@ -80,7 +96,7 @@ impl ExternalService {
             Ok((command, errors))
         });
         let (command, errors) = planned.await?;
-        if !command.add.is_empty() || !command.remove.is_empty() {
+        if !command.add.is_empty() || !command.remove.is_empty() || command.senders.is_some() {
             let command = Kind::PutGroup(command);
             self.shards.propose(control, command, None).await?;
         }

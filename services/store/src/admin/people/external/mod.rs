@@ -3,6 +3,7 @@
 //! `scope` reads principals, `plan` compares them with the source's entries, and `put` proposes the
 //! difference as ordinary commands. A call that was cut short is completed by its repetition.
 
+mod groups;
 mod members;
 mod plan;
 mod put;
@@ -122,8 +123,10 @@ impl ExternalIdentities for ExternalService {
     ) -> Result<Response<ListExternalResponse>, Status> {
         let request = request.into_inner();
         let (group, scope) = self.open(request.scope)?;
+        let kind = scope.kind;
         let mut page = self.page(&group, scope, request.after).await?;
         page.entries.retain(|it| it.linked || request.unlinked);
+        self.separate_groups(&mut page, kind);
         Ok(Response::new(page))
     }
 

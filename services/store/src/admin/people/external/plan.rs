@@ -91,6 +91,8 @@ impl<R: Rows> Planner<'_, R> {
                 self.claim(&address, &mut plan)?;
                 wanted.address = address.address;
                 plan.outcome.push_changes(Change::Created);
+                wanted.principal = self.view.removed_group(&wanted.external_id)?;
+                plan.outcome.group_restored = wanted.principal != 0;
             }
             None => return Err(missing()),
         }

@@ -90,7 +90,7 @@ impl Writer<'_> {
                 let commands = commands.collect::<Result<Vec<_>, _>>()?;
                 bulk::create(&self.service.admin.accounts, self.group, &commands).await?
             }
-            ExternalKind::Group => join_all(entries.iter().map(|it| self.put_group(0, it))).await,
+            ExternalKind::Group => join_all(entries.iter().map(|it| self.create_group(it))).await,
         };
         let scope = self.scope.clone();
         let created = self.service.shards.read(self.group, move |rows, space| {
@@ -230,7 +230,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    async fn put_group(&self, group: u64, wanted: &ExternalEntry) -> Result<(), Status> {
+    pub(super) async fn put_group(&self, group: u64, wanted: &ExternalEntry) -> Result<(), Status> {
         let address = names::address(&wanted.address)?;
         let command = PutGroupCommand {
             group,

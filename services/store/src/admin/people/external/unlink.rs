@@ -1,10 +1,7 @@
 //! Ends a source's management of users and groups.
 
 use futures::future::try_join_all;
-use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{
-    DeleteGroupCommand, ExternalKind, ExternalSource, UnlinkExternalRequest,
-};
+use postino_proto::store::v1::{ExternalKind, ExternalSource, UnlinkExternalRequest};
 use postino_store_raft::Group;
 use tonic::Status;
 
@@ -40,8 +37,7 @@ impl ExternalService {
                 }
             }
             if remove && stored.account.is_none() {
-                let command = DeleteGroupCommand { group: id };
-                writer.propose(Kind::DeleteGroup(command)).await
+                writer.propose(self.admin.group_removal(id)).await
             } else if stored.entry.linked {
                 writer.link(id, None).await
             } else {

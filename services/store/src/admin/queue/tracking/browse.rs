@@ -71,7 +71,11 @@ impl Parts {
         let has_sender = match self.from.as_str() {
             "" => true,
             "<>" => event.sender.as_deref() == Some(""),
-            part => event.sender.iter().chain([&event.header_from]).any(|it| has(it, part)),
+            part => event
+                .sender
+                .iter()
+                .chain([&event.header_from])
+                .any(|it| has(it, part)),
         };
         has_sender && recipients.any(|to| has(to, &self.to))
     }

@@ -1,7 +1,7 @@
 //! Checks a change of a group, and resolves its addresses to principals.
 
 use postino_proto::admin::v1::ChangeGroupRequest;
-use postino_proto::groups::MAX_CHANGES;
+use postino_proto::groups::{MAX_CHANGES, MAX_NAMED_SENDERS as MAX_NAMED};
 use postino_proto::store::v1::{GroupMember, GroupSenders, PutGroupCommand};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{Family, Space};
@@ -9,9 +9,6 @@ use postino_store_request::names::{self, Folded};
 use postino_store_request::principals;
 use postino_store_state::model::{Rows, directory};
 use tonic::Status;
-
-/// The most named senders of a group.
-const MAX_NAMED: usize = 100;
 
 /// The command that creates a group.
 pub(super) fn creation(

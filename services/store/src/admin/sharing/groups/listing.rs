@@ -30,6 +30,7 @@ pub(super) fn summary(
     space: Space,
     group: GroupEntry,
 ) -> Result<GroupSummary, Status> {
+    let group = group.into_answer();
     let policy = match group.senders() {
         GroupSenders::Anyone => Some("anyone"),
         GroupSenders::Internal | GroupSenders::Unspecified => Some("internal"),

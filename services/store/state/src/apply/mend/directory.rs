@@ -31,7 +31,15 @@ const ORIGINALS: [(&[u8], &str); 11] = [
         "DKIM and ACME keys, retention rules, and the settings of domains",
     ),
     (&[names::PROFILE], "display names and kinds of accounts"),
-    (&[groups::GROUP, groups::MEMBER], "groups and their members"),
+    (
+        &[
+            groups::GROUP,
+            groups::MEMBER,
+            groups::removed::GROUP,
+            groups::removed::MEMBER,
+        ],
+        "groups and their members",
+    ),
     (&[external::LINK], "links to LDAP, SCIM and single sign-on"),
     (&[share_links::SHARE_LINK], "shares and send-as rights"),
     (&[organisations::MEMBER], "organisations"),
@@ -66,6 +74,7 @@ pub(super) fn repair(shard: &Shard, findings: &mut Findings) -> Result<(), DbErr
     index_statuses(shard)?;
     index_accounts(shard)?;
     index_groups(shard)?;
+    index_removed_groups(shard)?;
     index_links(shard)?;
     index_organisations(shard)?;
     count_addresses(shard)
@@ -178,6 +187,25 @@ fn index_groups(shard: &Shard) -> Result<(), DbError> {
         group.members = counts.remove(&group.id).unwrap_or(0);
         commit.put(FAMILY, groups::key(space, group.id), &group);
         ensure_address(commit, group.id, &group.address)
+    })
+}
+
+fn index_removed_groups(shard: &Shard) -> Result<(), DbError> {
+    use groups::removed;
+    let (space, members) = (shard.space, shard.tagged(removed::MEMBER));
+    shard.clear_tags(FAMILY, &[removed::BY_TIME])?;
+    shard.each(FAMILY, &members, &mut |commit, key, _| {
+        if removed::find(&commit.rows, space, u64_at(&key, members.start.len())?)?.is_none() {
+            commit.rows.delete_raw(FAMILY, key);
+        }
+        Ok(())
+    })?;
+    let all = shard.tagged(removed::GROUP);
+    shard.each(FAMILY, &all, &mut |commit, key, value| {
+        let row: postino_proto::store::v1::RemovedGroupRow = decode(value)?;
+        let by_time = removed::by_time(space, row.removed_ms, last_u64(&key)?);
+        commit.rows.put(FAMILY, by_time, fixed(&[]));
+        Ok(())
     })
 }
 

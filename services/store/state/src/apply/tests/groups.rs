@@ -95,6 +95,7 @@ fn group_rows_are_golden() {
         senders: 3,
         named_senders: vec![7],
         members: 9,
+        ..GroupEntry::default()
     };
     assert_eq!(
         hex(&encode(&group)),
@@ -155,4 +156,136 @@ fn a_renamed_group_keeps_its_former_addresses_and_can_take_one_back() {
     bench.done(Kind::RemoveDomain(RemoveDomainCommand {
         domain: "a".into(),
     }));
+}
+
+fn remove(group: u64, purge_before_ms: Option<u64>) -> Kind {
+    Kind::RemoveGroup(RemoveGroupCommand {
+        group,
+        purge_before_ms,
+    })
+}
+
+fn restore(group: u64, local_part: &str, source: ExternalSource) -> Kind {
+    Kind::RestoreGroup(RestoreGroupCommand {
+        group,
+        address: format!("{local_part}@a"),
+        domain: "a".into(),
+        local_part: local_part.into(),
+        source: source.into(),
+    })
+}
+
+/// Group 3 is at new@a, was at old@a, and has the members 1, 2 and x@b. LDAP manages 2 and 3.
+fn bench_with_groups() -> Bench {
+    let mut bench = Bench::empty(ShardId::CONTROL);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 10 }));
+    bench.done(Kind::AddDomain(AddDomainCommand { domain: "a".into() }));
+    bench.apply(put(0, "local", &[]));
+    bench.apply(put(0, "synced", &[]));
+    let members = [member(1, ""), member(2, ""), member(0, "x@b")];
+    bench.apply(put(0, "old", &members));
+    bench.apply(put(3, "new", &[]));
+    bench.apply(put(0, "outer", &[member(3, "")]));
+    for principal in [2, 3] {
+        bench.done(Kind::LinkExternal(LinkExternalCommand {
+            principal,
+            source: ExternalSource::Ldap.into(),
+            link: Some(ExternalLink::default()),
+        }));
+    }
+    bench
+}
+
+#[test]
+fn a_removed_group_gives_no_rights_and_returns_without_the_members_of_its_source() {
+    let mut bench = bench_with_groups();
+    let space = bench.space;
+    let above = |bench: &Bench, id| groups::containing(&bench.db, space, id).unwrap();
+    let former = |bench: &Bench| crate::model::aliases::of(&bench.db, space, "new@a", 9).unwrap();
+    for _ in 0..2 {
+        bench.done(remove(3, None));
+    }
+    assert!(above(&bench, 1).is_empty() && former(&bench).is_empty());
+    let taken = restore(3, "outer", ExternalSource::Ldap);
+    assert_eq!(bench.refused(taken), RefusalKind::AlreadyExists);
+    bench.done(remove(3, Some(0)));
+    bench.apply(restore(3, "new", ExternalSource::Ldap));
+    assert_eq!((above(&bench, 1), above(&bench, 2)), (vec![3, 4], vec![]));
+    assert_eq!(former(&bench), ["old@a"]);
+    bench.done(remove(3, Some(u64::MAX)));
+    let group = groups::find(&bench.db, space, 3).unwrap().unwrap();
+    assert_eq!(group.members, 2);
+
+    bench.done(remove(3, None));
+    bench.done(remove(3, Some(u64::MAX)));
+    let purged = restore(3, "new", ExternalSource::Unspecified);
+    assert_eq!(bench.refused(purged), RefusalKind::NotFound);
+    assert_eq!(groups::removed::oldest(&bench.db, space).unwrap(), None);
+    assert!(above(&bench, 3).is_empty());
+}
+
+#[test]
+fn removed_groups_follow_the_rename_of_their_domain_and_end_with_it() {
+    let mut bench = bench_with_groups();
+    let space = bench.space;
+    let all = |bench: &Bench| groups::removed::page(&bench.db, space, 0, 9).unwrap();
+    for group in 1..=4 {
+        bench.done(remove(group, None));
+    }
+    for limit in [0, 9, 9, 9] {
+        bench.done(Kind::RenameDomain(RenameDomainCommand {
+            from: "a".into(),
+            to: "c".into(),
+            limit,
+        }));
+    }
+    let (_, row) = all(&bench).remove(2);
+    assert_eq!(row.group.unwrap().address, "new@c");
+    assert_eq!(row.former_addresses, ["old@c"]);
+    for (domain, left) in [("a", 4), ("c", 0)] {
+        let domain = domain.into();
+        bench.done(Kind::RemoveDomain(RemoveDomainCommand { domain }));
+        assert_eq!(all(&bench).len(), left);
+    }
+}
+
+#[test]
+fn a_group_loses_and_gains_its_address_without_aliases() {
+    let mut bench = bench_with_groups();
+    let space = bench.space;
+    for (local_part, without_address) in [("group=new", true), ("third", false)] {
+        bench.apply(put(3, local_part, &[]));
+        let group = groups::find(&bench.db, space, 3).unwrap().unwrap();
+        assert_eq!((group.without_address, group.members), (without_address, 3));
+    }
+    for local_part in ["old", "new", "group=new"] {
+        let row = crate::model::directory::find_address(&bench.db, space, "a", local_part);
+        assert!(row.unwrap().is_none(), "{local_part}");
+    }
+}
+
+#[test]
+fn the_rows_of_removed_groups_are_golden() {
+    use groups::removed;
+    let space = Bench::empty(ShardId::CONTROL).space;
+    for (key, golden) in [
+        (removed::key(space, 1), "b60000000000000001"),
+        (removed::member(space, 1, &[2]), "b7000000000000000102"),
+        (
+            removed::by_time(space, 2, 1),
+            "b800000000000000020000000000000001",
+        ),
+    ] {
+        assert_eq!(hex(&key.as_slice()[8..]), golden);
+    }
+    let row = RemovedGroupRow {
+        group: Some(GroupEntry {
+            without_address: true,
+            senders_from_source: true,
+            ..GroupEntry::default()
+        }),
+        removed_ms: 2,
+        former_addresses: vec!["a".into()],
+    };
+    assert_eq!(hex(&encode(&row)), "010a06b01d01b81d0110021a0161");
 }

@@ -66,9 +66,12 @@ impl Session {
         });
         self.remove_aliases_of(&entry.address, &found.await?)
             .await?;
-        let delete = Kind::DeleteGroup(DeleteGroupCommand {
-            group: entry.principal,
-        });
+        let delete = match entry.linked {
+            true => self.context.directory.group_removal(entry.principal),
+            false => Kind::DeleteGroup(DeleteGroupCommand {
+                group: entry.principal,
+            }),
+        };
         self.context
             .directory
             .control(&self.group, delete)

@@ -91,7 +91,10 @@ impl Session {
         mut entry: ExternalEntry,
     ) -> Result<u64, Status> {
         let (kind, mut old) = (request.kind(), request.previous.clone().unwrap_or_default());
-        let address = self.check_resource(request, &entry).await?;
+        let mut address = self.check_resource(request, &entry).await?;
+        if kind == ExternalKind::Group {
+            address = self.group_address(&entry, &old, address).await?;
+        }
         entry.address.clone_from(&address.address);
         entry.aliases = self.managed_aliases(&entry, &old).await?;
         let credential = self.new_credential(request, &entry.address).await?;
@@ -262,11 +265,13 @@ impl Session {
     /// Members may be in any of the administrator's domains. Those that SCIM does not show stay.
     async fn write_members(&self, group: u64, request: &PutResourceRequest) -> Result<(), Status> {
         let mut added = BTreeSet::from_iter(request.add_members.iter().copied());
-        let mut removed = match request.replace_members {
+        // A restored group may have members that the provider has dropped since.
+        let replaces = request.replace_members || request.previous.is_none();
+        let mut removed = match replaces {
             true => self.visible_members(group).await?,
             false => self.visible_ids(request.remove_members.clone()).await?,
         };
-        removed.retain(|it| !(request.replace_members && added.remove(&it.id)));
+        removed.retain(|it| !(replaces && added.remove(&it.id)));
         let member = |principal| GroupMember {
             principal,
             address: String::new(),
