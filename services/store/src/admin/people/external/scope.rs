@@ -16,6 +16,7 @@ use prost::Message;
 use tonic::Status;
 
 use super::{ExternalService, PAGE};
+use crate::admin::people::scim_addresses;
 
 /// A page ends after this many bytes.
 const PAGE_BYTES: usize = 512 << 10;
@@ -140,10 +141,11 @@ impl<R: Rows> View<'_, R> {
         entry.disabled_at_source = link.disabled;
         (entry.created_ms, entry.modified_ms) = (link.created_ms, link.modified_ms);
         for alias in link.aliases {
-            // An operator may have changed or removed the alias since.
-            let row = self.address(&names::address(&alias)?)?;
+            // An operator may have changed or removed the alias since, or renamed its domain.
+            let name = scim_addresses::current(self.rows, self.space, names::address(&alias)?)?;
+            let row = self.address(&name)?;
             if row.is_some_and(|row| is_alias_of(&row, &entry.address)) {
-                entry.aliases.push(alias);
+                entry.aliases.push(folded(&name.address));
             }
         }
         Ok(())

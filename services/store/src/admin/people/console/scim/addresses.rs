@@ -24,11 +24,12 @@ fn other_holder(
         return Ok(None);
     };
     let link = external::find(rows, space, holder.id, ExternalSource::Scim).map_err(broken)?;
-    let aliases = link.unwrap_or_default().aliases;
-    let mut aliases = aliases.iter().filter_map(|it| names::address(it).ok());
-    Ok(aliases
-        .any(|it| is_same(&it, alias))
-        .then_some(holder.address))
+    for own in link.unwrap_or_default().aliases {
+        if is_same(&current(rows, space, names::address(&own)?)?, alias) {
+            return Ok(Some(holder.address));
+        }
+    }
+    Ok(None)
 }
 
 impl Session {
