@@ -1,7 +1,9 @@
 //! Single sign-on on three stores and two access processes, with mutual TLS.
 
+mod people;
 mod provider;
 mod site;
+mod vendors;
 
 use anyhow::Result;
 use postino_tests::imap::Imap;
@@ -29,6 +31,10 @@ async fn a_provider_opens_every_protocol_to_its_own_users() -> Result<()> {
     links(&site).await?;
     administrators_and_an_outage(&site).await?;
     a_second_provider(&site).await?;
+    tokio::try_join!(
+        Box::pin(vendors::check(&site)),
+        Box::pin(people::check(&site))
+    )?;
     site.run("sso remove example.org").await?;
     site.until_offered(false).await?;
     let logs = site.cluster.logs();
@@ -68,8 +74,9 @@ async fn access_tokens(site: &Site) -> Result<()> {
     let provider = &site.provider;
     let token = provider.token(
         ALICE,
-        &json!({"aud": ["wiki", "mail"], "groups": "g".repeat(3000)}),
+        &json!({"aud": ["wiki", "mail"], "groups": "g".repeat(6450)}),
     );
+    assert!((8800..9000).contains(&token.len()), "{}", token.len());
     assert_eq!(site.jmap(&token).await?, ALICE);
     assert_eq!(site.initial_response(ALICE, &token).await?, [true; 2]);
     assert_eq!(site.initial_response(BOB, &token).await?, [false; 2]);
@@ -98,7 +105,8 @@ async fn access_tokens(site: &Site) -> Result<()> {
         json!({"nbf": 1u64 << 40}),
         json!({"sub": null}),
         json!({"sub": "a successor"}),
-        json!({"email": null}),
+        json!({"sub": "new", "email": null}),
+        json!({"xms_edov": false}),
         json!({"email_verified": false}),
         json!({"nonce": "of an ID token"}),
         json!({"sub": "new", "email": DORA}),

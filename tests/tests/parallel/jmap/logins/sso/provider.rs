@@ -21,6 +21,10 @@ pub(super) struct State {
     /// The id and the seed of the published key.
     pub(super) key: u8,
     pub(super) is_down: bool,
+    /// The UserInfo response to any token. The endpoint is published if this is set.
+    pub(super) user_info: Value,
+    /// What introspection and Google's tokeninfo say about these tokens.
+    pub(super) active: Vec<(String, Value)>,
     /// The PKCE challenge and the ID token of the unused code.
     code: Option<(String, String)>,
 }
@@ -28,6 +32,8 @@ pub(super) struct State {
 #[derive(Clone)]
 pub(super) struct Provider {
     pub(super) issuer: String,
+    /// The issuer without its path. The endpoints are here.
+    origin: String,
     state: Arc<Mutex<State>>,
 }
 
@@ -44,9 +50,16 @@ fn parameter<'a>(query: &'a str, name: &str) -> &'a str {
 
 impl Provider {
     pub(super) async fn start() -> Result<Self> {
+        Self::start_at("").await
+    }
+
+    /// A provider whose issuer has this path.
+    pub(super) async fn start_at(path: &str) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let origin = format!("http://{}", listener.local_addr()?);
         let provider = Self {
-            issuer: format!("http://{}", listener.local_addr()?),
+            issuer: format!("{origin}{path}"),
+            origin,
             state: Arc::default(),
         };
         let serving = provider.clone();
@@ -89,7 +102,7 @@ impl Provider {
     /// Logs a user in at an authorization URL, and returns the path of the redirect.
     pub(super) fn authorize(&self, url: &str, address: &str, mut changes: Value) -> String {
         assert!(
-            url.starts_with(&format!("{}/authorize?", self.issuer)),
+            url.starts_with(&format!("{}/authorize?", self.origin)),
             "{url}"
         );
         if changes.get("nonce").is_none() {
@@ -118,15 +131,22 @@ impl Provider {
     }
 
     fn answer(&self, path: &str, form: &str) -> (u16, Value) {
-        let (issuer, mut state) = (&self.issuer, self.state());
+        let (origin, mut state) = (&self.origin, self.state());
+        let own = self.issuer[origin.len()..].trim_end_matches('/');
+        let about = |name| {
+            let found = state.active.iter().find(|it| it.0 == parameter(form, name));
+            found.map(|it| it.1.clone())
+        };
+        let (introspected, token_info) = (about("token"), about("access_token"));
         let body = match path {
             _ if state.is_down => return (503, Value::Null),
-            "/.well-known/openid-configuration" => json!({
-                "issuer": issuer,
-                "authorization_endpoint": format!("{issuer}/authorize"),
-                "token_endpoint": format!("{issuer}/token"),
-                "introspection_endpoint": format!("{issuer}/introspect"),
-                "jwks_uri": format!("{issuer}/keys"),
+            _ if path.strip_prefix(own) == Some("/.well-known/openid-configuration") => json!({
+                "issuer": self.issuer,
+                "authorization_endpoint": format!("{origin}/authorize"),
+                "token_endpoint": format!("{origin}/token"),
+                "introspection_endpoint": format!("{origin}/introspect"),
+                "userinfo_endpoint": state.user_info.is_object().then(|| format!("{origin}/userinfo")),
+                "jwks_uri": format!("{origin}/keys"),
             }),
             "/keys" => {
                 let (x, id) = (
@@ -135,7 +155,12 @@ impl Provider {
                 );
                 json!({"keys": [{"kty": "future"}, {"kty": "OKP", "crv": "Ed25519", "kid": id, "x": x}]})
             }
-            "/introspect" => json!({"active": false}),
+            "/introspect" => introspected.unwrap_or_else(|| json!({"active": false})),
+            "/userinfo" => state.user_info.clone(),
+            "/tokeninfo" => match token_info {
+                Some(info) => info,
+                None => return (400, json!({"error": "invalid_token"})),
+            },
             "/token" => {
                 let proof =
                     BASE64.encode(digest(&SHA256, parameter(form, "code_verifier").as_bytes()));

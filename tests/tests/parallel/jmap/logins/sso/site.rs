@@ -184,6 +184,55 @@ impl Site {
         ))
     }
 
+    /// Adds a domain whose accounts a provider creates. Returns what the command prints for the operator.
+    pub(super) async fn add_domain(
+        &self,
+        domain: &str,
+        provider: &Provider,
+        more: &[&str],
+    ) -> Result<String> {
+        self.run(&format!("domain add {domain}")).await?;
+        let options = [&["--create-accounts"], more].concat();
+        let output = self
+            .add_provider(domain, &provider.issuer, &options)
+            .await?;
+        ensure!(output.code == 0, "{output:?}");
+        Ok(output.stderr)
+    }
+
+    /// The account of a single sign-on at any provider, or the reason of its failure.
+    pub(super) async fn web_login(
+        &self,
+        provider: &Provider,
+        address: &str,
+        changes: Value,
+    ) -> Result<String> {
+        let begun = self.begin(address).await?;
+        let callback = provider.authorize(&text(&begun.json()["url"])?, address, changes);
+        let browser = User::of(self.web[1], &begun)?;
+        let reply = browser.get(&callback).await?;
+        if let Some((_, reason)) = reply.header("location").split_once("?sso=") {
+            return Ok(reason.to_owned());
+        }
+        let cookie = reply.header("set-cookie").split(';').next();
+        let value = cookie.context("a cookie")?.to_owned();
+        text(&User { value, ..browser }.get(JMAP).await?.json()["username"])
+    }
+
+    /// Whether IMAP accepts a token with this login name.
+    pub(super) async fn imap(&self, user: &str, token: &str) -> Result<bool> {
+        let mut imap = Imap::connect(self.cluster.imap()?).await?;
+        imap.begin(&format!("AUTHENTICATE XOAUTH2 {}", xoauth2(user, token)))
+            .await?;
+        let answer = imap.line().await?.text;
+        // A refusal begins with a challenge.
+        ensure!(
+            !answer.contains(" NO ") && !answer.contains(" BAD "),
+            "{answer}"
+        );
+        Ok(!answer.starts_with('+'))
+    }
+
     /// The session of a single sign-on.
     pub(super) async fn sign_on(&self, address: &str) -> Result<User> {
         let (browser, callback) = self.authorize(address, json!({})).await?;
