@@ -18,6 +18,8 @@ pub enum Reason {
     InvalidCode,
     /// The session's single sign-on is too old.
     SignOnRequired,
+    /// The password is a one-time password, and the request has no new one.
+    NewPasswordRequired,
     /// A delegate lacks a right on a mailbox that they can see.
     Forbidden,
     /// The recipient's Sieve script rejects the message.
@@ -38,6 +40,7 @@ impl Reason {
             (Code::Unauthenticated, login::CODE_REQUIRED) => Self::CodeRequired,
             (Code::Unauthenticated, login::INVALID_CODE) => Self::InvalidCode,
             (Code::Unauthenticated, login::SIGN_ON_REQUIRED) => Self::SignOnRequired,
+            (Code::Unauthenticated, login::NEW_PASSWORD_REQUIRED) => Self::NewPasswordRequired,
             (Code::FailedPrecondition, sharing::FORBIDDEN) => Self::Forbidden,
             (Code::FailedPrecondition, _) if text.starts_with(sieve::REJECTED) => Self::Rejected,
             (Code::PermissionDenied, _) if text.contains(" may not call /") => Self::NotPermitted,

@@ -28,6 +28,7 @@ use postino_client::StoreClient;
 use postino_client::credential::Authenticator;
 use postino_config::PlaintextPolicy;
 use postino_net::{LetterMemory, Listeners, NetConfig, NetworkRate, Shutdown, TlsAcceptor};
+use postino_proto::store::v1::LoginProtocol;
 use postino_telemetry::{Registry, Role, role};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -155,16 +156,19 @@ pub async fn run_with(
     if let Some(copies) = extra.copies {
         tokio::spawn(trainer.clone().follow(clients.store.clone(), copies));
     }
-    let logins: Arc<dyn Logins> = Arc::new(PasswordLogins {
-        authenticator: Arc::new(clients.authenticator),
-        store: clients.store,
-        recheck: config.login_recheck.get(),
-    });
+    let recheck = config.login_recheck.get();
+    let logins = |protocol: LoginProtocol| -> Arc<dyn Logins> {
+        Arc::new(PasswordLogins {
+            authenticator: Arc::new(clients.authenticator.for_protocol(protocol)),
+            store: clients.store.clone(),
+            recheck,
+        })
+    };
     let managesieve = managesieve::Server {
         config: config.imap.clone(),
         plaintext,
         tls: tls.clone(),
-        logins: Arc::clone(&logins),
+        logins: logins(LoginProtocol::Managesieve),
         shutdown: shutdown.clone(),
         metrics: managesieve::Metrics::new(&registry),
     };
@@ -173,7 +177,7 @@ pub async fn run_with(
         LetterMemory::new(config.letter_memory, &rates.exempt),
         plaintext,
         tls.clone(),
-        Arc::clone(&logins),
+        logins(LoginProtocol::Imap),
         shutdown.clone(),
         &registry,
     );
@@ -183,7 +187,7 @@ pub async fn run_with(
         hostname,
         plaintext,
         tls.clone(),
-        logins,
+        logins(LoginProtocol::Pop3),
         shutdown.clone(),
         &registry,
     );

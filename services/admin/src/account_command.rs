@@ -8,7 +8,9 @@ use crate::deleted_mail::{self, RecoverArgs};
 use crate::names::{self, ProfileArgs};
 use crate::next_step::{ACCOUNTS, ADDRESSES, DOMAINS};
 use crate::target::Target;
+use crate::vacation::{self, VacationAction};
 use crate::{AdminError, account_details, confirmation};
+use crate::{one_time, recent_logins};
 
 /// All subcommands of `postino account`.
 #[derive(Debug)]
@@ -18,6 +20,8 @@ pub struct AccountCommand {
     purge: bool,
     /// More flags of `add`.
     profile: ProfileArgs,
+    /// Whether `add` or `passwd` has `--one-time`.
+    one_time: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -42,6 +46,24 @@ enum Action {
         address: String,
         /// The display name. An empty one removes it.
         name: String,
+    },
+    /// List an account's recent logins and failures, with any throttling.
+    Logins {
+        /// The account's address.
+        address: String,
+    },
+    /// Let throttled clients log in to an account again, and forget its wrong passwords.
+    Unthrottle {
+        /// The account's address.
+        address: String,
+        /// Exempt only the client with this IP address.
+        #[arg(long, value_name = "IP")]
+        client: Option<std::net::IpAddr>,
+    },
+    /// Show or set the vacation reply that the user has in web mail.
+    Vacation {
+        #[command(subcommand)]
+        action: VacationAction,
     },
     /// Bring back deleted mail, to its mailboxes and with its flags.
     Recover(RecoverArgs),
@@ -75,6 +97,10 @@ impl FromArgMatches for AccountCommand {
         Ok(Self {
             profile: profile.transpose()?.unwrap_or_default(),
             action: Action::from_arg_matches(matches)?,
+            one_time: ["add", "passwd"]
+                .into_iter()
+                .filter_map(|name| matches.subcommand_matches(name))
+                .any(|it| it.get_flag(one_time::FLAG)),
             purge: remove.is_some_and(|remove| remove.get_flag("purge")),
         })
     }
@@ -94,6 +120,10 @@ impl Subcommand for AccountCommand {
         Action::augment_subcommands(command)
             .mut_subcommand("remove", |it| it.arg(purge))
             .mut_subcommand("add", ProfileArgs::augment_args)
+            .mut_subcommand("add", |it| {
+                it.arg(one_time::flag().conflicts_with_all(["shared", "room", "external"]))
+            })
+            .mut_subcommand("passwd", |it| it.arg(one_time::flag()))
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {
@@ -111,6 +141,21 @@ impl AccountCommand {
     pub async fn run(self, target: Target) -> Result<(), AdminError> {
         let asks = |yes: bool| !yes && confirmation::is_interactive(&target);
         let done = match self.action {
+            Action::Account(AccountAction::Add { address, .. }) if self.one_time => {
+                let name = self.profile.name.unwrap_or_default();
+                let added = one_time::add(&target, address, name).await;
+                return added.map_err(|error| error.or_see(DOMAINS, ADDRESSES));
+            }
+            Action::Account(AccountAction::Passwd {
+                address,
+                revoke_app_passwords,
+                ..
+            }) if self.one_time => one_time::reset(&target, address, revoke_app_passwords).await,
+            Action::Logins { address } => recent_logins::list(&target, address).await,
+            Action::Unthrottle { address, client } => {
+                recent_logins::unthrottle(&target, address, client).await
+            }
+            Action::Vacation { action } => vacation::run(&target, action).await,
             Action::Account(AccountAction::Remove { address, yes }) if self.purge => {
                 if asks(yes) {
                     confirmation::account(&target, &address, None).await?;

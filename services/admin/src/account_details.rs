@@ -13,7 +13,7 @@ use crate::next_step::ALIASES;
 use crate::target::Target;
 use crate::{AdminError, account, app_password, output, pages, usage};
 
-const FIELDS: [&str; 17] = [
+const FIELDS: [&str; 18] = [
     "address",
     "name",
     "state",
@@ -29,6 +29,7 @@ const FIELDS: [&str; 17] = [
     "groups",
     "app_passwords",
     "administers",
+    "admin_role",
     "disabled",
     "legal_hold",
 ];
@@ -47,6 +48,8 @@ struct Details {
     app_passwords: Option<Vec<app_password::Row>>,
     /// Domains, or `*` for a global administrator.
     administers: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    admin_role: Option<&'static str>,
 }
 
 pub(crate) async fn show(target: &Target, address: &str) -> Result<(), AdminError> {
@@ -69,6 +72,9 @@ pub(crate) async fn show(target: &Target, address: &str) -> Result<(), AdminErro
         optional("app passwords", app_passwords),
         optional("administrators", details::administrators(&admin)),
     );
+    let mut own = administrators.iter().flatten();
+    let admin_role = own.find(|it| it.address == entry.address);
+    let admin_role = admin_role.map(|it| postino_proto::calls::Role::of(it.role).name());
     let administers =
         administrators.map(
             |all| match all.into_iter().find(|it| it.address == entry.address) {
@@ -86,6 +92,7 @@ pub(crate) async fn show(target: &Target, address: &str) -> Result<(), AdminErro
         groups,
         app_passwords,
         administers,
+        admin_role,
         row: account::row(usage.remove(&entry.account), entry),
     });
     output::done(target.json, &details::lines(&details, &FIELDS), &details);

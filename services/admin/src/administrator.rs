@@ -6,6 +6,7 @@ use postino_proto::admin::v1::{
     CreateAdminTokenRequest, GrantAdministratorRequest, ListAdministratorsRequest,
     RevokeAdministratorRequest,
 };
+use postino_proto::calls::Role;
 use serde::Serialize;
 use serde_json::json;
 
@@ -51,6 +52,7 @@ struct Row {
     address: String,
     scope: &'static str,
     domains: Vec<String>,
+    role: &'static str,
 }
 
 fn lifetime(text: &str) -> Result<Duration, String> {
@@ -108,10 +110,11 @@ async fn act(action: AdministratorAction, target: &Target) -> Result<(), AdminEr
             let rows = listed.await?.administrators.into_iter().map(|entry| Row {
                 address: entry.address,
                 scope: scope(entry.global),
+                role: Role::of(entry.role).name(),
                 domains: entry.domains,
             });
             let rows: Vec<Row> = rows.collect();
-            output::rows(json, &["address", "scope", "domains"], &rows);
+            output::rows(json, &["address", "role", "scope", "domains"], &rows);
         }
         AdministratorAction::Token {
             address,
@@ -131,6 +134,6 @@ async fn act(action: AdministratorAction, target: &Target) -> Result<(), AdminEr
     Ok(())
 }
 
-fn scope(global: bool) -> &'static str {
+pub(crate) fn scope(global: bool) -> &'static str {
     if global { "global" } else { "domains" }
 }

@@ -15,7 +15,7 @@ use crate::{AdminError, output, password};
 pub(crate) struct ProfileArgs {
     /// The display name.
     #[arg(long)]
-    name: Option<String>,
+    pub(crate) name: Option<String>,
     /// Add a shared mailbox, which has no login. Give access with `postino share add`.
     #[arg(long, conflicts_with_all = ["password_stdin", "external"])]
     shared: bool,

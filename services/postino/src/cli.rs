@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use postino_admin::account_command::AccountCommand;
 use postino_admin::acme::AcmeAction;
-use postino_admin::administrator::AdministratorAction;
+use postino_admin::administrator_command::AdministratorCommand;
 use postino_admin::alias::AliasCommand;
 use postino_admin::archive::{ExportArgs, ImportCommand};
 use postino_admin::audit::AuditAction;
@@ -116,7 +116,7 @@ pub(crate) enum Command {
     /// Manage the administrators of the admin console, and their API tokens.
     Admin {
         #[command(subcommand)]
-        action: AdministratorAction,
+        action: AdministratorCommand,
         #[command(flatten)]
         target: Target,
     },

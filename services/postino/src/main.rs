@@ -72,9 +72,7 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             admin::domain::run_command(action, target).await,
         ),
         Command::Account { action, target } => (target.json, action.run(target).await),
-        Command::Admin { action, target } => {
-            (target.json, admin::administrator::run(action, target).await)
-        }
+        Command::Admin { action, target } => (target.json, action.run(target).await),
         Command::Alias { action, target } => {
             (target.json, admin::alias::run_command(action, target).await)
         }

@@ -1,6 +1,7 @@
 //! Log-ins: who is it, where does the account live, is the password right.
 
 mod external;
+mod reports;
 mod scram_login;
 
 use std::iter::once;
@@ -12,7 +13,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use postino_config::AuthConfig;
 use postino_proto::account::v1::Proof;
-use postino_proto::store::v1::Credential;
+use postino_proto::store::v1::{Credential, LoginProtocol};
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 use tokio::time::timeout;
 
@@ -118,8 +119,10 @@ enum Taken {
     Main,
     /// The main password, checked by the store for a rehash, which must not start another one.
     Rehash,
-    /// The main password, also while TOTP is on.
+    /// The main password, also while TOTP is on or if it is a one-time password.
     FirstFactor,
+    /// The main password, also a one-time password, but not while TOTP is on.
+    ToReplace,
 }
 
 /// Authenticates by password; clones share caches and limits.
@@ -132,6 +135,8 @@ pub struct Authenticator {
     /// Set where `auth.scram` is on.
     scram: Option<scram_login::Decoys>,
     accepted: Arc<external::Accepted>,
+    protocol: LoginProtocol,
+    reports: Arc<reports::Reports>,
 }
 
 impl Authenticator {
@@ -155,6 +160,8 @@ impl Authenticator {
             default_domain: config.default_domain.clone(),
             scram: scram_login::Decoys::new(config)?,
             accepted: Arc::new(external::Accepted::new(config)),
+            protocol: LoginProtocol::Unspecified,
+            reports: Arc::new(reports::Reports::new()),
         })
     }
 
@@ -184,8 +191,20 @@ impl Authenticator {
         self.check(login, password, client, Taken::Main).await
     }
 
+    /// The same for a user who replaces the password, so it may be a one-time password. Only a store
+    /// node may do this.
+    #[doc(hidden)]
+    pub async fn authenticate_to_replace(
+        &self,
+        login: &str,
+        password: &Secret,
+        client: IpAddr,
+    ) -> Result<Authenticated, AuthError> {
+        self.check(login, password, client, Taken::ToReplace).await
+    }
+
     /// Checks the main password, also while TOTP is on. Only a store node may do this, and it must
-    /// then check the second factor.
+    /// then check the second factor, and have a one-time password replaced.
     pub async fn authenticate_first_factor(
         &self,
         login: &str,
@@ -196,14 +215,17 @@ impl Authenticator {
             .await
     }
 
-    /// The credential whose password `GetCredential` hides while TOTP is on.
+    /// The credential whose password `GetCredential` hides: a one-time password, or any while TOTP is on.
     async fn unhidden(
         &self,
         mut user: Authenticated,
     ) -> Result<Option<(Authenticated, Credential)>, AuthError> {
         let found = self.backend.stored_credential(user.account, user.shard);
-        Ok(found.await?.map(|credential| {
+        Ok(found.await?.map(|mut credential| {
             user.password = blake3::hash(main_password(&credential));
+            if let Some(hash) = credential.one_time_hash().map(str::to_owned) {
+                credential.password_hash = hash;
+            }
             (user, credential)
         }))
     }
@@ -282,6 +304,12 @@ impl Authenticator {
             if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
                 tracing::info!(client.address = %client, %error, "log-in refused");
             }
+            match (&checked, taken) {
+                // The store reports a web login once it has checked the second factor.
+                (_, Taken::Rehash) | (Ok(_), Taken::FirstFactor) => {}
+                (Ok(user), _) => self.report_success(user, client),
+                (Err(error), _) => self.report_failure(login, error, client),
+            }
             if let (Ok(user), Taken::All) = (&checked, taken) {
                 self.backend.record_login(user.account, user.shard);
             }
@@ -308,6 +336,13 @@ impl Authenticator {
             && let Some((user, _)) = found.take_if(is_hidden)
         {
             found = self.unhidden(user).await?;
+        }
+        if let (Taken::ToReplace, Some((user, hidden))) = (taken, &found)
+            && hidden.web.is_some()
+        {
+            let has_totp = |it: &Credential| it.web.iter().any(|web| web.totp.is_some());
+            let stored = self.unhidden(user.clone()).await?;
+            found = stored.filter(|(_, it)| !has_totp(it)).or(found);
         }
         // Nobody can guess one, so nobody has to wait with it.
         if let (Taken::All, Some((authenticated, credential))) = (taken, &found)

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use postino_proto::account::v1::{AccessToken, AccessTokenHolder, Proof, SignOnOffer};
-use postino_proto::store::v1::{Credential, JudgeRequest, JudgeResponse};
+use postino_proto::store::v1::{Credential, JudgeRequest, JudgeResponse, ReportLoginRequest};
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 
 use crate::AuthError;
@@ -66,6 +66,12 @@ pub trait Backend: Send + Sync {
 
     /// Notes a successful login. It must not wait. By default, nothing is recorded.
     fn record_login(&self, _account: AccountId, _shard: ShardId) {}
+
+    /// Adds to an account's recent logins. By default, nothing is recorded.
+    #[doc(hidden)]
+    fn report_login(&self, _report: ReportLoginRequest) -> Lookup<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Starts to replace an imported password hash. The login does not wait; after a failure, a later
     /// login asks again.

@@ -17,7 +17,7 @@ use crate::Backend;
 /// A log-in as it is counted: the store has no use for names and addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Claim {
-    account: u64,
+    pub(super) account: u64,
     /// The upper half is that of the wider network. 0: one that never has to wait.
     pub(super) network: u64,
 }

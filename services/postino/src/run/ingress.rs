@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use postino_ingress::{Clients, Ingress, IngressListeners, PrivateListeners, Surroundings};
+use postino_proto::store::v1::LoginProtocol;
 
 use super::grpc::Grpc;
 use super::process::Process;
@@ -19,7 +20,7 @@ pub(crate) fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> {
     let clients = Clients {
         store: process.store.clone(),
         routing: process.routing.clone(),
-        authenticator: process.authenticator()?,
+        authenticator: process.authenticator()?.for_protocol(LoginProtocol::Smtp),
     };
     let surroundings = Surroundings {
         hostname: process.hostname.clone(),

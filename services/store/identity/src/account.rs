@@ -4,13 +4,13 @@
 use std::net::IpAddr;
 
 use postino_client::credential::{
-    AuthError, Authenticator, CredentialError, Params, check_strength,
+    AuthError, Authenticated, Authenticator, CredentialError, Params, check_strength,
 };
 use postino_config::AuthConfig;
 use postino_proto::account::v1::account_server::Account;
 use postino_proto::account::v1::*;
 use postino_proto::store::v1::command::Kind;
-use postino_proto::store::v1::{Credential, SetCredentialCommand};
+use postino_proto::store::v1::{Credential, LoginProtocol, SetCredentialCommand};
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::internal;
 use postino_store_request::accounts::{Owner, credential_of};
@@ -49,12 +49,38 @@ pub(crate) fn check_has_password(credential: &Credential) -> Result<(), Status> 
     }
 }
 
+/// The person who handed out a one-time password knows it.
+pub(crate) fn check_differs(one_time: &str, new: &str) -> Result<(), Status> {
+    let plain = |text: &str| text.to_lowercase().replace(['-', ' '], "");
+    match plain(new).contains(&plain(one_time)) {
+        true => Err(Status::invalid_argument(
+            "the new password must differ from the one-time password",
+        )),
+        false => Ok(()),
+    }
+}
+
+/// The login name, the password and the client of a proof.
+fn parts(proof: Option<Proof>) -> Result<(String, Secret, IpAddr), Status> {
+    let proof = required(proof, "the proof")?;
+    let client = proof.client_address.parse::<IpAddr>();
+    let client = client.map_err(|_| Status::invalid_argument("the client address is not valid"))?;
+    Ok((proof.address, Secret::new(proof.password), client))
+}
+
+fn owner_of(user: &Authenticated) -> Owner {
+    Owner {
+        account: user.account,
+        shard: user.shard,
+    }
+}
+
 impl OwnAccounts {
     /// `auth` sets the minimum length and the hashing cost of new passwords.
     pub fn new(context: IdentityService, authenticator: Authenticator, auth: &AuthConfig) -> Self {
         Self {
             context,
-            authenticator,
+            authenticator: authenticator.for_protocol(LoginProtocol::Web),
             params: Params::new(auth),
             shortest_password: usize::try_from(auth.shortest_password).unwrap_or(usize::MAX),
         }
@@ -62,26 +88,11 @@ impl OwnAccounts {
 
     /// Whose account it is, if the proof is good.
     async fn owner(&self, proof: Option<Proof>) -> Result<Owner, Status> {
-        Ok(self.named_owner(proof).await?.0)
-    }
-
-    /// The same, with the account's address.
-    async fn named_owner(&self, proof: Option<Proof>) -> Result<(Owner, String), Status> {
-        let proof = required(proof, "the proof")?;
-        let client: IpAddr = proof
-            .client_address
-            .parse()
-            .map_err(|_| Status::invalid_argument("the client address is not valid"))?;
-        let password = Secret::new(proof.password);
+        let (address, password, client) = parts(proof)?;
         let checked = self
             .authenticator
-            .authenticate_owner(&proof.address, &password, client);
-        let user = checked.await.map_err(|error| refusal(&error))?;
-        let owner = Owner {
-            account: user.account,
-            shard: user.shard,
-        };
-        Ok((owner, user.address.to_string()))
+            .authenticate_owner(&address, &password, client);
+        Ok(owner_of(&checked.await.map_err(|error| refusal(&error))?))
     }
 
     /// The credential of a new password for the account `address`. A weak password is refused.
@@ -133,9 +144,18 @@ impl Account for OwnAccounts {
         request: Request<SetPasswordRequest>,
     ) -> Result<Response<SetPasswordResponse>, Status> {
         let request = request.into_inner();
-        let (owner, address) = self.named_owner(request.proof).await?;
+        let (login, current, client) = parts(request.proof)?;
+        let checked = self
+            .authenticator
+            .authenticate_to_replace(&login, &current, client);
+        let user = checked.await.map_err(|error| refusal(&error))?;
+        let (owner, address) = (owner_of(&user), user.address.to_string());
         let old = credential_of(&self.context.shards, owner).await?;
-        check_has_password(&old.unwrap_or_default())?;
+        let old = old.unwrap_or_default();
+        check_has_password(&old)?;
+        if old.is_one_time() {
+            check_differs(current.expose(), &request.new_password)?;
+        }
         let password = Secret::new(request.new_password);
         let credential = self.credential_for(&address, password).await?;
         let command = SetCredentialCommand {

@@ -14,7 +14,7 @@ use postino_clock::now_ms;
 use postino_proto::admin::v1::{LoginReport, RecentLogin};
 use postino_proto::store::v1::{
     Account, ForgiveRequest, GetCredentialRequest, GetLoginEventsRequest, JudgeRequest, LoginEvent,
-    LoginOutcome, LoginProtocol, PasswordState,
+    LoginOutcome, LoginProtocol, PasswordState, ReportLoginRequest,
 };
 use tonic::Status;
 
@@ -107,6 +107,36 @@ fn client_address(text: &str) -> Result<IpAddr, Status> {
 }
 
 impl IdentityService {
+    /// Reports a login that the store decides itself, in the background.
+    pub(crate) fn report_web_login(
+        &self,
+        account: Account,
+        protocol: LoginProtocol,
+        outcome: LoginOutcome,
+        client: &str,
+    ) {
+        let report = ReportLoginRequest {
+            account: Some(account),
+            event: Some(LoginEvent {
+                protocol: protocol.into(),
+                outcome: outcome.into(),
+                client: client.to_owned(),
+                ..LoginEvent::default()
+            }),
+        };
+        let store = self.everywhere.clone();
+        tokio::spawn(async move {
+            if let Err(error) = store.report_login(report).await {
+                tracing::debug!(%error, "a login was not reported");
+            }
+        });
+    }
+
+    /// The same for a single sign-on.
+    pub(crate) fn report_sign_on(&self, account: Account, client: &str) {
+        self.report_web_login(account, LoginProtocol::Sso, LoginOutcome::Accepted, client);
+    }
+
     /// An account's recent logins, each with the time that its client must wait; on any node.
     #[doc(hidden)]
     #[postino_boxed::boxed]

@@ -8,15 +8,20 @@ mod totp;
 
 use postino_client::credential::AuthError;
 use postino_clock::now_ms;
+use postino_proto::Reason;
 use postino_proto::account::v1::web_login_server::WebLogin;
 use postino_proto::account::v1::*;
-use postino_proto::store::v1::{LoginToken, LoginTokenKind, Totp, TotpEnrolment, WebLogins};
+use postino_proto::login::NEW_PASSWORD_REQUIRED;
+use postino_proto::store::v1::{
+    Account, LoginOutcome, LoginProtocol, LoginToken, LoginTokenKind, Totp, TotpEnrolment,
+    WebLogins,
+};
 use postino_store_request::lookup::in_force;
 use postino_store_request::required;
 use postino_types::Secret;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
-use super::account::{OwnAccounts, check_has_password, refusal};
+use super::account::{OwnAccounts, check_differs, check_has_password, refusal};
 use super::app_passwords;
 pub(crate) use sign_on::provider_failure;
 use stored::NewPassword;
@@ -41,6 +46,15 @@ fn second_factor<'a>(logins: &'a mut WebLogins, code: &str) -> Result<&'a mut To
     Ok(factor)
 }
 
+/// What became of a login with the right password; `None` if it is not over.
+fn outcome(issued: &Result<IssuedToken, Status>) -> Option<LoginOutcome> {
+    let Err(status) = issued else {
+        return Some(LoginOutcome::Accepted);
+    };
+    let is_wrong = Reason::of(status.code(), status.message()) == Some(Reason::InvalidCode);
+    (is_wrong || status.code() == Code::ResourceExhausted).then_some(LoginOutcome::WrongCode)
+}
+
 #[tonic::async_trait]
 impl WebLogin for OwnAccounts {
     async fn log_in(&self, request: Request<LogInRequest>) -> Answer<IssuedToken> {
@@ -51,16 +65,46 @@ impl WebLogin for OwnAccounts {
         let user = user.await?;
         let account = user.account.get();
         let new = NewToken::session(account, &request.user_agent, now_ms())?.issued_to(client);
+        let mut password = None;
+        if !request.new_password.is_empty() {
+            let (address, chosen) = (user.address.to_string(), request.new_password.as_str());
+            password = Some(NewPassword {
+                credential: self.credential_for(&address, Secret::new(chosen)).await?,
+                revoke_app_passwords: false,
+            });
+        }
         let change = |stored: &Stored, logins: &mut WebLogins| {
             if !user.is_accepted_by(&stored.credential) {
                 return Err(refusal(&AuthError::Rejected));
             }
+            match (stored.credential.is_one_time(), password.is_some()) {
+                (true, true) => check_differs(&proof.password, &request.new_password)?,
+                (true, false) => return Err(Status::unauthenticated(NEW_PASSWORD_REQUIRED)),
+                (false, true) => {
+                    let why = "this is not a one-time password; log in without a new one";
+                    return Err(Status::invalid_argument(why));
+                }
+                (false, false) => {}
+            }
             if logins.totp.is_some() {
                 second_factor(logins, &request.code)?;
             }
+            if password.is_some() {
+                logins.tokens.clear();
+            }
             new.add_to(logins)
         };
-        let issued = self.context.change_logins(account, change).await;
+        let context = &self.context;
+        let issued = context.change_logins_and_password(account, password.as_ref(), change);
+        let issued = issued.await;
+        if let Some(outcome) = outcome(&issued) {
+            let account = Account::on(user.account, user.shard);
+            context.report_web_login(account, LoginProtocol::Web, outcome, client);
+        }
+        if password.is_some() && issued.is_ok() {
+            tracing::info!(account, "a user has changed the password");
+            in_force().await;
+        }
         if let Err(status) = &issued
             && !request.code.is_empty()
         {
@@ -188,6 +232,9 @@ impl WebLogin for OwnAccounts {
         let session = self.session(&proof).await?;
         check_has_password(&session.stored.credential)?;
         self.check_password(&session, &proof).await?;
+        if session.stored.credential.is_one_time() {
+            check_differs(&proof.password, &request.new_password)?;
+        }
         let (address, new) = (&session.stored.entry.address, request.new_password);
         let password = NewPassword {
             credential: self.credential_for(address, Secret::new(new)).await?,

@@ -3,9 +3,10 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use postino_proto::admin::v1::{
-    AdministratorEntry, CreateAdminTokenRequest, GrantAdministratorRequest,
+    AdministratorEntry, CreateAdminTokenRequest, GrantAdministratorRequest, GrantRoleRequest,
     RevokeAdministratorRequest,
 };
+use postino_proto::calls::Role;
 use postino_proto::console::v1::Empty;
 use postino_web_login::Json;
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,9 @@ pub(crate) struct Administrator {
     address: String,
     global: bool,
     domains: Vec<String>,
+    /// `help-desk` or `read-only`. Left out for a full administrator.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    role: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -36,6 +40,8 @@ pub(crate) struct Me {
 pub(crate) struct Grant {
     global: bool,
     domains: Vec<String>,
+    /// `full` (the default), `help-desk` or `read-only`.
+    role: Option<String>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -55,7 +61,9 @@ pub(crate) struct IssuedToken {
 
 impl From<AdministratorEntry> for Administrator {
     fn from(entry: AdministratorEntry) -> Self {
+        let role = Role::of(entry.role);
         Self {
+            role: (role != Role::Full).then(|| role.name().to_owned()),
             address: entry.address,
             global: entry.global,
             domains: entry.domains,
@@ -94,6 +102,16 @@ pub(crate) async fn grant_administrator(
     Named(address): Named,
     Json(body): Json<Grant>,
 ) -> Done {
+    if let Some(role) = body.role.filter(|role| role != Role::Full.name()) {
+        let request = GrantRoleRequest {
+            address,
+            global: body.global,
+            domains: body.domains,
+            role,
+        };
+        admin.grant_role(request).await?;
+        return Ok(StatusCode::NO_CONTENT);
+    }
     let request = GrantAdministratorRequest {
         address,
         global: body.global,

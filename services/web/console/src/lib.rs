@@ -18,6 +18,7 @@ mod extract;
 mod flow;
 mod global_scripts;
 mod groups;
+mod help_desk;
 mod holds;
 mod import;
 mod logins;

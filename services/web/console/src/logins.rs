@@ -20,6 +20,12 @@ pub(crate) struct AccountLogins {
     last_login_at: Option<u64>,
     totp: bool,
     app_passwords: Vec<AppPassword>,
+    /// The user has yet to replace a one-time password. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    one_time_password: bool,
+    /// A directory or provider manages the password. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    external: bool,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -38,7 +44,7 @@ pub(crate) struct NewAppPassword {
 #[derive(Serialize, ToSchema)]
 pub(crate) struct IssuedPassword {
     /// It cannot be shown again.
-    password: String,
+    pub(crate) password: String,
 }
 
 impl From<wire::AccountLogins> for AccountLogins {
@@ -46,6 +52,8 @@ impl From<wire::AccountLogins> for AccountLogins {
         Self {
             last_login_at: number(logins.last_login_ms),
             totp: logins.totp,
+            one_time_password: logins.one_time_password,
+            external: logins.external,
             app_passwords: converted(logins.app_passwords),
         }
     }

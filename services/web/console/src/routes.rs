@@ -5,9 +5,9 @@ use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
     Console, account_details, accounts, administrators, aliases, audit, cluster, deleted_mail,
-    directories, directory_syncs, domain_aliases, domains, flow, global_scripts, groups, holds,
-    import, logins, messages, moves, names, openapi, queue, removed, reports, retention, scripts,
-    shares, spam,
+    directories, directory_syncs, domain_aliases, domains, flow, global_scripts, groups, help_desk,
+    holds, import, logins, messages, moves, names, openapi, queue, removed, reports, retention,
+    scripts, shares, spam,
 };
 
 macro_rules! routes {
@@ -74,6 +74,12 @@ routes! {
     delete "/api/admin/accounts/{address}/totp" => logins::reset_totp;
     post "/api/admin/accounts/{address}/app-passwords" => logins::add_app_password;
     delete "/api/admin/accounts/{address}/app-passwords/{name}" => logins::revoke_app_password;
+    post "/api/admin/users" => help_desk::add_user;
+    post "/api/admin/accounts/{address}/one-time-password" => help_desk::reset_password;
+    get "/api/admin/accounts/{address}/logins" => help_desk::list_recent_logins;
+    delete "/api/admin/accounts/{address}/throttle" => help_desk::lift_throttle;
+    get "/api/admin/accounts/{address}/vacation" => help_desk::get_vacation;
+    put "/api/admin/accounts/{address}/vacation" => help_desk::set_vacation;
     get "/api/admin/accounts/{address}/scripts" => scripts::list_scripts;
     get "/api/admin/accounts/{address}/scripts/{name}" => scripts::get_script;
     put "/api/admin/accounts/{address}/scripts/{name}" => scripts::put_script;

@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use postino_client::credential::{AuthError, Authenticated};
 use postino_proto::login::TOKEN_PREFIX;
-use postino_proto::store::v1::{Account, LoginTokenKind};
+use postino_proto::store::v1::{Account, LoginProtocol, LoginTokenKind};
 use postino_types::{EmailAddress, Secret};
 
 use crate::logins::{is_exposed_demo, throttled, unauthenticated, wrong_password};
@@ -105,6 +105,10 @@ impl Caller {
 
     /// Accepts every kind of credential. The cookie comes before Basic, which a browser may have cached.
     pub(crate) async fn of(parts: &Parts, logins: Logins) -> Result<Self, Problem> {
+        Self::over(LoginProtocol::Jmap, parts, logins).await
+    }
+
+    async fn over(protocol: LoginProtocol, parts: &Parts, logins: Logins) -> Result<Self, Problem> {
         let arrival = Arrival::of(parts)?;
         let headers = &parts.headers;
         if let Some(token) = authorization(headers, "Bearer") {
@@ -112,7 +116,7 @@ impl Caller {
                 token.starts_with(TOKEN_PREFIX) || logins.authenticator().sign_on_offer().is_none();
             return match is_own {
                 true => Self::by_token(logins, Secret::new(token), arrival).await,
-                false => Self::by_access_token(logins, Secret::new(token), arrival).await,
+                false => Self::by_access_token(protocol, logins, Secret::new(token), arrival).await,
             };
         }
         if let Some(token) = cookie::read(headers, &arrival.origin) {
@@ -121,7 +125,7 @@ impl Caller {
         }
         let encoded = authorization(headers, "Basic").ok_or_else(unauthenticated)?;
         cross_site::require_cors(parts, &arrival.origin)?;
-        Self::by_password(logins, encoded, arrival).await
+        Self::by_password(protocol, logins, encoded, arrival).await
     }
 
     /// Accepts the credentials that open mail, but only in the Authorization header. The route must stop
@@ -129,10 +133,13 @@ impl Caller {
     #[postino_boxed::boxed]
     pub async fn by_authorization(parts: &Parts, logins: Logins) -> Result<Self, Problem> {
         if let Some(encoded) = authorization(&parts.headers, "Basic") {
-            return Self::by_password(logins, encoded, Arrival::of(parts)?).await;
+            return Self::by_password(LoginProtocol::Dav, logins, encoded, Arrival::of(parts)?)
+                .await;
         }
         authorization(&parts.headers, "Bearer").ok_or_else(unauthenticated)?;
-        Self::of(parts, logins).await?.for_mail()
+        Self::over(LoginProtocol::Dav, parts, logins)
+            .await?
+            .for_mail()
     }
 
     fn for_mail(self) -> Result<Self, Problem> {
@@ -164,13 +171,13 @@ impl Caller {
     }
 
     async fn by_access_token(
+        protocol: LoginProtocol,
         logins: Logins,
         token: Secret,
         arrival: &Arrival,
     ) -> Result<Self, Problem> {
-        let checked = logins
-            .authenticator()
-            .authenticate_bearer(None, &token, arrival.client);
+        let authenticator = logins.authenticator().for_protocol(protocol);
+        let checked = authenticator.authenticate_bearer(None, &token, arrival.client);
         let user = checked
             .await
             .map_err(|error| refusal(error, unauthenticated()))?;
@@ -178,6 +185,7 @@ impl Caller {
     }
 
     async fn by_password(
+        protocol: LoginProtocol,
         logins: Logins,
         encoded: &str,
         arrival: &Arrival,
@@ -187,7 +195,7 @@ impl Caller {
         if is_exposed_demo(&password, &arrival.origin) {
             return Err(wrong());
         }
-        let authenticator = logins.authenticator();
+        let authenticator = logins.authenticator().for_protocol(protocol);
         let checked = authenticator.authenticate(&login, &password, arrival.client);
         let user = checked.await.map_err(|error| refusal(error, wrong()))?;
         Ok(Self::of_user(logins, user, Method::Basic, arrival))

@@ -98,6 +98,10 @@ fn refusal(error: CallError, wrong: StatusCode) -> Problem {
         (_, Some(Reason::SignOnRequired)) => {
             Problem::new(wrong, "Repeat the single sign-on first.").named("sign-on-required")
         }
+        (_, Some(Reason::NewPasswordRequired)) => {
+            let detail = "This is a one-time password. Choose a new password.";
+            Problem::new(wrong, detail).named("new-password-required")
+        }
         (Some(Code::Unauthenticated), _) => wrong_password(wrong),
         (Some(Code::ResourceExhausted), _) => throttled(),
         _ => error.into(),

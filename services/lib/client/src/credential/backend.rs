@@ -12,7 +12,7 @@ use postino_proto::routing::v1::{BindRequest, BindResult};
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::{
     Account, AccountState, Credential, GetCredentialRequest, JudgeRequest, JudgeResponse,
-    PutRecordRequest, RecordKind,
+    PutRecordRequest, RecordKind, ReportLoginRequest,
 };
 use postino_types::{AccountId, EmailAddress, Secret, ShardId};
 use tonic::Code;
@@ -217,6 +217,13 @@ impl Backend for StoreBackend {
 
     fn record_login(&self, account: AccountId, shard: ShardId) {
         self.logins.report(self.store(), account, shard);
+    }
+
+    fn report_login(&self, report: ReportLoginRequest) -> Lookup<'_, ()> {
+        Box::pin(async move {
+            self.store().report_login(report).await?;
+            Ok(())
+        })
     }
 
     fn request_rehash(&self, account: AccountId, proof: Proof) {

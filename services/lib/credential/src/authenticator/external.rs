@@ -87,6 +87,7 @@ impl Authenticator {
                 return Err(error);
             };
             self.backend.record_login(user.account, user.shard);
+            self.report_success(&user, client);
             Ok(user)
         })
     }

@@ -91,6 +91,10 @@ impl Authenticator {
         if let Err(error @ (AuthError::Rejected | AuthError::Throttled)) = &checked {
             tracing::info!(client.address = %client, %error, "log-in refused");
         }
+        match &checked {
+            Ok((user, _)) => self.report_success(user, client),
+            Err(error) => self.report_failure(login, error, client),
+        }
         checked
     }
 

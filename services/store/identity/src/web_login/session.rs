@@ -3,7 +3,7 @@
 use postino_client::credential::{AuthError, Authenticated};
 use postino_clock::now_ms;
 use postino_proto::account::v1::SessionProof;
-use postino_proto::login::SIGN_ON_REQUIRED;
+use postino_proto::login::{NEW_PASSWORD_REQUIRED, SIGN_ON_REQUIRED};
 use postino_proto::store::v1::WebLogins;
 use postino_store_request::accounts::Owner;
 use postino_types::{AccountId, Secret, ShardId};
@@ -75,6 +75,9 @@ impl OwnAccounts {
         match session.signed_on_ms.filter(|_| proof.password.is_empty()) {
             Some(at_ms) if now_ms().saturating_sub(at_ms) < RECENT_MS => {}
             Some(_) => return Err(Status::unauthenticated(SIGN_ON_REQUIRED)),
+            None if session.stored.credential.is_one_time() => {
+                return Err(Status::unauthenticated(NEW_PASSWORD_REQUIRED));
+            }
             None => self.check_password(&session, proof).await?,
         }
         Ok(session)

@@ -219,6 +219,8 @@ impl SignOn for IdentityService {
         };
         let (issued, shard) = self.change_logins(account, change).await?;
         self.report_login(account, shard);
+        let account = postino_proto::store::v1::Account { account, shard };
+        self.report_sign_on(account, &request.client_address);
         Ok(Response::new(issued))
     }
 

@@ -55,20 +55,22 @@ pub(super) fn invalid_token() -> Status {
     Status::unauthenticated(INVALID_TOKEN)
 }
 
-/// A credential for `GetCredential`. With TOTP on, no password matches it, at the usual cost, so
-/// processes of any release accept only app passwords.
+/// A credential for `GetCredential`. With TOTP on or a one-time password, no password matches it, at the
+/// usual cost, so processes of any release accept only app passwords.
 pub fn without_secrets(mut credential: Credential) -> Credential {
     let logins = credential.web.take();
-    if logins.is_none_or(|logins| logins.totp.is_none()) {
+    if logins.is_none_or(|logins| logins.totp.is_none()) && !credential.is_one_time() {
         return credential;
     }
-    let own = credential.password_hash.rsplit_once('$');
+    let own = credential.one_time_hash();
+    let own = own.unwrap_or(&credential.password_hash).rsplit_once('$');
     let own = own.filter(|(head, _)| head.starts_with("$argon2id$"));
     let head = own.map_or(ARGON2, |(head, _)| head);
+    // 32 zero bytes.
+    let password_hash = format!("{head}${}", "A".repeat(43));
     Credential {
         epoch: credential.epoch,
-        // 32 zero bytes.
-        password_hash: format!("{head}${}", "A".repeat(43)),
+        password_hash,
         app_passwords: credential.app_passwords,
         disabled: credential.disabled,
         web: Some(Box::default()),

@@ -7,6 +7,7 @@ use axum::response::{IntoResponse as _, Response};
 use postino_proto::account::v1::{
     LogInRequest, Proof, RevokeTokensRequest, SessionProof, TokenHolder,
 };
+use postino_proto::calls::Role;
 use postino_types::Secret;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -38,6 +39,12 @@ fn describe(logins: &Logins, address: &str, method: &str, holder: Option<&TokenH
         "mail": logins.applications().mail,
         "console": logins.applications().console,
     });
+    if let Some(role) = grant
+        .map(|it| Role::of(it.role))
+        .filter(|it| *it != Role::Full)
+    {
+        me["admin"]["role"] = role.name().into();
+    }
     let flags = holder.map(|it| {
         [
             ("sso", it.sso),
