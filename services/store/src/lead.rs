@@ -67,6 +67,7 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
         tokio::join!(
             complete(context),
             postino_store_directory::index_aliases(&context.shards, group),
+            crate::domain_usage::keep(&context.shards, group, context.config.census_interval.get()),
             end_holds(context, group),
             expire_history(&context.shards, &context.config, group),
             context.accounts.conduct_moves(),

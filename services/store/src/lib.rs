@@ -12,6 +12,7 @@
 
 mod admin;
 mod census;
+mod domain_usage;
 mod encryption;
 mod exported;
 mod extract;

@@ -42,6 +42,7 @@ impl Directory {
         let entry = AliasEntry {
             address: address.into(),
             targets,
+            ..AliasEntry::default()
         };
         self.0.insert(address.into(), Entry::Alias(entry));
         self

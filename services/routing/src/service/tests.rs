@@ -29,6 +29,7 @@ impl Directory for Entries {
             "al@example.org" | "postmaster@example.org" => Some(Entry::Alias(AliasEntry {
                 address: address.into(),
                 targets: vec!["alice@example.org".into()],
+                ..AliasEntry::default()
             })),
             "down@example.org" => return Err(DirectoryUnavailable("no leader".into())),
             _ => None,

@@ -7,7 +7,9 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::lookup::account_entry;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Flow, Rows, groups, last_u64, names, organisations};
+use postino_store_state::model::{
+    Flow, Rows, domain_limits, groups, last_u64, names, organisations,
+};
 use postino_types::ShardId;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -133,16 +135,29 @@ fn lookup(
                 _ => vec![row.address],
             };
             let address = format!("{local_part}@{domain}");
-            Entry::Alias(AliasEntry { address, targets })
+            Entry::Alias(AliasEntry {
+                address,
+                targets,
+                ..AliasEntry::default()
+            })
         }),
         Some(alias) if alias.account == 0 => Some(Entry::Alias(AliasEntry {
             address: alias.address,
             targets: alias.targets,
+            ..AliasEntry::default()
         })),
         Some(AddressRow {
             account, forward, ..
         }) => match account_entry(rows, space, account)? {
-            Some(entry) => Some(Entry::Account(AccountEntry { forward, ..entry })),
+            Some(entry) => {
+                let (limits, usage) = domain_limits::find(rows, space, domain)?.unwrap_or_default();
+                Some(Entry::Account(AccountEntry {
+                    forward,
+                    domain_full: usage.full,
+                    domain_daily_recipients: limits.daily_recipients,
+                    ..entry
+                }))
+            }
             None => groups::find(rows, space, account)?.map(|it| Entry::Group(it.into_answer())),
         },
     };

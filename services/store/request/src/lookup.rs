@@ -92,6 +92,8 @@ pub fn account_entry(
         quota_messages: row.quota_messages,
         disabled: row.disabled,
         forward: None,
+        domain_full: false,
+        domain_daily_recipients: 0,
         held,
         name: profile.name,
         shared: profile.shared,

@@ -25,6 +25,7 @@ use postino_store_request::pages::Pages;
 use postino_store_request::required;
 use postino_store_spool::letter_filter::LetterFilter;
 use postino_store_state::model::directory::{self as rows, AddressRow};
+use postino_store_state::model::targets::gone_addresses;
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::{Code, Request, Response, Status};
 
@@ -280,6 +281,8 @@ impl Admin for DirectoryAdmin {
     ) -> Result<Response<SetQuotaResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, admin_at.set_quota);
         let owner = lookup::owner(&self.shards, &group, &request.address).await?;
+        self.check_quota(&group, &request.address, request.octets)
+            .await?;
         let command = SetQuotaCommand {
             account: owner.account.get(),
             octets: request.octets,
@@ -449,6 +452,7 @@ impl Admin for DirectoryAdmin {
                     return Ok(Flow::Break(()));
                 }
                 page.aliases.push(AliasEntry {
+                    gone_targets: gone_addresses(snapshot, space, &row)?,
                     address: row.address,
                     targets: row.targets,
                 });

@@ -8,10 +8,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use postino_proto::directory::{OLDEST, SENDERS, SLOTS, slot};
-use postino_proto::store::v1::GroupEntry;
+use postino_proto::store::v1::{DomainUsage, GroupEntry};
 use postino_store_db::{Db, DbError, Family, Space};
 
 use crate::model::directory::{ACCOUNT, ADDRESS, AccountRow, DOMAIN, DomainRow};
+use crate::model::domain_limits::{LIMITS, USAGE};
 use crate::model::grants::GRANT;
 use crate::model::groups::GROUP;
 use crate::model::records::RECORD;
@@ -74,6 +75,12 @@ impl DirectoryChanges {
                     let old = db.row::<DomainRow>(Family::Directory, space.key().bytes(tail))?;
                     let new = value.cloned().map(decode::<DomainRow>).transpose()?;
                     all_changed |= old.map(|row| row.alias_of) != new.map(|row| row.alias_of);
+                }
+                [LIMITS, ..] => all_changed = true,
+                tail @ [USAGE, ..] => {
+                    let old = db.row::<DomainUsage>(Family::Directory, space.key().bytes(tail))?;
+                    let new = value.cloned().map(decode::<DomainUsage>).transpose()?;
+                    all_changed |= old.map(|row| row.full) != new.map(|row| row.full);
                 }
                 [ADDRESS, name @ ..] => {
                     changed.extend(name.split(|byte| *byte == 0).nth(1).map(slot));

@@ -153,6 +153,10 @@ pub(crate) const METADATA: u32 = 8;
 const ALIAS_MEMBERS: u32 = 9;
 /// The level that brings the index of aliases, `DirectoryReads`, and imports of accounts in bulk.
 pub const LARGE_DIRECTORY: u32 = 9;
+/// The level at which the targets of aliases and forwarding follow their account or group.
+pub(crate) const FOLLOWING_TARGETS: u32 = 10;
+/// The level that brings the limits of domains.
+const DOMAIN_LIMITS: u32 = 10;
 /// The level that brings the document of quota warnings.
 pub const QUOTA_WARNINGS: u32 = 9;
 /// The level that brings Sieve scripts.
@@ -226,6 +230,8 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::InitAccount(init) if one_time(&init.credential) => HELP_DESK,
         Kind::SetCredential(set) if one_time(&set.credential) => HELP_DESK,
         Kind::IndexAliases(_) | Kind::InitAccounts(_) => LARGE_DIRECTORY,
+        Kind::IndexTargets(_) | Kind::ChangeAlias(_) => FOLLOWING_TARGETS,
+        Kind::SetDomainLimits(_) | Kind::RecordDomainUsage(_) => DOMAIN_LIMITS,
         Kind::SetAccountName(_) | Kind::RenameAccount(_) | Kind::RenameDomain(_) => ORGANISATIONS,
         Kind::CreateAccount(create) if create.profile.is_some() => ORGANISATIONS,
         Kind::CreateAccount(create) if external(&create.credential) => ORGANISATIONS,

@@ -18,7 +18,11 @@ impl Members {
     fn find(&self, address: &str) -> LookupResponse {
         let alias = |targets: Vec<String>| {
             let address = address.to_owned();
-            Some(Entry::Alias(AliasEntry { address, targets }))
+            Some(Entry::Alias(AliasEntry {
+                address,
+                targets,
+                ..AliasEntry::default()
+            }))
         };
         let number = address
             .strip_prefix('u')

@@ -10,14 +10,15 @@ use postino_proto::admin::v1::aliases_server::Aliases;
 use postino_proto::admin::v1::{
     ChangeAliasRequest, ChangeAliasResponse, CheckAliasRequest, CheckAliasResponse,
 };
-use postino_proto::store::v1::SetAliasCommand;
 use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::{ChangeAliasCommand, SetAliasCommand};
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
 use postino_store_request::lookup::in_force;
 use postino_store_request::names::{Folded, address, alias_address};
 use postino_store_state::model::directory::{self, AddressRow};
+use postino_store_state::model::targets::gone_addresses;
 use tonic::{Code, Request, Response, Status};
 
 use crate::admin::service::DirectoryAdmin;
@@ -68,6 +69,19 @@ impl DirectoryAdmin {
         row.await
     }
 
+    /// The gone targets of an alias, or of an account's forwarding.
+    pub(in crate::admin) async fn gone_targets(
+        &self,
+        group: &Group,
+        row: &AddressRow,
+    ) -> Result<Vec<String>, Status> {
+        let row = row.clone();
+        let gone = self.shards.read(group, move |snapshot, space| {
+            gone_addresses(snapshot, space, &row).map_err(broken)
+        });
+        gone.await
+    }
+
     async fn alias_row(&self, group: &Group, name: &Folded) -> Result<AddressRow, Status> {
         let row = self.address_row(group, name).await?;
         let row = row.filter(|row| row.account == 0);
@@ -91,21 +105,33 @@ impl Aliases for DirectoryAdmin {
         let mut row = self.alias_row(&group, &name).await?;
         // A round fails only if another change was committed, so all callers make progress.
         loop {
-            let change = changed(&row.targets, &add, &remove);
+            let mut change = changed(&row.targets, &add, &remove);
+            let gone = self.gone_targets(&group, &row).await?;
+            let forgotten = without(&gone, &without(&gone, &remove));
+            change.removed.extend_from_slice(&forgotten);
             if change.targets.is_empty() {
                 let why = "an alias needs a target; add another one first, or remove the alias";
                 return Err(Status::failed_precondition(why));
             }
-            if change.targets == row.targets {
+            if change.targets == row.targets && forgotten.is_empty() {
                 return Ok(Response::new(change));
             }
-            let command = Kind::SetAlias(SetAliasCommand {
-                domain: name.domain.clone(),
-                local_part: name.local_part.clone(),
-                address: row.address.clone(),
-                targets: change.targets.clone(),
-                if_targets: row.targets.clone(),
-            });
+            let command = match gone.is_empty() {
+                true => Kind::SetAlias(SetAliasCommand {
+                    domain: name.domain.clone(),
+                    local_part: name.local_part.clone(),
+                    address: row.address.clone(),
+                    targets: change.targets.clone(),
+                    if_targets: row.targets.clone(),
+                }),
+                false => Kind::ChangeAlias(ChangeAliasCommand {
+                    domain: name.domain.clone(),
+                    local_part: name.local_part.clone(),
+                    targets: change.targets.clone(),
+                    if_targets: row.targets.clone(),
+                    forget: [forgotten, change.added.clone()].concat(),
+                }),
+            };
             match self.shards.propose(&group, command, None).await {
                 Ok(_) => {
                     in_force().await;
@@ -132,7 +158,11 @@ impl Aliases for DirectoryAdmin {
         let row = self.address_row(&group, &name).await?;
         let row = row.ok_or_else(|| Status::not_found("there is no such account or alias"))?;
         let checked = self.shards.read(&group, move |snapshot, space| {
-            check::check(&row, &|target| check::resolve(snapshot, space, target)).map_err(broken)
+            let resolve = |target: &str| check::resolve(snapshot, space, target);
+            let mut found = check::check(&row, &resolve).map_err(broken)?;
+            let gone = gone_addresses(snapshot, space, &row).map_err(broken)?;
+            check::add_gone(&mut found, &row.address, gone);
+            Ok(found)
         });
         checked.await.map(Response::new)
     }

@@ -16,6 +16,7 @@ use postino_store_db::Family;
 use postino_store_request::lookup::{self, in_force};
 use postino_store_request::names::{address, domain};
 use postino_store_state::model::directory::{self, DomainRow};
+use postino_store_state::model::targets::gone_addresses;
 use postino_store_state::model::{Flow, Rows, decode};
 use tonic::{Request, Response, Status};
 
@@ -79,11 +80,15 @@ impl Forwards for DirectoryAdmin {
         let (group, request) = control_or_forward!(self, request, forwards_at.get_forward);
         lookup::owner(&self.shards, &group, &request.address).await?;
         let own = address(&request.address)?;
-        let row = self.shards.read(&group, move |snapshot, space| {
-            directory::find_address(snapshot, space, &own.domain, &own.local_part).map_err(broken)
+        let found = self.shards.read(&group, move |snapshot, space| {
+            let row = directory::find_address(snapshot, space, &own.domain, &own.local_part);
+            let row = row.map_err(broken)?.unwrap_or_default();
+            Ok(GetForwardResponse {
+                gone_targets: gone_addresses(snapshot, space, &row).map_err(broken)?,
+                forward: row.forward,
+            })
         });
-        let forward = row.await?.and_then(|row| row.forward);
-        Ok(Response::new(GetForwardResponse { forward }))
+        found.await.map(Response::new)
     }
 
     async fn add_domain_alias(

@@ -1,17 +1,66 @@
-//! `Usage`: what the accounts of a shard store.
+//! `Usage`: what the accounts of a shard store, and the limits of domains.
 
+use std::time::Duration;
+
+use postino_client::Channel;
 use postino_proto::admin::v1::usage_client::UsageClient;
 use postino_proto::admin::v1::usage_server::Usage;
-use postino_proto::admin::v1::{AccountUsage, ListUsageRequest, ListUsageResponse};
+use postino_proto::admin::v1::{
+    GetDomainLimitsRequest, GetDomainLimitsResponse, ListUsageRequest, ListUsageResponse,
+    SetDomainLimitsRequest, SetDomainLimitsResponse,
+};
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::{DomainLimits, SetDomainLimitsCommand};
+use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::broken;
-use postino_store_state::model::account;
+use postino_store_raft::Group;
+use postino_store_request::lookup::{existing_domain, in_force};
+use postino_store_request::names;
+use postino_store_state::model::domain_limits;
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
 use crate::admin::service::DirectoryAdmin;
+use crate::domain_usage::{self, ACCOUNTS};
 
-/// Accounts of one request.
-const ACCOUNTS: usize = 10_000;
+/// How long a change of limits waits for the domain's usage and quotas. The periodic check does the rest.
+const FIRST_CHECK: Duration = Duration::from_secs(3);
+
+impl DirectoryAdmin {
+    fn usage_at(&self, endpoint: &str) -> Result<UsageClient<Channel>, Status> {
+        self.shards.channel_to(endpoint).map(UsageClient::new)
+    }
+
+    pub(in crate::admin) async fn limits_of(
+        &self,
+        group: &Group,
+        domain: String,
+    ) -> Result<GetDomainLimitsResponse, Status> {
+        let found = self.shards.read(group, move |rows, space| {
+            domain_limits::find(rows, space, &domain).map_err(broken)
+        });
+        let (limits, usage) = found.await?.unzip();
+        Ok(GetDomainLimitsResponse { limits, usage })
+    }
+
+    /// Refuses a quota above the maximum of the address's domain.
+    pub(in crate::admin) async fn check_quota(
+        &self,
+        group: &Group,
+        address: &str,
+        octets: u64,
+    ) -> Result<(), Status> {
+        let domain = names::address(address)?.domain;
+        let limits = self.limits_of(group, domain.clone()).await?.limits;
+        match limits.filter(|limits| !domain_limits::allows_quota(limits, octets)) {
+            None => Ok(()),
+            Some(limits) => Err(Status::failed_precondition(format!(
+                "an account of {domain} needs a quota of at most {}; a global administrator can raise that limit",
+                postino_config::ByteSize::bytes(limits.quota_octets)
+            ))),
+        }
+    }
+}
 
 #[tonic::async_trait]
 impl Usage for DirectoryAdmin {
@@ -30,20 +79,41 @@ impl Usage for DirectoryAdmin {
             let mut leader = UsageClient::new(self.shards.leader_channel(&group)?);
             return leader.list_usage(request).await;
         }
-        let ids = request.into_inner().accounts;
-        let read = self.shards.read(&group, move |snapshot, space| {
-            let mut accounts = Vec::with_capacity(ids.len());
-            for id in ids {
-                let row = account::row(snapshot, space, id).map_err(broken)?;
-                let row = row.filter(|row| !row.gone && row.coming == 0);
-                accounts.extend(row.map(|row| AccountUsage {
-                    account: id,
-                    octets: row.octets,
-                    messages: row.messages,
-                }));
-            }
-            Ok(ListUsageResponse { accounts })
-        });
-        read.await.map(Response::new)
+        let usage = domain_usage::read(&self.shards, &group, request.into_inner().accounts);
+        usage.await.map(Response::new)
+    }
+
+    async fn set_domain_limits(
+        &self,
+        request: Request<SetDomainLimitsRequest>,
+    ) -> Result<Response<SetDomainLimitsResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, usage_at.set_domain_limits);
+        let domain = existing_domain(&self.shards, &group, &request.domain).await?;
+        let command = SetDomainLimitsCommand {
+            domain: domain.clone(),
+            limits: Some(DomainLimits {
+                accounts: request.accounts,
+                quota_octets: request.quota_octets,
+                storage_octets: request.storage_octets,
+                daily_recipients: request.daily_recipients,
+                renamed_to: String::new(),
+            }),
+        };
+        self.control(&group, Kind::SetDomainLimits(command)).await?;
+        let check = domain_usage::check(&self.shards, &group, &domain);
+        if !matches!(tokio::time::timeout(FIRST_CHECK, check).await, Ok(Ok(()))) {
+            tracing::info!(domain, "the domain's usage and quotas are checked later");
+        }
+        in_force().await;
+        Ok(Response::new(SetDomainLimitsResponse {}))
+    }
+
+    async fn get_domain_limits(
+        &self,
+        request: Request<GetDomainLimitsRequest>,
+    ) -> Result<Response<GetDomainLimitsResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, usage_at.get_domain_limits);
+        let domain = existing_domain(&self.shards, &group, &request.domain).await?;
+        self.limits_of(&group, domain).await.map(Response::new)
     }
 }

@@ -22,8 +22,9 @@ use postino_store_db::{Family, Key};
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
 use super::domain_rename::renamed;
-use super::{directory as entries, names};
+use super::{directory as entries, domain_limits, names, targets};
 use crate::model::directory::{self, AccountRow, AddressRow};
+use crate::model::targets::Referrer;
 use crate::model::{self, account_status as rows, encode, fixed, grants};
 
 pub(super) fn change(commit: &mut Commit<'_>, command: ChangeAccountStatusCommand) -> Outcome {
@@ -94,6 +95,7 @@ fn remove(commit: &mut Commit<'_>, id: u64, mut status: AccountStatus) -> Outcom
         _ => return entries::close(commit, id, row).map(drop),
     }
     entries::check_removable(commit, id, &row)?;
+    targets::holder_removed(commit, (&row.domain, &row.local_part), id)?;
     row.state = AccountState::Removing.into();
     let key = directory::account(commit.space(), id);
     commit.put(Family::Directory, key, &row);
@@ -130,7 +132,9 @@ fn restore(commit: &mut Commit<'_>, id: u64, status: AccountStatus) -> Outcome<(
         address: row.address.clone(),
         forward: removal.forward,
     };
+    domain_limits::admit(commit, &row.domain, 1)?;
     entries::insert(commit, &address, &row)?;
+    targets::holder_restored(commit, id, &row.address)?;
     super::share_links::follow_domain(commit, id)
 }
 
@@ -224,6 +228,7 @@ pub(super) fn check_not_held(commit: &Commit<'_>, id: u64) -> Outcome<()> {
 
 /// Deletes the status, profile, memberships and links of an account that is being erased.
 pub(super) fn forget(commit: &mut Commit<'_>, id: u64) -> Outcome<()> {
+    targets::holder_erased(commit, id)?;
     super::groups::leave_all(commit, id)?;
     super::external::forget(commit, id)?;
     super::share_links::forget(commit, id)?;
@@ -259,8 +264,14 @@ pub(super) fn follow_domain(
     let Some(removal) = &mut status.removal else {
         return Ok(());
     };
+    let (referrer, moved) = (Referrer::Account(id), |target: &str| {
+        renamed(rename, target)
+    });
+    targets::stored::rename_gone(commit, &referrer, moved)?;
     if let Some(forward) = &mut removal.forward {
-        names::replace_targets(&mut forward.targets, |target| renamed(rename, target));
+        let (old, new) = names::replace_targets(&mut forward.targets, moved);
+        targets::stored::unindex(commit, &referrer, &old);
+        targets::stored::index(commit, &referrer, &new);
     }
     let mut row = rows::former_row(removal)?;
     if let Some(address) = renamed(rename, &row.address)

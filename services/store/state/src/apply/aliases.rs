@@ -7,6 +7,7 @@ use postino_store_db::Family;
 use super::commit::{Commit, Outcome};
 use crate::levels;
 use crate::model::directory::{self, AddressRow, DomainRow};
+use crate::model::targets::Referrer;
 use crate::model::{Rows, aliases, decode, fixed};
 
 fn put(commit: &mut Commit<'_>, target: &str, name: (&str, &str), given: &str) {
@@ -19,6 +20,7 @@ fn put(commit: &mut Commit<'_>, target: &str, name: (&str, &str), given: &str) {
 }
 
 pub(super) fn index(commit: &mut Commit<'_>, name: (&str, &str), targets: &[String], given: &str) {
+    super::targets::stored::index(commit, &Referrer::alias(name), targets);
     if !name.1.is_empty() {
         for target in targets {
             put(commit, target, name, given);
@@ -33,6 +35,7 @@ pub(super) fn index_domain(commit: &mut Commit<'_>, domain: &str, target: &str) 
 }
 
 pub(super) fn unindex(commit: &mut Commit<'_>, name: (&str, &str), targets: &[String]) {
+    super::targets::stored::unindex(commit, &Referrer::alias(name), targets);
     if commit.shard.level() >= levels::LARGE_DIRECTORY {
         for target in targets {
             let key = aliases::alias(commit.space(), target, name);

@@ -17,18 +17,21 @@
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AccountEntry, AccountState, ActivateAccountCommand, AddDomainCommand, AllocateNodeCommand,
-    AllocatedNode, CloseAccountCommand, CreateAccountCommand, Done, ForgetAccountCommand,
-    NodeState, RecordBackupCommand, RecordKind, RefusalKind, RemoveAliasCommand,
-    RemoveDomainCommand, SetAliasCommand, SetDisabledCommand, SetQuotaCommand,
+    AllocatedNode, ChangeAliasCommand, CloseAccountCommand, CreateAccountCommand, Done,
+    ForgetAccountCommand, NodeState, RecordBackupCommand, RecordKind, RefusalKind,
+    RemoveAliasCommand, RemoveDomainCommand, SetAliasCommand, SetDisabledCommand, SetQuotaCommand,
 };
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::names::former;
+use super::{domain_limits, targets};
 use crate::model::directory::{self, AccountRow, AddressRow, ControlRow, DomainRow, NodeRow};
+use crate::model::targets::Referrer;
 use crate::model::{Rows, account_status, fixed, groups};
 
 const IS_GROUP: &str = "the address is a group; remove that first";
+const ALIAS_CHANGED: &str = "the alias was changed at the same time; try again";
 
 impl Commit<'_> {
     pub(super) fn domain(&self, domain: &str) -> Outcome<DomainRow> {
@@ -122,6 +125,7 @@ pub(super) fn remove_domain(commit: &mut Commit<'_>, command: &RemoveDomainComma
     let key = directory::domain(commit.space(), &command.domain);
     commit.rows.delete(Family::Directory, key);
     super::grants::forget_domain(commit, &command.domain)?;
+    domain_limits::forget(commit, &command.domain)?;
     super::organisations::leave(commit, &command.domain)?;
     super::groups::removed::follow_domain(commit, &command.domain, None)?;
     super::records::delete(commit, RecordKind::Dkim, &command.domain)?;
@@ -140,6 +144,9 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
     if let Some(taken) = commit.address(&command.domain, &command.local_part)? {
         return Err(address_taken(commit, &taken)?);
     }
+    domain_limits::admit(commit, &command.domain, 1)?;
+    let quota_octets = domain_limits::quota(commit, &command.domain, command.quota_octets)?;
+    targets::claim(commit, (&command.domain, &command.local_part))?;
     let shard = emptiest(commit, command.mail_shards)?;
     let mut control = commit.control()?;
     control.last_account = commit.in_epoch(control.last_account) + 1;
@@ -163,7 +170,7 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
         shard,
         state: AccountState::Creating.into(),
         credential: command.credential,
-        quota_octets: command.quota_octets,
+        quota_octets,
         quota_messages: command.quota_messages,
         moving: None,
         disabled: false,
@@ -172,6 +179,7 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
     if let Some(profile) = command.profile {
         super::names::change_profile(commit, id, |it| *it = profile)?;
     }
+    targets::taken(commit, (&row.domain, &row.local_part))?;
     commit
         .rows
         .put(Family::Directory, directory::saga(space, id), fixed(&[]));
@@ -191,6 +199,7 @@ pub(super) fn insert(
     let key = directory::account(space, address.account);
     commit.put(Family::Directory, key, row);
     commit.count_address(&row.domain, |count| count + 1)?;
+    domain_limits::count(commit, &row.domain, |count| count + 1)?;
     commit.count_load(row.shard, |count| count + 1)
 }
 
@@ -288,11 +297,12 @@ pub(super) fn check_removable(commit: &Commit<'_>, id: u64, row: &AccountRow) ->
 /// Begins to erase an account.
 pub(super) fn close(commit: &mut Commit<'_>, id: u64, mut row: AccountRow) -> Outcome {
     check_removable(commit, id, &row)?;
-    super::account_status::forget(commit, id)?;
+    targets::holder_removed(commit, (&row.domain, &row.local_part), id)?;
     row.state = AccountState::Removing.into();
     row.credential = None;
     let space = commit.space();
     commit.put(Family::Directory, directory::account(space, id), &row);
+    super::account_status::forget(commit, id)?;
     commit
         .rows
         .put(Family::Directory, directory::saga(space, id), fixed(&[]));
@@ -337,6 +347,7 @@ pub(super) fn delete(
         .delete(Family::Directory, directory::saga(space, id));
     super::grants::forget_account(commit, id)?;
     commit.count_address(&row.domain, |count| count.saturating_sub(1))?;
+    domain_limits::count(commit, &row.domain, |count| count.saturating_sub(1))?;
     commit.count_load(row.shard, |count| count.saturating_sub(1))
 }
 
@@ -371,13 +382,46 @@ pub(super) fn record_disabled(commit: &mut Commit<'_>, command: &SetDisabledComm
 
 /// Adds an alias, or changes where one leads.
 pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Outcome {
+    let name = (command.domain.as_str(), command.local_part.as_str());
+    targets::claim(commit, name)?;
+    if command.if_targets.is_empty() {
+        targets::stored::forget_gone(commit, &Referrer::alias(name), |_| true)?;
+    }
+    put_alias(commit, command)
+}
+
+/// Changes an alias that has gone targets.
+pub(super) fn change_alias(commit: &mut Commit<'_>, command: ChangeAliasCommand) -> Outcome {
+    let name = (command.domain.as_str(), command.local_part.as_str());
+    let old = commit.address(name.0, name.1)?;
+    let Some(old) = old.filter(|old| old.targets == command.if_targets) else {
+        return Err(refuse(RefusalKind::FailedPrecondition, ALIAS_CHANGED));
+    };
+    let is_named = |gone: &str| {
+        command
+            .forget
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(gone))
+    };
+    targets::stored::forget_gone(commit, &Referrer::alias(name), is_named)?;
+    let alias = SetAliasCommand {
+        domain: command.domain,
+        local_part: command.local_part,
+        address: old.address,
+        targets: command.targets,
+        ..SetAliasCommand::default()
+    };
+    put_alias(commit, alias)
+}
+
+/// Writes an alias, and keeps its gone targets.
+pub(super) fn put_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Outcome {
     commit.domain(&command.domain)?;
     let old = commit.address(&command.domain, &command.local_part)?;
     let name = (command.domain.as_str(), command.local_part.as_str());
     let expected = &command.if_targets;
     if !expected.is_empty() && old.as_ref().is_none_or(|old| old.targets != *expected) {
-        let message = "the alias was changed at the same time; try again";
-        return Err(refuse(RefusalKind::FailedPrecondition, message));
+        return Err(refuse(RefusalKind::FailedPrecondition, ALIAS_CHANGED));
     }
     match old {
         Some(taken) if taken.account != 0 => {
@@ -390,7 +434,7 @@ pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
         Some(old) => super::aliases::unindex(commit, name, &old.targets),
         None => commit.count_address(&command.domain, |count| count + 1)?,
     }
-    former::take_owner(commit, name)?;
+    let owner = former::take_owner(commit, name)?;
     super::aliases::index(commit, name, &command.targets, &command.address);
     let row = AddressRow {
         account: 0,
@@ -400,6 +444,10 @@ pub(super) fn set_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
     };
     let key = directory::address(commit.space(), &command.domain, &command.local_part);
     commit.put(Family::Directory, key, &row);
+    if let Some(owner) = owner {
+        targets::former_released(commit, name, owner)?;
+    }
+    targets::taken(commit, name)?;
     Ok(Answer::Done(Done {}))
 }
 
@@ -409,7 +457,10 @@ pub(super) fn remove_alias(commit: &mut Commit<'_>, command: &RemoveAliasCommand
         return Err(refuse(RefusalKind::NotFound, "there is no such alias"));
     };
     let name = (command.domain.as_str(), command.local_part.as_str());
-    former::take_owner(commit, name)?;
+    if let Some(owner) = former::take_owner(commit, name)? {
+        targets::former_released(commit, name, owner)?;
+    }
+    targets::alias_removed(commit, name, &alias)?;
     super::aliases::unindex(commit, name, &alias.targets);
     let key = directory::address(commit.space(), &command.domain, &command.local_part);
     commit.rows.delete(Family::Directory, key);

@@ -15,6 +15,7 @@ use prost::Message as _;
 use super::commit::{Commit, Outcome, refuse};
 use super::{account_status, aliases, forwards, names};
 use crate::model::directory::{self, AddressRow};
+use crate::model::targets::Referrer;
 use crate::model::{self, Rows, decode, last_u64};
 
 /// Bytes of rows after which a page ends.
@@ -74,6 +75,7 @@ fn begin(commit: &mut Commit<'_>, from: &str, to: &str) -> Outcome<()> {
     forwards::set_domain_alias(commit, alias(from, to))?;
     super::grants::follow_domain(commit, from, to)?;
     super::groups::removed::follow_domain(commit, from, Some(to))?;
+    super::domain_limits::follow_domain(commit, from, to)?;
     copy_records(commit, from, to)?;
     let rename = DomainRename {
         from: from.into(),
@@ -187,7 +189,7 @@ fn page(commit: &mut Commit<'_>, mut rename: DomainRename, limit: usize) -> Outc
 }
 
 /// Domain and local part of an address row's key, from its tag on.
-fn name(key: &[u8]) -> Result<(&str, &str), DbError> {
+pub(super) fn name(key: &[u8]) -> Result<(&str, &str), DbError> {
     let text = std::str::from_utf8(&key[1..key.len() - 1]).ok();
     let name = text.and_then(|text| text.split_once('\0'));
     name.ok_or_else(|| DbError::corrupt("an address in a key"))
@@ -227,6 +229,8 @@ fn move_address(
     if let Some(owner) = names::former::take_owner(commit, (from, local_part))? {
         names::former::set_owner(commit, (to, local_part), owner);
     }
+    let [old, new] = [from, to].map(|domain| Referrer::alias((domain, local_part)));
+    super::targets::stored::move_gone(commit, &old, &new)?;
     aliases::unindex(commit, (from, local_part), &row.targets);
     aliases::index(commit, (to, local_part), &row.targets, &row.address);
     commit.rows.delete(

@@ -6,16 +6,26 @@ use postino_proto::store::v1::{Done, RefusalKind, SetDomainAliasCommand, SetForw
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
+use super::targets::stored;
 use crate::model::directory::{self, AddressRow, DomainRow};
+use crate::model::targets::Referrer;
 
 pub(super) fn set_forward(commit: &mut Commit<'_>, command: SetForwardCommand) -> Outcome {
     let missing = || refuse(RefusalKind::NotFound, "there is no such account");
     let account = commit.directory_account(command.account)?;
     let account = account.ok_or_else(missing)?;
     let row = commit.address(&account.domain, &account.local_part)?;
+    let (row, referrer) = (row.ok_or_else(missing)?, Referrer::Account(command.account));
+    if let Some(old) = &row.forward {
+        stored::unindex(commit, &referrer, &old.targets);
+    }
+    if let Some(new) = &command.forward {
+        stored::index(commit, &referrer, &new.targets);
+    }
+    stored::forget_gone(commit, &referrer, |_| true)?;
     let row = AddressRow {
         forward: command.forward,
-        ..row.ok_or_else(missing)?
+        ..row
     };
     let key = directory::address(commit.space(), &account.domain, &account.local_part);
     commit.put(Family::Directory, key, &row);

@@ -12,6 +12,7 @@ use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
 use super::names::former;
+use super::targets;
 use crate::levels;
 use crate::model::directory::{self, AddressRow};
 use crate::model::{Rows, external, fixed, groups};
@@ -77,6 +78,7 @@ pub(super) fn rename(commit: &mut Commit<'_>, command: RenameGroupCommand) -> Ou
     if let Some(taken) = commit.address(&domain, &local_part)?
         && matches!(&taken.targets[..], [only] if only.eq_ignore_ascii_case(&group.address))
     {
+        targets::redirect(commit, (&domain, &local_part), &group.address)?;
         let (domain, local_part) = (domain.clone(), local_part.clone());
         super::directory::remove_alias(commit, &RemoveAliasCommand { domain, local_part })?;
     }
@@ -125,6 +127,7 @@ fn set_address(
         }
         None => {
             commit.count_address(&to.domain, |count| count + 1)?;
+            targets::claim(commit, (&to.domain, &to.local_part))?;
             former::drop_others(commit, &to.address, group.id)?;
             let without_address = to.local_part.starts_with(NAME_PREFIX)
                 && commit.shard.level() >= levels::SOURCE_GROUPS;
@@ -133,6 +136,7 @@ fn set_address(
                 if without_address || group.without_address {
                     // A name takes no mail, so no alias leads to it or from it.
                     former::drop_others(commit, &group.address, 0)?;
+                    targets::holder_removed(commit, (&group.domain, &group.local_part), group.id)?;
                 } else {
                     let name = (group.domain.as_str(), group.local_part.as_str());
                     former::leave(commit, group.id, name, &group.address, &to.address)?;
@@ -151,7 +155,11 @@ fn set_address(
     };
     let key = directory::address(space, &to.domain, &to.local_part);
     commit.put(Family::Directory, key, &row);
-    Ok(())
+    if group.without_address {
+        return Ok(());
+    }
+    targets::holder_restored(commit, group.id, &to.address)?;
+    targets::taken(commit, (&to.domain, &to.local_part))
 }
 
 fn release_address(commit: &mut Commit<'_>, group: &GroupEntry) -> Outcome<()> {
@@ -223,6 +231,8 @@ pub(super) fn delete(commit: &mut Commit<'_>, id: u64) -> Outcome<()> {
         .delete(Family::Directory, groups::key(space, id));
     super::external::forget(commit, id)?;
     super::share_links::forget(commit, id)?;
+    targets::holder_removed(commit, (&group.domain, &group.local_part), id)?;
+    targets::holder_erased(commit, id)?;
     former::drop_others(commit, &group.address, 0)?;
     release_address(commit, &group)
 }

@@ -24,6 +24,7 @@ mod delegate;
 mod deliver;
 mod directory;
 mod documents;
+mod domain_limits;
 mod domain_rename;
 mod edited;
 mod emails;
@@ -74,6 +75,7 @@ mod snooze;
 mod source_uids;
 mod spool;
 mod story;
+mod targets;
 mod tracking;
 mod upload;
 mod web_logins;
@@ -257,6 +259,10 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::InitAccount(command) => account::init(commit, command),
         Kind::InitAccounts(command) => account::init_all(commit, command),
         Kind::IndexAliases(command) => aliases::backfill(commit, &command),
+        Kind::IndexTargets(command) => targets::backfill::page(commit, &command),
+        Kind::ChangeAlias(command) => directory::change_alias(commit, command),
+        Kind::SetDomainLimits(command) => domain_limits::set(commit, command),
+        Kind::RecordDomainUsage(command) => domain_limits::record_usage(commit, &command),
         Kind::DropAccount(command) => account::drop(commit, &command),
         Kind::SetCredential(command) => account::set_credential(commit, command),
         Kind::SetWebLogins(command) => web_logins::set(commit, command),

@@ -10,8 +10,9 @@ use postino_proto::store::v1::{
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
-use super::{account_status, aliases, directory as entries};
+use super::{account_status, aliases, directory as entries, domain_limits, targets};
 use crate::model::directory::{self, AccountRow, AddressRow};
+use crate::model::targets::Referrer;
 use crate::model::{self, Rows, last_u64, names};
 
 pub(super) fn change_profile(
@@ -88,7 +89,11 @@ pub(super) fn rename_account(commit: &mut Commit<'_>, command: &RenameAccountCom
         readdress(commit, old, command)?;
         return Ok(Answer::Done(Done {}));
     }
+    targets::claim(commit, (&command.domain, &command.local_part))?;
     vacate(commit, &old, command)?;
+    if old.domain != command.domain {
+        domain_limits::admit(commit, &command.domain, 1)?;
+    }
     super::organisations::move_account(commit, command.account, &old.domain, &command.domain)?;
     former::drop_others(commit, &command.address, command.account)?;
     commit.count_address(&command.domain, |count| count + 1)?;
@@ -102,6 +107,7 @@ pub(super) fn rename_account(commit: &mut Commit<'_>, command: &RenameAccountCom
         &old.address,
         &command.address,
     )?;
+    targets::taken(commit, (&command.domain, &command.local_part))?;
     Ok(Answer::Done(Done {}))
 }
 
@@ -117,6 +123,7 @@ fn vacate(commit: &mut Commit<'_>, old: &AccountRow, new: &RenameAccountCommand)
         );
         return Err(refuse(RefusalKind::AlreadyExists, why));
     }
+    targets::redirect(commit, (&new.domain, &new.local_part), &old.address)?;
     let (domain, local_part) = (new.domain.clone(), new.local_part.clone());
     entries::remove_alias(commit, &RemoveAliasCommand { domain, local_part }).map(drop)
 }
@@ -129,6 +136,8 @@ pub(super) fn readdress(
     new: &RenameAccountCommand,
 ) -> Outcome<()> {
     let (space, id) = (commit.space(), new.account);
+    domain_limits::count(commit, &old.domain, |count| count.saturating_sub(1))?;
+    domain_limits::count(commit, &new.domain, |count| count + 1)?;
     let address = AddressRow {
         address: new.address.clone(),
         ..commit
@@ -182,17 +191,22 @@ pub(super) fn retarget(
     let Some(mut row) = commit.address(name.0, name.1)? else {
         return Ok(());
     };
-    let targets = match &mut row.forward {
+    let referrer = Referrer::at(name, &row);
+    targets::stored::rename_gone(commit, &referrer, &renamed)?;
+    let live = match &mut row.forward {
         Some(forward) => &mut forward.targets,
         None => &mut row.targets,
     };
-    let (old, new) = replace_targets(targets, renamed);
+    let (old, new) = replace_targets(live, renamed);
     if old.is_empty() {
         return Ok(());
     }
     if row.account == 0 {
         aliases::unindex(commit, name, &old);
         aliases::index(commit, name, &new, &row.address);
+    } else {
+        targets::stored::unindex(commit, &referrer, &old);
+        targets::stored::index(commit, &referrer, &new);
     }
     let key = directory::address(commit.space(), name.0, name.1);
     commit.put(Family::Directory, key, &row);

@@ -687,6 +687,40 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01fa01060a0161120162",
         ),
         (
+            Kind::IndexTargets(proto::IndexTargetsCommand { limit: 5 }),
+            "01 821902 0805",
+        ),
+        (
+            Kind::ChangeAlias(proto::ChangeAliasCommand {
+                domain: "d".into(),
+                local_part: "l".into(),
+                targets: vec!["a".into()],
+                if_targets: vec!["b".into()],
+                forget: vec!["c".into()],
+            }),
+            "01 8a190f 0a0164 12016c 1a0161 220162 2a0163",
+        ),
+        (
+            Kind::SetDomainLimits(proto::SetDomainLimitsCommand {
+                domain: "d".into(),
+                limits: Some(proto::DomainLimits {
+                    accounts: 1,
+                    quota_octets: 2,
+                    storage_octets: 3,
+                    daily_recipients: 4,
+                    renamed_to: "e".into(),
+                }),
+            }),
+            "01 921910 0a0164 120b 0801 1002 1803 2004 2a0165",
+        ),
+        (
+            Kind::RecordDomainUsage(proto::RecordDomainUsageCommand {
+                domain: "d".into(),
+                octets: 2,
+            }),
+            "01 9a1905 0a0164 1002",
+        ),
+        (
             Kind::IndexAliases(proto::IndexAliasesCommand { limit: 5 }),
             "01d20c020805",
         ),

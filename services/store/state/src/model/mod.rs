@@ -34,6 +34,8 @@
 //! | `organisations` | Directory       | the domains of each organisation                        |
 //! | `account_status` | Directory      | legal holds and removed accounts                        |
 //! | `aliases`   | Directory           | aliases by their targets                                |
+//! | `targets`   | Directory           | who names an address as a target; targets that are gone |
+//! | `domain_limits` | Directory       | the limits and the usage of domains                     |
 //! | `external`  | Directory           | links to LDAP, SCIM and OpenID Connect                  |
 //! | `tracking`  | Directory           | the tracking history and its index                      |
 //! | `samples`   | Directory           | the spam filter's samples, and counts of corrections    |
@@ -48,6 +50,8 @@ pub mod catalog;
 pub mod collections;
 pub mod directory;
 pub mod documents;
+#[doc(hidden)]
+pub mod domain_limits;
 pub mod email;
 #[doc(hidden)]
 pub mod epoch;
@@ -79,6 +83,8 @@ pub mod share_links;
 pub mod sieve;
 pub mod snooze;
 pub mod spool;
+#[doc(hidden)]
+pub mod targets;
 pub mod tracking;
 pub mod uidl;
 

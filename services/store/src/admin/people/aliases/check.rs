@@ -157,6 +157,17 @@ pub(super) fn check(row: &AddressRow, resolve: Resolve<'_>) -> Result<CheckAlias
     })
 }
 
+/// Puts the targets whose account, group or alias was removed in front of the other problems.
+pub(super) fn add_gone(found: &mut CheckAliasResponse, own: &str, gone: Vec<String>) {
+    let warning = |target: &String| {
+        format!(
+            "{own}: target {target}: it was removed; a new holder of the address gets no mail until the target is set again"
+        )
+    };
+    found.warnings.splice(..0, gone.iter().map(warning));
+    found.dead_targets.splice(..0, gone);
+}
+
 /// Routing always finds a mailbox for the postmaster (RFC 5321 section 4.5.1).
 fn is_postmaster(address: &str) -> bool {
     address.to_ascii_lowercase().starts_with("postmaster@")

@@ -218,7 +218,9 @@ impl Session {
             Dkim::list_keys(&self.context.dkim, local(ListDkimKeysRequest { domain })).await?;
         let site = Web::get_site(&self.context.directory, local(GetWebSiteRequest {})).await?;
         let site = site.into_inner();
+        let limits = self.context.directory.limits_of(&self.group, name.clone());
         let mut details = DomainDetails {
+            limits: Some(limits.await?),
             keys: keys.into_inner().keys,
             site: site.site,
             smart_hosts: site.smart_hosts,

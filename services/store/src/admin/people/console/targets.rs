@@ -5,8 +5,10 @@ use std::collections::{HashMap, HashSet};
 use postino_proto::console::v1::Alias;
 use postino_proto::store::v1::AccountState;
 use postino_store_db::{DbError, Family, Space};
+use postino_store_request::names::alias_address;
 use postino_store_state::model::Rows;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
+use postino_store_state::model::targets::gone_addresses;
 use postino_types::EmailAddress;
 
 use crate::admin::console::view::{Side, View, hide};
@@ -28,13 +30,14 @@ pub(in crate::admin) struct Targets<'a, R> {
     known: HashMap<String, bool>,
 }
 
-/// An alias without its hidden targets. [`Targets::mark`] adds the dead ones.
+/// An alias without its hidden targets. [`Targets::mark`] adds the dead and the gone ones.
 pub(in crate::admin) fn visible(view: &View, address: String, mut targets: Vec<String>) -> Alias {
     Alias {
         address,
         hidden_targets: hide(view, &mut targets),
         targets,
         dead_targets: Vec::new(),
+        gone_targets: Vec::new(),
     }
 }
 
@@ -48,8 +51,14 @@ impl<'a, R: Rows> Targets<'a, R> {
         }
     }
 
-    /// Lists the targets that reach nobody.
+    /// Lists the targets that reach nobody, and those that are gone.
     pub(in crate::admin) fn mark(&mut self, alias: &mut Alias) -> Result<(), DbError> {
+        if let Ok(name) = alias_address(&alias.address)
+            && let Some(row) = self.find(&name.domain, &name.local_part)?
+        {
+            alias.gone_targets = gone_addresses(self.rows, self.space, &row)?;
+            hide(self.view, &mut alias.gone_targets);
+        }
         for target in &alias.targets {
             if !self.is_alive(target)? {
                 alias.dead_targets.push(target.clone());

@@ -240,11 +240,15 @@ impl<R: Rows> Planner<'_, R> {
         }
     }
 
-    /// A login is no decision about who owns an address.
+    /// Whether it is a former address, or an alias whose targets are all gone. A login is no decision about
+    /// who owns an address.
     fn is_reassignable(&self, address: &Folded) -> Result<bool, Status> {
         let name = (address.domain.as_str(), address.local_part.as_str());
         let former = aliases::former_owner(self.view.rows, self.view.space, name);
-        Ok(former.map_err(broken)?.is_some() && self.view.scope.source != ExternalSource::Oidc)
+        let row = self.view.address(address)?;
+        let is_unused = row.is_some_and(|row| row.account == 0 && row.targets.is_empty());
+        let is_free = is_unused || former.map_err(broken)?.is_some();
+        Ok(is_free && self.view.scope.source != ExternalSource::Oidc)
     }
 
     fn outside(&self) -> Status {

@@ -43,6 +43,10 @@ impl ExternalService {
             for alias in plans.iter().flat_map(|plan| &plan.reassigned) {
                 writer.remove_alias(alias).await?;
             }
+            if plans.iter().any(|plan| !plan.reassigned.is_empty()) {
+                // No cached alias may still lead to an address when its new holder appears.
+                postino_store_request::lookup::in_force().await;
+            }
             writer.create(&mut plans).await?;
             let results = join_all(plans.iter().map(|plan| writer.update(plan))).await;
             for (plan, result) in plans.iter_mut().zip(results) {

@@ -9,7 +9,7 @@ use postino_store_db::Family;
 
 use crate::apply::commit::{Commit, Outcome, refuse};
 use crate::apply::names::former;
-use crate::apply::{directory as entries, external, share_links};
+use crate::apply::{directory as entries, external, share_links, targets};
 use crate::model::groups::{self, removed as rows};
 use crate::model::{self, Rows, aliases, directory, fixed};
 
@@ -48,6 +48,7 @@ fn put_away(commit: &mut Commit<'_>, group: GroupEntry) -> Outcome<()> {
         .rows
         .delete(Family::Directory, groups::key(space, id));
     former::drop_others(commit, &group.address, 0)?;
+    targets::holder_removed(commit, (&group.domain, &group.local_part), id)?;
     super::release_address(commit, &group)?;
     let row = RemovedGroupRow {
         group: Some(group),

@@ -11,9 +11,12 @@ use super::{Findings, Shard, entries, queue, u64_at};
 use crate::apply::account_status::start_domain;
 use crate::apply::commit::{Commit, Outcome};
 use crate::apply::external::SOURCES;
+use crate::apply::targets::backfill;
 use crate::model::directory::{self, AccountRow, AddressRow, DomainRow};
+use crate::model::domain_limits;
 use crate::model::organisations::{self, MemberRow};
 use crate::model::share_links::{self, LinkRow};
+use crate::model::targets::{self, Referrer};
 use crate::model::{
     Rows, account_status, aliases, decode, external, fixed, grants, groups, last_u64, names,
     records, samples,
@@ -22,9 +25,13 @@ use crate::model::{
 const FAMILY: Family = Family::Directory;
 
 /// The rows that nothing else can replace.
-const ORIGINALS: [(&[u8], &str); 11] = [
+const ORIGINALS: [(&[u8], &str); 12] = [
     (&[directory::DOMAIN], "domain aliases and empty domains"),
-    (&[directory::ADDRESS], "aliases and forwarding"),
+    (
+        &[directory::ADDRESS, targets::GONE],
+        "aliases and forwarding",
+    ),
+    (&[domain_limits::LIMITS], "the limits of domains"),
     (&[directory::AUDIT], "audit records"),
     (
         &[records::RECORD],
@@ -99,6 +106,13 @@ pub(super) fn finish(shard: &Shard, findings: &mut Findings) -> Result<(), DbErr
         Ok(())
     })?;
     count_addresses(shard)?;
+    index_targets(shard)?;
+    shard.change(|commit| {
+        for domain in domain_limits::domains(&commit.rows, shard.space)? {
+            crate::apply::domain_limits::recount(commit, &domain)?;
+        }
+        Ok(())
+    })?;
     if !shard.may_lack_tags(FAMILY, &[account_status::DOMAIN_START]) {
         return Ok(());
     }
@@ -123,6 +137,31 @@ fn ensure_address(commit: &mut Commit<'_>, id: u64, address: &str) -> Outcome<()
         commit.put(FAMILY, key, &row);
     }
     Ok(())
+}
+
+fn index_targets(shard: &Shard) -> Result<(), DbError> {
+    let (space, skip) = (shard.space, shard.space.key().as_slice().len());
+    shard.clear_tags(FAMILY, &[targets::BY_TARGET, targets::BY_HOLDER])?;
+    let addresses = shard.tagged(directory::ADDRESS);
+    shard.each(FAMILY, &addresses, &mut |commit, key, value| {
+        backfill::index_address(commit, &key[skip..], value).map(drop)
+    })?;
+    let statuses = shard.tagged(account_status::STATUS);
+    shard.each(FAMILY, &statuses, &mut |commit, key, _| {
+        backfill::index_saved(commit, last_u64(&key)?).map(drop)
+    })?;
+    shard.each(
+        FAMILY,
+        &shard.tagged(targets::GONE),
+        &mut |commit, key, _| {
+            let referrer = Referrer::parse(&key[skip + 1..])?;
+            for target in targets::gone(&commit.rows, space, &referrer)?.targets {
+                let key = referrer.key(targets::by_holder(space, targets::claimant(&target)));
+                commit.rows.put(FAMILY, key, fixed(&[]));
+            }
+            Ok(())
+        },
+    )
 }
 
 fn index_statuses(shard: &Shard) -> Result<(), DbError> {

@@ -5,13 +5,14 @@ use postino_proto::store::v1::{RemoveAliasCommand, SetAliasCommand};
 use postino_store_db::Family;
 
 use crate::apply::commit::{Commit, Outcome};
-use crate::apply::directory;
+use crate::apply::{directory, targets};
 use crate::model::{aliases, fixed};
 
-/// The most aliases that one rename rewrites. The others reach the owner through its old address.
+/// The most aliases that one rename rewrites below feature level 10. The others reach the owner through
+/// its old address.
 const RETARGETED: usize = 1000;
 
-/// Makes the free address `old` an alias of `new`, and points its aliases and its domain's catch-all there.
+/// Makes the free address `old` an alias of `new`, and points the targets that led to it there.
 pub(in crate::apply) fn leave(
     commit: &mut Commit<'_>,
     owner: u64,
@@ -19,8 +20,11 @@ pub(in crate::apply) fn leave(
     old: &str,
     new: &str,
 ) -> Outcome<()> {
-    let mut leading = aliases::names(&commit.rows, commit.space(), old, RETARGETED)?;
-    leading.push((name.0.to_owned(), String::new()));
+    let mut leading = Vec::new();
+    if !targets::are_following(commit) {
+        leading = aliases::names(&commit.rows, commit.space(), old, RETARGETED)?;
+        leading.push((name.0.to_owned(), String::new()));
+    }
     for (domain, local_part) in &leading {
         super::retarget(commit, (domain, local_part), |target| {
             target.eq_ignore_ascii_case(old).then(|| new.to_owned())
@@ -33,9 +37,9 @@ pub(in crate::apply) fn leave(
         targets: vec![new.to_owned()],
         if_targets: Vec::new(),
     };
-    directory::set_alias(commit, alias)?;
+    directory::put_alias(commit, alias)?;
     set_owner(commit, name, owner);
-    Ok(())
+    targets::redirect(commit, name, new)
 }
 
 pub(in crate::apply) fn set_owner(commit: &mut Commit<'_>, name: (&str, &str), owner: u64) {

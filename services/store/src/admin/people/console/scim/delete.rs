@@ -85,9 +85,12 @@ impl Session {
         for alias in aliases {
             let alias = names::address(alias)?;
             let row = admin.address_row(&self.group, &alias).await?;
-            if self.person.scope.covers(&alias.domain)
-                && row.is_some_and(|it| it.targets == [target])
-            {
+            let Some(row) = row.filter(|row| row.account == 0) else {
+                continue;
+            };
+            // The target of a removed account is gone by now.
+            let gone = admin.gone_targets(&self.group, &row).await?;
+            if self.person.scope.covers(&alias.domain) && [row.targets, gone].concat() == [target] {
                 let Folded {
                     domain, local_part, ..
                 } = alias;
