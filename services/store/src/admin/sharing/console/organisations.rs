@@ -15,7 +15,7 @@ use crate::admin::console::{Session, local};
 
 impl Session {
     /// Refuses a domain administrator the hosted addresses outside the organisation of `own`.
-    async fn check_within(&self, own: &str, others: Vec<String>) -> Result<(), Status> {
+    pub(in crate::admin) async fn check_within(&self, own: &str, others: Vec<String>) -> Result<(), Status> {
         if self.is_global() {
             return Ok(());
         }
