@@ -41,6 +41,8 @@ mod lost;
 mod names;
 mod node_health;
 mod one_time;
+#[doc(hidden)]
+pub mod organisation;
 mod password;
 pub mod provision;
 pub mod queue;

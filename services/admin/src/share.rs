@@ -235,13 +235,15 @@ fn object(share: &Share) -> Value {
         "rights": share.rights,
         "send_as": share.send_as,
         "send_on_behalf": share.send_on_behalf,
+        "suspended": share.suspended,
     })
 }
 
 fn table_row(share: &Share) -> Value {
+    let mark = if share.suspended { " (suspended)" } else { "" };
     json!({
         "owner": share.owner,
-        "grantee": share.grantee,
+        "grantee": format!("{}{mark}", share.grantee),
         "mailbox": if share.rights.is_empty() { String::new() } else { scope(share) },
         "rights": rights(share),
         "send": Vec::from_iter(sending(share)).join(", "),

@@ -27,6 +27,7 @@ use postino_admin::events::EventsArgs;
 use postino_admin::group::GroupAction;
 use postino_admin::hold::HoldAction;
 use postino_admin::migrate::MigrateCommand;
+use postino_admin::organisation::OrganisationAction;
 use postino_admin::provision::ApplyArgs;
 use postino_admin::queue::QueueAction;
 use postino_admin::reports::ReportsArgs;
@@ -152,6 +153,14 @@ pub(crate) enum Command {
     Group {
         #[command(subcommand)]
         action: GroupAction,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Group domains into organisations, between which only mail crosses.
+    #[command(alias = "organization")]
+    Organisation {
+        #[command(subcommand)]
+        action: OrganisationAction,
         #[command(flatten)]
         target: Target,
     },

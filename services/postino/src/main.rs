@@ -109,6 +109,9 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
             (target.json, admin::retention::run(action, target).await)
         }
         Command::Group { action, target } => (target.json, admin::group::run(action, target).await),
+        Command::Organisation { action, target } => {
+            (target.json, admin::organisation::run(action, target).await)
+        }
         Command::Sso { action, target } => (target.json, admin::sso::run(action, target).await),
         Command::Hold { action, target } => (target.json, admin::hold::run(action, target).await),
         Command::Share { action, target } => (target.json, admin::share::run(action, target).await),

@@ -54,6 +54,15 @@ pub trait Directory: Send + Sync + 'static {
         std::future::ready(Ok(Vec::new()))
     }
 
+    /// The organisation of an active account, which may be empty. By default it is not known.
+    #[doc(hidden)]
+    fn organisation_of(
+        &self,
+        _account: u64,
+    ) -> impl Future<Output = Result<Option<String>, DirectoryUnavailable>> + Send {
+        std::future::ready(Ok(None))
+    }
+
     /// A page of a group's direct members. By default there are none.
     fn members(
         &self,
@@ -98,6 +107,16 @@ impl Directory for DirectoryCache {
     async fn groups_of(&self, account: u64) -> Result<Vec<u64>, DirectoryUnavailable> {
         let found = self.store().cached_groups_of(account).await;
         found.map_err(|error| DirectoryUnavailable(error.to_string()))
+    }
+
+    async fn organisation_of(&self, account: u64) -> Result<Option<String>, DirectoryUnavailable> {
+        let unavailable = |error: CallError| DirectoryUnavailable(error.to_string());
+        let found = self.store().cached_principal(account).await;
+        let Some(entry) = found.map_err(unavailable)? else {
+            return Ok(None);
+        };
+        let name = self.store().organisation_of(&entry.address).await;
+        name.map(Some).map_err(unavailable)
     }
 
     async fn members(

@@ -102,6 +102,10 @@ pub struct Expansion<'a> {
     dead_targets: Vec<String>,
     /// The ids of the authenticated sender and of its groups.
     sender: Vec<u64>,
+    /// Whether that sender is outside the organisation of the group that is answered next.
+    is_sender_outside: bool,
+    /// For a sender address: the organisation of its domain.
+    organisation: Option<String>,
     /// Why a group takes no copy. It is the reply if there is no other target.
     group_refusal: Option<Reply>,
 }
@@ -127,6 +131,8 @@ impl<'a> Expansion<'a> {
             reach: Reach::default(),
             dead_targets: Vec::new(),
             sender: Vec::new(),
+            is_sender_outside: false,
+            organisation: None,
             group_refusal: None,
         };
         match rules.starting_point(recipient) {
@@ -203,6 +209,15 @@ impl<'a> Expansion<'a> {
             return;
         };
         self.lookups += 1;
+        // An alias passes mail to another organisation, but no right to send from its address.
+        if !self.follows_forwarding && found.domain_is_local {
+            let own = self
+                .organisation
+                .get_or_insert_with(|| found.organisation.clone());
+            if *own != found.organisation {
+                return;
+            }
+        }
         // Postmaster of our own name is ours, though the name need not be a mail domain.
         let is_ours =
             found.domain_is_local || open.address.domain().as_str() == self.rules.hostname;

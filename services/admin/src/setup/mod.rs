@@ -26,7 +26,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::target::Target;
-use super::{AdminError, dkim, output};
+use super::{AdminError, dkim, organisation, output};
 use judge::Finding;
 
 /// The help text on the connections that `setup` opens.
@@ -132,6 +132,10 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
     );
     let clients = clients(&site);
     let spam = spam_protection(&arguments).await;
+    let unseparated = match system(&arguments) {
+        Some(admin) => organisation::unseparated(&admin).await,
+        None => Vec::new(),
+    };
     if arguments.target.json {
         let records: Vec<_> = records.iter().map(record_json).collect();
         let all = json!({
@@ -143,11 +147,15 @@ pub async fn run(arguments: SetupArgs) -> Result<(), AdminError> {
             "records": records,
             "clients": clients,
             "spam": spam,
+            "unseparated_domains": unseparated,
         });
         output::done(true, "", &all);
         return Ok(());
     }
     print(&site, &findings, &records, &clients);
+    if let Some(advice) = organisation::advice(&unseparated) {
+        output::line(&format_args!("\nOrganisations:\n\n{advice}"));
+    }
     output::line(&"\nSpam protection:\n");
     match spam {
         Some(state) => output::line(&state),

@@ -1,4 +1,4 @@
-//! The read-only address book of a user's domain: its accounts, groups and rooms.
+//! The read-only address book of a user's domain and its organisation: its accounts, groups and rooms.
 
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;

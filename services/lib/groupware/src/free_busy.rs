@@ -81,7 +81,7 @@ impl User {
         let owner = Owner::at(self.store(), address)
             .await?
             .ok_or(Error::NotFound)?;
-        let is_colleague = owner.is_in_domain_of(self.address());
+        let is_colleague = owner.is_colleague_of(self.store(), self.address()).await?;
         let access = match is_colleague {
             true => Access::whole(self.store(), owner.account),
             false => self.home_of(owner.account.account).await?.access,

@@ -181,12 +181,13 @@ impl Pending {
             stored,
             ..
         } = reception;
-        if !author
-            .as_ref()
-            .is_some_and(|it| owner.is_in_domain_of(it.address()))
+        let author = author.as_ref().map_or("", |it| it.address());
+        if !owner
+            .is_colleague_of(&self.home.access.store, author)
+            .await?
         {
             return Err(Error::Forbidden(
-                "the room takes bookings only from its own domain".into(),
+                "the room takes bookings only from its own domain or organisation".into(),
             ));
         }
         if claim.children("VEVENT").next().is_none() {

@@ -91,12 +91,13 @@ impl Owner {
         self.addresses.first().map_or("", String::as_str)
     }
 
-    pub(crate) fn is_in_domain_of(&self, address: &str) -> bool {
-        let both = (
-            self.address().parse::<EmailAddress>(),
-            address.parse::<EmailAddress>(),
-        );
-        matches!(both, (Ok(own), Ok(other)) if own.domain() == other.domain())
+    /// Whether an address is in the owner's domain or organisation.
+    pub(crate) async fn is_colleague_of(
+        &self,
+        store: &StoreClient,
+        address: &str,
+    ) -> Result<bool, Error> {
+        Ok(store.are_together(self.address(), address).await?)
     }
 
     /// Whether one of these folded addresses is a group, an alias or a subaddress that leads to the owner.

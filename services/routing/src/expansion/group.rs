@@ -12,9 +12,28 @@ impl Expansion<'_> {
         self.sender = principals;
     }
 
+    /// Says whether the sender is outside the organisation of the group that is answered next.
+    pub(crate) fn set_sender_outside(&mut self, is_outside: bool) {
+        self.is_sender_outside = is_outside;
+    }
+
+    /// An `internal` group admits a sender of another organisation only as a member.
+    fn outsider_refusal(&self, group: &GroupEntry) -> Option<Reply> {
+        let is_internal = matches!(
+            group.senders(),
+            GroupSenders::Internal | GroupSenders::Unspecified
+        );
+        let text = "this group accepts mail from its own organisation only";
+        (is_internal && self.is_sender_outside && !self.sender.contains(&group.id))
+            .then(|| Reply::new(550, EnhancedStatus::permanent(7, 1), text))
+    }
+
     pub(super) fn group(&mut self, open: &Open, group: &GroupEntry) {
         // Without forwarding, the expansion checks a sender address and delivers nothing.
-        if let Some(reply) = refusal(group, &self.sender).filter(|_| self.follows_forwarding) {
+        let refused = self
+            .outsider_refusal(group)
+            .or_else(|| refusal(group, &self.sender));
+        if let Some(reply) = refused.filter(|_| self.follows_forwarding) {
             self.group_refusal = Some(reply);
         } else if let Some(first) = self.accounts.get(&group.id) {
             self.reach.link(open.address.folded(), first.clone());

@@ -40,12 +40,17 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
-    /// Only addresses in `domains` count.
-    pub(super) async fn read(servers: &Servers, domains: &[String]) -> Result<Self, Failure> {
+    /// Only addresses in `domains` count, and aliases in `related` too.
+    pub(super) async fn read(
+        servers: &Servers,
+        domains: &[String],
+        related: &[String],
+    ) -> Result<Self, Failure> {
         let mut connection = servers.connect().await?;
         let mut reader = Reader {
             settings: &servers.settings,
             domains,
+            related,
             snapshot: Self::default(),
             ids: HashMap::new(),
         };
@@ -75,6 +80,7 @@ impl Snapshot {
 struct Reader<'a> {
     settings: &'a LdapSettings,
     domains: &'a [String],
+    related: &'a [String],
     snapshot: Snapshot,
     ids: HashMap<String, usize>,
 }
@@ -149,7 +155,9 @@ impl<'a> Reader<'a> {
         let aliases = entry.texts(&settings.alias_attribute).filter_map(smtp);
         let aliases = aliases.chain(entry.texts(&settings.mail_attribute));
         let aliases = aliases.flat_map(|text| text.trim().parse::<EmailAddress>());
-        let aliases = aliases.filter(|alias| self.is_ours(alias));
+        let aliases = aliases.filter(|alias| {
+            self.is_ours(alias) || self.related.iter().any(|it| it == alias.domain().as_str())
+        });
         let mut aliases = BTreeSet::from_iter(aliases.map(|alias| alias.folded()));
         if let Some(address) = &address {
             aliases.remove(&address.folded());

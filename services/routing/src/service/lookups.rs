@@ -58,7 +58,12 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                 return Err(no_quorum());
             }
             if is_group {
-                expansion.set_sender(self.principals(sender).await?);
+                let principals = self.principals(sender).await?;
+                if !principals.is_empty() {
+                    let own = Box::pin(self.directory.organisation_of(sender)).await?;
+                    expansion.set_sender_outside(own.is_some_and(|it| it != found.organisation));
+                }
+                expansion.set_sender(principals);
             }
             is_stale |= found.stale;
             expansion.answer(found);

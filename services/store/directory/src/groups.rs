@@ -1,4 +1,4 @@
-//! `GroupReads`: the members of a group, and the principals of a domain.
+//! `GroupReads`: the members of a group, and the principals of a domain and its organisation.
 
 use postino_proto::groups::NAME_PREFIX;
 use postino_proto::store::v1::group_reads_server::GroupReads;
@@ -12,7 +12,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::{names, principals};
 use postino_store_state::model::directory::{self, AddressRow};
-use postino_store_state::model::{Range, Rows, decode, groups};
+use postino_store_state::model::{Range, Rows, decode, groups, organisations};
 use postino_types::ShardId;
 use prost::Message;
 use tonic::{Request, Response, Status};
@@ -118,6 +118,22 @@ fn address_of(
     )
 }
 
+/// Up to `limit` rows of several ranges.
+fn first_rows(
+    rows: &impl Rows,
+    ranges: impl Iterator<Item = Range>,
+    limit: usize,
+) -> Result<Vec<(Vec<u8>, bytes::Bytes)>, DbError> {
+    let mut found = Vec::new();
+    for range in ranges.filter(|range| !range.is_empty()) {
+        found.extend(rows.page(Family::Directory, &range, limit - found.len())?);
+        if found.len() >= limit {
+            break;
+        }
+    }
+    Ok(found)
+}
+
 fn search(
     rows: &impl Rows,
     space: Space,
@@ -127,12 +143,16 @@ fn search(
         0 => RESULTS,
         limit => limit.min(RESULTS),
     };
-    let domain = directory::addresses_of(space, &request.domain).start;
-    let domain = space.key().bytes(&domain[space.key().as_slice().len()..]);
+    let mut domains = organisations::around(rows, space, &request.domain)?;
+    domains.sort_by_key(|domain| *domain != request.domain);
     let prefix = request.prefix.to_lowercase();
     let starting = |prefix: &str| {
-        let range = Range::prefix(domain.clone().bytes(prefix.as_bytes()));
-        rows.page(Family::Directory, &range, SEARCHED)
+        let ranges = domains.iter().map(|domain| {
+            let domain = directory::addresses_of(space, domain).start;
+            let domain = space.key().bytes(&domain[space.key().as_slice().len()..]);
+            Range::prefix(domain.bytes(prefix.as_bytes()))
+        });
+        first_rows(rows, ranges, SEARCHED)
     };
     let mut matches = starting(&prefix)?;
     // Groups without an address are also found by their names.
@@ -155,10 +175,12 @@ fn list(
     space: Space,
     request: &ListPrincipalsRequest,
 ) -> Result<ListPrincipalsResponse, DbError> {
-    let range =
-        directory::addresses_of(space, &request.domain).after(space.key().bytes(&request.after));
+    let domains = organisations::around(rows, space, &request.domain)?;
+    let ranges = domains.iter().map(|domain| {
+        directory::addresses_of(space, domain).after(space.key().bytes(&request.after))
+    });
     let mut page = ListPrincipalsResponse::default();
-    for (count, (key, row)) in (1..).zip(rows.page(Family::Directory, &range, PAGE)?) {
+    for (count, (key, row)) in (1..).zip(first_rows(rows, ranges, PAGE)?) {
         if count == PAGE {
             page.next = key[space.key().as_slice().len()..].to_vec().into();
         }

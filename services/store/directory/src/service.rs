@@ -115,11 +115,13 @@ fn lookup(
     local_part: &str,
 ) -> Result<LookupResponse, DbError> {
     if domain.is_empty() && local_part.is_empty() {
+        let oldest = oldest_account(rows, space)?;
+        let id = oldest.as_ref().map_or(0, |entry| entry.account);
         return Ok(LookupResponse {
-            organisation: String::new(),
+            organisation: organisations::of_principal(rows, space, id)?,
             stale: false,
             domain_is_local: true,
-            entry: oldest_account(rows, space)?.map(Entry::Account),
+            entry: oldest.map(Entry::Account),
         });
     }
     let row: Option<DomainRow> = rows.row(Family::Directory, directory::domain(space, domain))?;

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use bytes::Bytes;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
-use postino_store_state::model::{Flow, Rows, aliases as index, decode};
+use postino_store_state::model::{Flow, Rows, aliases as index, decode, organisations};
 use postino_types::EmailAddress;
 
 /// Addresses of one answer.
@@ -45,7 +45,15 @@ pub fn list(rows: &impl Rows, space: Space, account: u64) -> Result<Vec<String>,
                 more.extend(domain.map(|domain| EmailAddress::new(local.clone(), domain)));
             }
         }
-        found.extend(more.into_iter().filter(|it| seen.insert(it.folded())));
+        let domain = address.domain().clone();
+        for alias in more {
+            // An alias of another organisation only passes mail.
+            if organisations::may_share(rows, space, domain.as_str(), alias.domain().as_str())?
+                && seen.insert(alias.folded())
+            {
+                found.push(alias);
+            }
+        }
         next += 1;
     }
     let first = found.iter().take(MAX_ADDRESSES);

@@ -26,6 +26,7 @@ mod messages;
 mod moves;
 mod names;
 mod openapi;
+mod organisations;
 mod page;
 mod queue;
 mod removed;

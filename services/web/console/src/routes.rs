@@ -6,8 +6,8 @@ use axum::routing::{delete, get, patch, post, put};
 use crate::{
     Console, account_details, accounts, administrators, aliases, audit, cluster, deleted_mail,
     directories, directory_syncs, domain_aliases, domains, flow, global_scripts, groups, help_desk,
-    holds, import, logins, messages, moves, names, openapi, queue, removed, reports, retention,
-    scripts, shares, spam,
+    holds, import, logins, messages, moves, names, openapi, organisations, queue, removed, reports,
+    retention, scripts, shares, spam,
 };
 
 macro_rules! routes {
@@ -120,6 +120,11 @@ routes! {
     get "/api/admin/shares/{address}" => shares::list_owner_shares;
     post "/api/admin/shares/{address}" => shares::add_share;
     delete "/api/admin/shares/{address}/{grantee}" => shares::remove_share;
+    get "/api/admin/organisations" => organisations::list_organisations;
+    post "/api/admin/organisations/{name}" => organisations::add_organisation;
+    delete "/api/admin/organisations/{name}" => organisations::remove_organisation;
+    delete "/api/admin/organisations/{name}/{domain}" => organisations::remove_organisation_domain;
+    get "/api/admin/crossings" => organisations::list_crossings;
     get "/api/admin/directories" => directories::list_directories;
     get "/api/admin/directories/{domain}" => directories::get_directory;
     put "/api/admin/directories/{domain}" => directories::set_directory;

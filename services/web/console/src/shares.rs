@@ -18,12 +18,18 @@ pub(crate) struct Share {
     owner: String,
     /// An account, a group, or `anyone`: the accounts of the owner's domain.
     grantee: String,
-    /// Null: the whole account.
+    /// Null, as the next two are: the whole account.
     mailbox: Option<String>,
+    /// The name of a calendar.
+    calendar: Option<String>,
+    /// The name of an address book.
+    address_book: Option<String>,
     /// `read`, `write`, `full`, or RFC 4314 letters. Null if there are only grants to send.
     rights: Option<String>,
     send_as: bool,
     send_on_behalf: bool,
+    /// The grantee is in another organisation, and no global administrator has allowed the share.
+    suspended: bool,
 }
 
 /// The fields are those of Share. An absent or false one changes nothing.
@@ -32,6 +38,8 @@ pub(crate) struct Share {
 pub(crate) struct NewShare {
     grantee: String,
     mailbox: Option<String>,
+    calendar: Option<String>,
+    address_book: Option<String>,
     rights: Option<String>,
     #[serde(default)]
     send_as: bool,
@@ -45,6 +53,10 @@ pub(crate) struct NewShare {
 pub(crate) struct ShareParts {
     /// Removes the rights on this mailbox.
     mailbox: String,
+    /// Removes the rights on this calendar.
+    calendar: String,
+    /// Removes the rights on this address book.
+    address_book: String,
     /// Removes the rights on the whole account.
     account_rights: bool,
     /// Removes the grant to send as the owner.
@@ -62,6 +74,9 @@ impl From<wire::Share> for Share {
             owner: share.owner,
             grantee: share.grantee,
             mailbox: text(share.mailbox),
+            calendar: text(share.calendar),
+            address_book: text(share.address_book),
+            suspended: share.suspended,
             rights: text(preset.map_or(share.rights, str::to_owned)),
             send_as: share.send_as,
             send_on_behalf: share.send_on_behalf,
@@ -115,6 +130,8 @@ pub(crate) async fn add_share(
         owner,
         grantee: body.grantee,
         mailbox: body.mailbox.unwrap_or_default(),
+        calendar: body.calendar.unwrap_or_default(),
+        address_book: body.address_book.unwrap_or_default(),
         rights: body.rights.unwrap_or_default(),
         send_as: body.send_as,
         send_on_behalf: body.send_on_behalf,
@@ -140,7 +157,8 @@ pub(crate) async fn remove_share(
         account_rights: query.account_rights,
         send_as: query.send_as,
         send_on_behalf: query.send_on_behalf,
-        ..RemoveShareRequest::default()
+        calendar: query.calendar,
+        address_book: query.address_book,
     };
     admin.remove_share(request).await?;
     Ok(StatusCode::NO_CONTENT)

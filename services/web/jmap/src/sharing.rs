@@ -5,6 +5,7 @@
 
 pub(crate) mod acl;
 pub(crate) mod delegation;
+mod introduction;
 pub(crate) mod principal;
 pub(crate) mod rights;
 

@@ -108,11 +108,18 @@ impl StoreClient {
             return Ok(None);
         }
         let id = self.principal_at(address).await?;
-        Ok(shares
+        let Some(owner) = shares
             .owners
             .iter()
             .find(|it| Some(it.id) == id && may_send(it))
-            .cloned())
+        else {
+            return Ok(None);
+        };
+        // The grant does not cover an alias in another organisation.
+        let is_covered = self
+            .may_share(address.domain().as_str(), &owner.address)
+            .await?;
+        Ok(is_covered.then(|| owner.clone()))
     }
 
     /// The id of the account or group at an address. Follows aliases with one target.

@@ -1,9 +1,10 @@
 //! One sync: reads the directory and the store, and sends the store their difference.
 //!
-//! Domains whose directories share a URL belong to one organisation. Aliases, members and renames
-//! may cross between them, and never reach another domain.
+//! Members and renames cross only between the domains that `links` finds. Aliases may also be in the
+//! other domains of the organisation.
 
 mod difference;
+mod links;
 mod members;
 mod report;
 
@@ -12,8 +13,8 @@ use std::collections::HashMap;
 use postino_client::StoreClient;
 use postino_proto::admin::v1::{SyncDirectoryRequest, SyncReport};
 use postino_proto::store::v1::{
-    ExternalEntry, ExternalKind, ListExternalRequest, ListStoredRecordsRequest, PutExternalRequest,
-    RecordKind, UnlinkExternalRequest,
+    ExternalEntry, ExternalKind, ListExternalRequest, PutExternalRequest, RecordKind,
+    UnlinkExternalRequest,
 };
 
 use super::connection::Servers;
@@ -57,7 +58,8 @@ struct Run<'a> {
 impl Run<'_> {
     async fn all(&mut self, request: &SyncDirectoryRequest) -> Result<(), Failure> {
         let (servers, domains) = self.directory().await?;
-        let snapshot = Snapshot::read(&servers, &domains).await?;
+        let related = links::organisation(self.store, self.domain).await?;
+        let snapshot = Snapshot::read(&servers, &domains, &related).await?;
         for (dn, why) in &snapshot.problems {
             self.report.problem(dn, why);
         }
@@ -84,26 +86,9 @@ impl Run<'_> {
     async fn directory(&self) -> Result<(Servers, Vec<String>), Failure> {
         let record = self.store.record(RecordKind::Ldap, self.domain).await?;
         let missing = || Failure::Settings("the domain has no directory".to_owned());
-        let servers = Servers::new(decode(&record.ok_or_else(missing)?)?)?;
-        let (mut domains, mut after) = (Vec::new(), String::new());
-        loop {
-            let request = ListStoredRecordsRequest {
-                kind: RecordKind::Ldap.into(),
-                prefix: String::new(),
-                after,
-            };
-            let page = self.store.list_records(request).await?;
-            for record in page.records {
-                let urls = decode(&record)?.settings.unwrap_or_default().urls;
-                if urls.iter().any(|url| servers.settings.urls.contains(url)) {
-                    domains.push(record.key);
-                }
-            }
-            if page.next.is_empty() {
-                return Ok((servers, domains));
-            }
-            after = page.next;
-        }
+        let directory = decode(&record.ok_or_else(missing)?)?;
+        let domains = links::domains(self.store, self.domain, &directory).await?;
+        Ok((Servers::new(directory)?, domains))
     }
 
     async fn compare(

@@ -9,7 +9,7 @@ use postino_proto::store::v1::{
 };
 use serde_json::{Value, json};
 
-use super::{principal, rights};
+use super::{introduction, principal, rights};
 use crate::call::Call;
 use crate::failure::{empty_before_upgrade, failed, of_object, refused};
 
@@ -94,14 +94,21 @@ pub(crate) async fn changes(
     let unknown = || SetError::invalid(PROPERTY, "A principal is unknown, or is the owner.");
     let before = |id: &u64| old.get(id).copied().unwrap_or_default();
     let mut changed: Acl = old.keys().map(|id| (*id, Rights::NONE)).collect();
+    let mut introduced = Vec::new();
     for (id, value) in new {
-        let id = principal::parse(id).ok_or_else(unknown)?;
+        let id = match introduction::resolve(call, id).await.map_err(refused)? {
+            Some(entry) => {
+                introduced.push(entry.id);
+                entry.id
+            }
+            None => principal::parse(id).ok_or_else(unknown)?,
+        };
         changed.insert(id, (notation.parse)(PROPERTY, value, before(&id))?);
     }
     changed.retain(|id, granted| before(id) != *granted);
     let added: Vec<u64> = changed
         .keys()
-        .filter(|id| !old.contains_key(id))
+        .filter(|id| !old.contains_key(id) && !introduced.contains(id))
         .copied()
         .collect();
     match principal::are_grantees(call, &added).await? {

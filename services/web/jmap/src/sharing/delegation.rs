@@ -128,8 +128,19 @@ async fn change(
     id: &str,
     patch: Option<&Object>,
 ) -> Result<(), SetError> {
-    let id = principal::parse(id).ok_or_else(SetError::not_found)?;
-    if !all.contains_key(&id) && (patch.is_none() || !principal::are_grantees(call, &[id]).await?) {
+    let introduced = super::introduction::resolve(call, id)
+        .await
+        .map_err(refused)?;
+    let introduced = introduced
+        .map(|it| it.id)
+        .filter(|it| *it != call.account().account);
+    let id = introduced
+        .or_else(|| principal::parse(id))
+        .ok_or_else(SetError::not_found)?;
+    if !all.contains_key(&id)
+        && (patch.is_none()
+            || (introduced.is_none() && !principal::are_grantees(call, &[id]).await?))
+    {
         return Err(SetError::not_found());
     }
     let old = all.entry(id).or_default();

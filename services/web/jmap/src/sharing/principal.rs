@@ -1,6 +1,6 @@
 //! Principal (RFC 9670 section 2): accounts and groups, and `anyone` for the whole domain.
 //!
-//! A user sees the principals of their domain, and those of other domains with whom they have a share.
+//! A user sees the principals of their domain and organisation, and others with whom they have a share.
 
 use std::collections::BTreeSet;
 
@@ -10,11 +10,11 @@ use postino_jmap::set::{Set, SetResponse};
 use postino_jmap::{Arguments, MethodError, Object, SetError, id};
 use postino_proto::sharing::{ANYONE, ANYONE_NAME};
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{PrincipalEntry, SearchPrincipalsRequest};
+use postino_proto::store::v1::{CollectionKind, PrincipalEntry, SearchPrincipalsRequest};
 use postino_types::EmailAddress;
 use serde_json::{Value, json};
 
-use super::{acl, delegation, forbidden, owners};
+use super::{acl, delegation, forbidden, introduction, owners};
 use crate::call::{Call, Outcome};
 use crate::failure::{empty_before_upgrade, failed, of_object};
 use crate::session;
@@ -63,14 +63,22 @@ async fn visible(call: &Call, ids: &[u64]) -> Result<Vec<PrincipalEntry>, Method
         .map_err(failed)?;
     let mut found: Vec<_> = found.into_iter().flatten().collect();
     let domain = call.caller.address().domain();
-    let is_near = |it: &PrincipalEntry| {
-        it.address
-            .parse::<EmailAddress>()
-            .is_ok_and(|it| it.domain() == domain)
-    };
-    if !found.iter().all(is_near) {
-        let partners = partners(call).await?;
-        found.retain(|it| is_near(it) || partners.contains(&it.id));
+    let mut distant = BTreeSet::new();
+    for entry in &found {
+        let is_near = call
+            .server
+            .store()
+            .are_together(domain.as_str(), &entry.address);
+        if !is_near.await.map_err(failed)? {
+            distant.insert(entry.id);
+        }
+    }
+    if !distant.is_empty() {
+        let mut partners = partners(call).await?;
+        if !distant.is_subset(&partners) {
+            partners.extend(collection_grantees(call).await?);
+        }
+        found.retain(|it| !distant.contains(&it.id) || partners.contains(&it.id));
     }
     found.extend(ids.contains(&ANYONE).then(|| PrincipalEntry {
         id: ANYONE,
@@ -95,6 +103,19 @@ async fn partners(call: &Call) -> Result<BTreeSet<u64>, MethodError> {
             .map(|it| it.id),
     );
     Ok(partners)
+}
+
+/// The principals with whom the caller shares a calendar or an address book.
+async fn collection_grantees(call: &Call) -> Result<Vec<u64>, MethodError> {
+    let (home, failed) = (call.user().home(), crate::collections::failed);
+    let mut grantees = Vec::new();
+    for collection in home.collections().await.map_err(failed)?.collections {
+        if collection.kind() != CollectionKind::Inbox {
+            let entries = home.acl(collection.id).await.map_err(failed)?;
+            grantees.extend(entries.iter().map(|it| it.principal));
+        }
+    }
+    Ok(grantees)
 }
 
 /// Whether the caller may name all these distinct principals in a new grant.
@@ -159,6 +180,13 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
             object["accounts"] = accounts(call, principal.id).await?;
         }
         list.push(object);
+    }
+    for id in request.ids.as_deref().unwrap_or_default() {
+        if let Some(principal) = introduction::resolve(call, id).await.map_err(failed)? {
+            let mut object = to_json(&principal);
+            (object["id"], object["accounts"]) = (id.as_str().into(), Value::Null);
+            list.push(object);
+        }
     }
     Ok(request.select(&state(&list), list))
 }
@@ -238,7 +266,13 @@ pub(crate) async fn query(call: &Call, mut arguments: Arguments) -> Outcome {
     Comparator::take(&mut arguments, &[])?;
     let window = Window::take(&mut arguments)?;
     arguments.finish()?;
-    let mut found = search(call, prefix(&filter).unwrap_or_default()).await?;
+    let text = prefix(&filter).unwrap_or_default();
+    let mut found = search(call, text).await?;
+    let mut introduced = None;
+    if found.is_empty() {
+        found.extend(introduction::at(call, text).await.map_err(failed)?);
+        introduced = found.first().map(introduction::format);
+    }
     let is_cut = found.len() >= MAX_FOUND;
     found.retain(|it| filter.matches(&|condition: &Condition| condition.holds(it)));
     if is_cut && window.needs().is_none_or(|needs| needs > found.len()) {
@@ -248,7 +282,9 @@ pub(crate) async fn query(call: &Call, mut arguments: Arguments) -> Outcome {
         return Err(MethodError::described("unsupportedFilter", why));
     }
     let ids: Vec<Value> = found.iter().map(|it| it.id.into()).collect();
-    window.response(&state(&ids), &found, |it| format(it.id))
+    window.response(&state(&ids), &found, |it| {
+        introduced.clone().unwrap_or_else(|| format(it.id))
+    })
 }
 
 /// RFC 9670 section 2.3 lets a server refuse every change.

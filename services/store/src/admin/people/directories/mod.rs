@@ -122,6 +122,8 @@ impl Directories for LdapAdmin {
         let record = record.unwrap_or_default();
         let mut directory = decode(&record)?;
         let old = directory.settings.take().unwrap_or_default();
+        // A directory of an earlier release keeps its links while it stays on the same servers.
+        directory.needs_same_base |= !settings.urls.iter().any(|url| old.urls.contains(url));
         if !request.bind_password.is_empty() || !is_same_login(&old, &settings) {
             directory.bind_password = request.bind_password;
         }

@@ -87,7 +87,9 @@ impl ExternalService {
             let mut errors = Vec::new();
             for id in request.add {
                 match principals::find(rows, space, id).map_err(broken)? {
-                    Some(found) if scope.reaches(&names::address(&found.address)?) => {
+                    Some(found)
+                        if scope.reaches(rows, space, &names::address(&found.address)?)? =>
+                    {
                         command.add.push(member(id));
                     }
                     _ => errors.push(format!("there is no account or group with the id {id}")),

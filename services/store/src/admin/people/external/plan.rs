@@ -211,7 +211,11 @@ impl<R: Rows> Planner<'_, R> {
 
     /// Reserves an address that is free, was left by a rename, or already leads to the plan's principal alone.
     fn claim(&mut self, address: &Folded, plan: &mut Plan) -> Result<(), Status> {
-        if !self.view.scope.reaches(address) {
+        if !self
+            .view
+            .scope
+            .reaches(self.view.rows, self.view.space, address)?
+        {
             return Err(self.outside());
         }
         let key = directory::domain(self.view.space, &address.domain);

@@ -10,7 +10,7 @@ use postino_store_raft::Group;
 use postino_store_request::lookup::account_entry;
 use postino_store_request::names::{self, Folded};
 use postino_store_state::model::directory::{self, AddressRow};
-use postino_store_state::model::{Rows, decode, external, groups};
+use postino_store_state::model::{Rows, decode, external, groups, organisations};
 use postino_types::EmailAddress;
 use prost::Message;
 use tonic::Status;
@@ -41,9 +41,17 @@ impl Scope {
     }
 
     /// Whether the source may use an address. One LDAP server can serve several domains, which
-    /// routing checks.
-    pub(super) fn reaches(&self, address: &Folded) -> bool {
-        self.source == ExternalSource::Ldap || address.domain == self.domain
+    /// routing checks. None reaches another organisation.
+    pub(super) fn reaches(
+        &self,
+        rows: &impl Rows,
+        space: Space,
+        address: &Folded,
+    ) -> Result<bool, Status> {
+        if self.source != ExternalSource::Ldap {
+            return Ok(address.domain == self.domain);
+        }
+        organisations::may_share(rows, space, &self.domain, &address.domain).map_err(broken)
     }
 
     pub(super) fn view<R>(self, rows: &R, space: Space) -> View<'_, R> {
@@ -158,6 +166,11 @@ impl<R: Rows> View<'_, R> {
         let range = range.after(directory::address(space, domain, after));
         let rows = self.rows.page(Family::Directory, &range, PAGE);
         let (mut page, mut size) = (ListExternalResponse::default(), 0);
+        if after.is_empty() {
+            let name = organisations::of_domain(self.rows, space, domain).map_err(broken)?;
+            page.organisation_domains =
+                organisations::domains(self.rows, space, &name).map_err(broken)?;
+        }
         for (count, (_, value)) in (1..).zip(rows.map_err(broken)?) {
             let row: AddressRow = decode(value).map_err(broken)?;
             if let Some(stored) = self.principal(row.account)? {

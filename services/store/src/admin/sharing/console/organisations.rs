@@ -1,21 +1,27 @@
 //! The changes with which only a global administrator can cross from one organisation to another.
 
+use std::collections::BTreeSet;
+
 use postino_proto::admin::v1::groups_server::Groups;
 use postino_proto::admin::v1::names_server::Names;
 use postino_proto::admin::v1::shares_server::Shares;
 use postino_proto::admin::v1::{AddShareRequest, ChangeGroupRequest, RenameAccountRequest};
-use postino_proto::console::v1::Empty;
+use postino_proto::console::v1::{Empty, PutResourceRequest};
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
 use postino_store_request::{names, principals};
-use postino_store_state::model::{Rows, directory, organisations};
+use postino_store_state::model::{Rows, directory, groups, organisations};
 use tonic::Status;
 
 use crate::admin::console::{Session, local};
 
 impl Session {
     /// Refuses a domain administrator the hosted addresses outside the organisation of `own`.
-    pub(in crate::admin) async fn check_within(&self, own: &str, others: Vec<String>) -> Result<(), Status> {
+    pub(in crate::admin) async fn check_within(
+        &self,
+        own: &str,
+        others: Vec<String>,
+    ) -> Result<(), Status> {
         if self.is_global() {
             return Ok(());
         }
@@ -40,6 +46,37 @@ impl Session {
             Ok(())
         });
         checked.await
+    }
+
+    /// Refuses a SCIM request that moves a user to another organisation, or adds one of `members` from
+    /// there. A provider never crosses, whoever its token belongs to.
+    pub(in crate::admin) async fn check_provider_within(
+        &self,
+        domain: &str,
+        request: &PutResourceRequest,
+        members: BTreeSet<u64>,
+    ) -> Result<(), Status> {
+        let own = request.previous.as_ref().map_or(0, |it| it.principal);
+        let domain = domain.to_owned();
+        let crosses = self.context.shards.read(&self.group, move |rows, space| {
+            let wanted = organisations::of_domain(rows, space, &domain).map_err(broken)?;
+            for id in members.into_iter().chain((own != 0).then_some(own)) {
+                if organisations::of_principal(rows, space, id).map_err(broken)? != wanted
+                    && !groups::parents(rows, space, id)
+                        .map_err(broken)?
+                        .contains(&own)
+                {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        });
+        match crosses.await? {
+            true => Err(Status::permission_denied(
+                "a user or a member is in another organisation",
+            )),
+            false => Ok(()),
+        }
     }
 
     pub(in crate::admin) async fn add_share(

@@ -185,6 +185,8 @@ impl Session {
         }
         let known = self.visible_ids(request.add_members.clone()).await?;
         let known = BTreeSet::from_iter(known.iter().map(|it| it.id));
+        self.check_provider_within(&domain, request, known.clone())
+            .await?;
         match request.add_members.iter().find(|id| !known.contains(id)) {
             Some(id) => Err(Status::invalid_argument(format!(
                 "no user or group has the id {id}"
