@@ -107,7 +107,7 @@ impl AdminServices {
             everywhere: parts.everywhere.clone(),
             clock_ms: Arc::default(),
         };
-        let external = people::external::ExternalService::new(directory.clone());
+        let external = people::external::ExternalService::new(directory.clone(), audit.clone());
         Self {
             directory,
             mail: MailAdmin {

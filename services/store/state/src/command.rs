@@ -184,6 +184,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::DeleteGroup(_)
         | Kind::RemoveGroup(_)
         | Kind::LinkExternal(_)
+        | Kind::SetAdoption(_)
         | Kind::SetDisabled(_) => true,
     }
 }
@@ -317,6 +318,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::SetOrganisation(_)
         | Kind::RenameDomain(_)
         | Kind::LinkExternal(_)
+        | Kind::SetAdoption(_)
         | Kind::SetDisabled(_) => None,
     }
 }

@@ -102,6 +102,9 @@ pub const ORGANISATIONS: u32 = 9;
 /// The level that brings the vendors of OpenID providers, and their settings for addresses and SCIM passwords.
 #[doc(hidden)]
 pub const SSO_VENDORS: u32 = 10;
+/// The level that brings consent to adoptions, and the password stamps of links.
+#[doc(hidden)]
+pub const ADOPTIONS: u32 = 10;
 /// The level that brings calendars, address books and invitations.
 pub const CALENDARS: u32 = 9;
 /// The level that brings offboarding, the past holders of addresses, and cancellations for erased accounts.
@@ -269,6 +272,10 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::SetSendGrant(grant) if grant.across => DOMAIN_SETS,
         Kind::SetShareHints(_) | Kind::SetSendGrant(_) => ORGANISATIONS,
         Kind::ImportRows(import) if kind_of(import) == Some(RowType::Acl) => ORGANISATIONS,
+        Kind::SetAdoption(_) => ADOPTIONS,
+        Kind::LinkExternal(set) if set.link.iter().any(|it| !it.password_stamp.is_empty()) => {
+            ADOPTIONS
+        }
         Kind::LinkExternal(_) => ORGANISATIONS,
         Kind::ImportRows(import) if kind_of(import) == Some(RowType::Senders) => SPAM,
         Kind::Accept(accept) if has_edits(&accept.local) => SIEVE_ADDITIONS,

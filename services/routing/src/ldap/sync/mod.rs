@@ -105,6 +105,7 @@ impl Run<'_> {
                     scope: Some(scope(domain, kind)),
                     after,
                     unlinked: false,
+                    ..ListExternalRequest::default()
                 };
                 let page = self.store.list_external(request).await?;
                 for entry in page.entries {
@@ -172,6 +173,7 @@ impl Run<'_> {
                 create: true,
                 adopt: true,
                 dry_run: self.dry_run,
+                consented: false,
             };
             let outcomes = self.store.put_external(request).await?.outcomes;
             for (entry, outcome) in batch.into_iter().zip(outcomes) {

@@ -59,6 +59,7 @@ impl Report {
                 ExternalChange::Aliases => {
                     ("update", format!("aliases: {}", entry.aliases.join(" ")))
                 }
+                ExternalChange::Password => ("password", "changed in the directory".to_owned()),
                 ExternalChange::Disabled => ("disable", String::new()),
                 ExternalChange::Enabled => ("enable", String::new()),
                 ExternalChange::Unspecified => continue,

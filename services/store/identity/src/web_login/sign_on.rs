@@ -74,6 +74,7 @@ impl IdentityService {
         if let Some(entry) = get(Key::ExternalId(id.clone())).await?.entry {
             return Ok(entry.principal);
         }
+        let mut relinked = 0;
         match get(Key::Address(address.clone())).await?.entry {
             None if user.create_account => {}
             None => return Err(Status::not_found(format!("there is no account {address}"))),
@@ -90,9 +91,9 @@ impl IdentityService {
                 return Err(Status::not_found(why));
             }
             // The domain has changed its provider, an operator has allowed the link, or it has a former subject.
-            Some(entry) => self.unlink(address, entry.principal).await?,
+            Some(entry) => relinked = entry.principal,
         }
-        let account = self.link(user, id).await?;
+        let account = self.link(user, id, relinked).await?;
         tracing::info!(
             account,
             issuer = user.issuer,
@@ -139,15 +140,22 @@ impl IdentityService {
             address: address.to_owned(),
             ..ProviderUser::default()
         };
-        self.link(&user, format!("allowed {account}"))
+        self.link(&user, format!("allowed {account}"), account)
             .await
             .map(drop)
     }
 
-    async fn link(&self, user: &ProviderUser, external_id: String) -> Result<u64, Status> {
+    /// `principal` is 0, or an account that an operator has allowed or that had a link before.
+    async fn link(
+        &self,
+        user: &ProviderUser,
+        external_id: String,
+        principal: u64,
+    ) -> Result<u64, Status> {
         let request = PutExternalRequest {
             scope: Some(scope(&user.address)?),
             entries: vec![ExternalEntry {
+                principal,
                 external_id,
                 address: user.address.clone(),
                 display_name: names::display_name(&user.name).unwrap_or_default(),
@@ -155,6 +163,7 @@ impl IdentityService {
             }],
             create: user.create_account,
             adopt: true,
+            consented: principal != 0,
             ..PutExternalRequest::default()
         };
         let outcome = self.everywhere.put_external(request).await?.outcomes.pop();

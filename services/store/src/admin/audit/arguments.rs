@@ -119,6 +119,16 @@ macro_rules! shown {
 
 shown!(String, u64, u32, bool);
 
+impl Arguments for SyncDirectoryRequest {
+    fn arguments(&self) -> Vec<AuditArgument> {
+        vec![
+            argument("domain", &self.domain),
+            argument("dry_run", &self.dry_run.shown()),
+            argument("force", &self.force.shown()),
+        ]
+    }
+}
+
 impl Arguments for AddDirectoryRequest {
     fn arguments(&self) -> Vec<AuditArgument> {
         let settings = self.settings.clone().unwrap_or_default();

@@ -24,6 +24,15 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
+    /// A job of the cluster itself.
+    pub(in crate::admin) fn job(name: &str) -> Self {
+        Self {
+            from: "this process".to_owned(),
+            program: name.to_owned(),
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn of<T>(request: &Request<T>) -> Self {
         let peer = request.extensions().get::<Peer>();
         let address = peer.map_or_else(|| request.remote_addr(), |peer| peer.address);

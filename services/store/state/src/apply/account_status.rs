@@ -15,7 +15,7 @@
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
     AccountHold, AccountProfile, AccountRemoval, AccountState, AccountStatus,
-    ActivateAccountCommand, ChangeAccountStatusCommand, DomainRename, Done, RefusalKind,
+    ActivateAccountCommand, Adoption, ChangeAccountStatusCommand, DomainRename, Done, RefusalKind,
     RemovalStage, StatusChange,
 };
 use postino_store_db::{Family, Key};
@@ -77,6 +77,13 @@ fn set_hold(
         let why = "the account is being created or removed; try again soon";
         return Err(refuse(RefusalKind::FailedPrecondition, why));
     }
+    if status.hold.is_none() && reason.is_some() {
+        super::external::note(commit, id, |profile| {
+            if profile.adoption() == Adoption::Allowed {
+                profile.set_adoption(Adoption::Unspecified);
+            }
+        })?;
+    }
     let since_ms = status.hold.map_or(commit.stamp_ms(), |hold| hold.since_ms);
     status.hold = reason.map(|reason| AccountHold { reason, since_ms });
     begin(commit, id, status)?;
@@ -135,6 +142,7 @@ fn restore(commit: &mut Commit<'_>, id: u64, status: AccountStatus) -> Outcome<(
     domain_limits::admit(commit, &row.domain, 1)?;
     entries::insert(commit, &address, &row)?;
     targets::holder_restored(commit, id, &row.address)?;
+    super::external::note(commit, id, |it| it.set_adoption(Adoption::Refused))?;
     super::share_links::follow_domain(commit, id)
 }
 

@@ -2,12 +2,15 @@
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    Done, ExternalLink, ExternalSource, LinkExternalCommand, RefusalKind,
+    AccountProfile, Adoption, Done, ExternalLink, ExternalSource, LinkExternalCommand, RefusalKind,
+    SetAdoptionCommand,
 };
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
-use crate::model::{external, fixed, groups};
+use super::names;
+use crate::levels;
+use crate::model::{self, external, fixed, groups};
 
 pub(super) const SOURCES: [ExternalSource; 3] = [
     ExternalSource::Ldap,
@@ -22,11 +25,24 @@ pub(super) fn link(commit: &mut Commit<'_>, command: LinkExternalCommand) -> Out
     }
     let old = unlink(commit, id, source)?;
     let Some(mut link) = command.link else {
+        if let (ExternalSource::Ldap, Some(old)) = (source, old)
+            && commit.directory_account(id)?.is_some()
+        {
+            note(commit, id, |it| it.former_ldap_id = old.external_id)?;
+        }
         return Ok(Answer::Done(Done {}));
     };
     if commit.directory_account(id)?.is_none() && groups::find(&commit.rows, space, id)?.is_none() {
         let why = "there is no such account or group";
         return Err(refuse(RefusalKind::NotFound, why));
+    }
+    if old.is_none() {
+        note(commit, id, |profile| {
+            profile.set_adoption(Adoption::Unspecified);
+            if source != ExternalSource::Oidc {
+                profile.former_ldap_id.clear();
+            }
+        })?;
     }
     link.modified_ms = commit.stamp_ms();
     link.created_ms = old.map_or(link.modified_ms, |old| old.created_ms);
@@ -36,6 +52,30 @@ pub(super) fn link(commit: &mut Commit<'_>, command: LinkExternalCommand) -> Out
         commit.rows.put(Family::Directory, key, fixed(&[]));
     }
     Ok(Answer::Done(Done {}))
+}
+
+pub(super) fn set_adoption(commit: &mut Commit<'_>, command: &SetAdoptionCommand) -> Outcome {
+    names::active(commit, command.account)?;
+    note(commit, command.account, |it| it.adoption = command.adoption)?;
+    Ok(Answer::Done(Done {}))
+}
+
+/// Changes what an account's profile says about adoptions. Below their level it does nothing.
+pub(super) fn note(
+    commit: &mut Commit<'_>,
+    id: u64,
+    change: impl FnOnce(&mut AccountProfile),
+) -> Outcome<()> {
+    if commit.shard.level() < levels::ADOPTIONS {
+        return Ok(());
+    }
+    let old = model::names::profile(&commit.rows, commit.space(), id)?;
+    let mut new = old.clone();
+    change(&mut new);
+    match new == old {
+        true => Ok(()),
+        false => names::change_profile(commit, id, |it| *it = new),
+    }
 }
 
 /// Deletes the links of a principal that is being erased.

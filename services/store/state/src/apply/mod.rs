@@ -334,6 +334,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::ForgetSamples(command) => samples::forget(commit, &command),
         Kind::RecordAct(command) => audit::record(commit, &command),
         Kind::LinkExternal(command) => external::link(commit, command),
+        Kind::SetAdoption(command) => external::set_adoption(commit, &command),
         Kind::PutRecord(command) => records::put(commit, command),
         Kind::SetDisabled(command) => match commit.space().shard().is_control() {
             true => directory::record_disabled(commit, &command),

@@ -1386,9 +1386,28 @@ fn golden() -> Vec<(Kind, &'static str)> {
                     attributes: bytes("b"),
                     created_ms: 1,
                     modified_ms: 2,
+                    password_stamp: String::new(),
                 }),
             }),
             "01 821415 0807 1001 1a0f 0a0169 1001 1a0161 220162 2801 3002",
+        ),
+        (
+            Kind::LinkExternal(proto::LinkExternalCommand {
+                principal: 7,
+                source: proto::ExternalSource::Ldap.into(),
+                link: Some(proto::ExternalLink {
+                    password_stamp: "s".into(),
+                    ..proto::ExternalLink::default()
+                }),
+            }),
+            "01 82140a 0807 1001 1a04 a21a0173",
+        ),
+        (
+            Kind::SetAdoption(proto::SetAdoptionCommand {
+                account: 7,
+                adoption: proto::Adoption::Allowed.into(),
+            }),
+            "01 a21a04 0807 1002",
         ),
     ]
 }

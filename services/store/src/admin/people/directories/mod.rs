@@ -1,5 +1,6 @@
 //! `Directories`: the LDAP directory of each domain. Routing talks to the servers.
 
+mod accounts;
 mod runs;
 mod schedule;
 
@@ -10,9 +11,11 @@ use postino_client::Channel;
 use postino_proto::admin::v1::directories_client::DirectoriesClient;
 use postino_proto::admin::v1::directories_server::Directories;
 use postino_proto::admin::v1::{
-    AddDirectoryRequest, DirectoryStatus, DirectorySync, GetDirectoryRequest,
-    GetDirectorySyncRequest, LdapDirectory, LdapSettings, ListDirectoriesRequest,
-    ListDirectoriesResponse, RemoveDirectoryRequest, RemoveDirectoryResponse, SyncDirectoryRequest,
+    AccountSource, AddDirectoryRequest, DirectoryStatus, DirectorySync, GetAccountSourceRequest,
+    GetDirectoryRequest, GetDirectorySyncRequest, LdapDirectory, LdapSettings,
+    ListDirectoriesRequest, ListDirectoriesResponse, RemoveDirectoryRequest,
+    RemoveDirectoryResponse, RemovePasswordRequest, RemovePasswordResponse, SetAdoptionRequest,
+    SetAdoptionResponse, SyncDirectoryRequest,
 };
 use postino_proto::store::v1::{
     ExternalSource, ListStoredRecordsRequest, PutRecordRequest, Record, RecordKind,
@@ -142,6 +145,7 @@ impl Directories for LdapAdmin {
             return Err(Status::failed_precondition(why));
         }
         directory.settings = Some(settings);
+        directory.current_rules = true;
         self.save(&domain, &directory, record.version).await?;
         in_force().await;
         Ok(Response::new(self.status(&domain, directory)))
@@ -219,5 +223,32 @@ impl Directories for LdapAdmin {
         // A former leader sends the caller to the new one.
         self.shards.led(group.shard())?;
         Ok(Response::new(sync.borrow().clone()))
+    }
+
+    async fn get_account_source(
+        &self,
+        request: Request<GetAccountSourceRequest>,
+    ) -> Result<Response<AccountSource>, Status> {
+        let (group, request) = control_or_forward!(self, request, at.get_account_source);
+        let (_, source) = self.source(&group, &request.address).await?;
+        Ok(Response::new(source))
+    }
+
+    async fn set_adoption(
+        &self,
+        request: Request<SetAdoptionRequest>,
+    ) -> Result<Response<SetAdoptionResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, at.set_adoption);
+        self.decide_adoption(&group, &request).await?;
+        Ok(Response::new(SetAdoptionResponse {}))
+    }
+
+    async fn remove_password(
+        &self,
+        request: Request<RemovePasswordRequest>,
+    ) -> Result<Response<RemovePasswordResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, at.remove_password);
+        self.drop_password(&group, &request.address).await?;
+        Ok(Response::new(RemovePasswordResponse {}))
     }
 }

@@ -3,10 +3,14 @@
 //! `scope` reads principals, `plan` compares them with the source's entries, and `put` proposes the
 //! difference as ordinary commands. A call that was cut short is completed by its repetition.
 
+mod adoption;
 mod groups;
+mod logins;
 mod members;
+mod orphans;
 mod plan;
 mod put;
+mod record;
 mod scope;
 mod sign_on;
 mod unlink;
@@ -30,7 +34,9 @@ use postino_types::ShardId;
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 
+use crate::admin::audit::AuditLog;
 use crate::admin::service::DirectoryAdmin;
+pub(super) use adoption::Standing;
 use scope::Scope;
 
 /// The most entries or members of one write.
@@ -42,15 +48,17 @@ const PAGE: usize = 1000;
 pub(crate) struct ExternalService {
     shards: Shards,
     admin: DirectoryAdmin,
+    audit: AuditLog,
     /// Held from a plan until its last commit, so that no external id is linked twice.
     writing: Arc<Mutex<()>>,
 }
 
 impl ExternalService {
-    pub(in crate::admin) fn new(admin: DirectoryAdmin) -> Self {
+    pub(in crate::admin) fn new(admin: DirectoryAdmin, audit: AuditLog) -> Self {
         Self {
             shards: admin.shards.clone(),
             admin,
+            audit,
             writing: Arc::default(),
         }
     }
@@ -125,6 +133,10 @@ impl ExternalIdentities for ExternalService {
         let (group, scope) = self.open(request.scope)?;
         let kind = scope.kind;
         let mut page = self.page(&group, scope, request.after).await?;
+        if request.orphans {
+            let orphans = self.orphans(&group, &page.entries, request.check_passwords);
+            page.orphans = orphans.await?;
+        }
         page.entries.retain(|it| it.linked || request.unlinked);
         self.separate_groups(&mut page, kind);
         Ok(Response::new(page))
@@ -138,6 +150,11 @@ impl ExternalIdentities for ExternalService {
         let (group, scope) = self.open(request.scope.take())?;
         check_batch(request.entries.len())?;
         self.check_level(&group).await?;
+        if self.shards.level(ShardId::CONTROL) < levels::ADOPTIONS {
+            for entry in &mut request.entries {
+                entry.password_stamp.clear();
+            }
+        }
         let outcomes = self.put(&group, &scope, request).await?;
         Ok(Response::new(PutExternalResponse { outcomes }))
     }

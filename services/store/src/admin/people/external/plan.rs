@@ -9,13 +9,15 @@ use postino_proto::store::v1::{
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
 use postino_store_request::names::{self, Folded};
-use postino_store_state::model::{self, Rows, aliases, directory, grants};
+use postino_store_state::model::{self, Rows, aliases, directory};
 use tonic::Status;
 
+use super::adoption::{self, Claimant, Ending, Standing};
 use super::scope::{Stored, View, folded, is_alias_of};
 
 const ID_BYTES: usize = 1024;
 const ATTRIBUTE_BYTES: usize = 16 << 10;
+const STAMP_BYTES: usize = 256;
 const ALIASES: usize = 200;
 
 /// The changes for one entry.
@@ -26,8 +28,10 @@ pub(super) struct Plan {
     /// The source's entry without its refused parts; `None` if it is refused as a whole.
     pub(super) wanted: Option<ExternalEntry>,
     pub(super) outcome: ExternalOutcome,
-    /// The directory takes the place of the account's password.
-    pub(super) drops_password: bool,
+    /// What the adoption of an account ends.
+    pub(super) ending: Ending,
+    /// The source may not adopt the account, and only disables it.
+    pub(super) stays_unlinked: bool,
     /// Former addresses of other principals, which the source has given to this one.
     pub(super) reassigned: Vec<String>,
 }
@@ -122,6 +126,8 @@ impl<R: Rows> Planner<'_, R> {
             format!("an external id has 1 to {ID_BYTES} bytes")
         } else if wanted.attributes.len() > ATTRIBUTE_BYTES {
             format!("the attributes have more than {ATTRIBUTE_BYTES} bytes")
+        } else if wanted.password_stamp.len() > STAMP_BYTES {
+            format!("the password stamp has more than {STAMP_BYTES} bytes")
         } else if !id.is_empty() && !self.external_ids.insert(id.clone()) {
             "another entry has the same external id".to_owned()
         } else {
@@ -158,10 +164,19 @@ impl<R: Rows> Planner<'_, R> {
         }
         plan.outcome.principal = old.principal;
         if !old.linked {
-            plan.outcome.push_changes(Change::Adopted);
-            let grant = grants::find(self.view.rows, self.view.space, old.principal);
-            plan.drops_password =
-                source == ExternalSource::Ldap && grant.map_err(broken)?.is_none();
+            self.adopt(plan, wanted)?;
+        }
+        if plan.stays_unlinked {
+            *wanted = ExternalEntry {
+                disabled: true,
+                ..old
+            };
+            return Ok(());
+        }
+        if wanted.password_stamp.is_empty() {
+            wanted.password_stamp.clone_from(&old.password_stamp);
+        } else if !old.password_stamp.is_empty() && wanted.password_stamp != old.password_stamp {
+            plan.outcome.push_changes(Change::Password);
         }
         if source == ExternalSource::Oidc {
             let external_id = std::mem::take(&mut wanted.external_id);
@@ -186,6 +201,30 @@ impl<R: Rows> Planner<'_, R> {
         if wanted.display_name != old.display_name {
             plan.outcome.push_changes(Change::Name);
         }
+        Ok(())
+    }
+
+    /// Plans a principal's first link to the source.
+    fn adopt(&self, plan: &mut Plan, wanted: &ExternalEntry) -> Result<(), Status> {
+        let (view, old) = (&self.view, &plan.stored.entry);
+        if plan.stored.account.is_some() {
+            let standing = Standing::read(view.rows, view.space, old.principal).map_err(broken)?;
+            let claimant = Claimant {
+                source: view.scope.source,
+                external_id: &wanted.external_id,
+                is_first_sync: view.is_first_sync()?,
+            };
+            if !self.request.consented && standing.needs_consent(&claimant) {
+                // A provider can always end a person's access.
+                plan.stays_unlinked = claimant.source == ExternalSource::Scim && wanted.disabled;
+                return match plan.stays_unlinked {
+                    true => Ok(()),
+                    false => Err(adoption::refusal(&old.address)),
+                };
+            }
+            plan.ending = standing.ending(&claimant);
+        }
+        plan.outcome.push_changes(Change::Adopted);
         Ok(())
     }
 

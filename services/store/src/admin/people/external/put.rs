@@ -7,7 +7,7 @@ use postino_proto::store::v1::{
     ExternalChange as Change, ExternalEntry, ExternalKind, ExternalLink, ExternalOutcome,
     LinkExternalCommand, PutExternalRequest, PutGroupCommand, RemoveAliasCommand,
     RenameAccountCommand, RevokeAppPasswordCommand, SetAccountNameCommand, SetAliasCommand,
-    SetCredentialCommand, SetDisabledCommand,
+    SetDisabledCommand,
 };
 use postino_store_cluster::shards::is_passing;
 use postino_store_directory::{bulk, saga};
@@ -40,6 +40,7 @@ impl ExternalService {
                 group,
                 scope,
             };
+            let acts = self.begin_records(scope, &plans).await?;
             for alias in plans.iter().flat_map(|plan| &plan.reassigned) {
                 writer.remove_alias(alias).await?;
             }
@@ -52,6 +53,7 @@ impl ExternalService {
             for (plan, result) in plans.iter_mut().zip(results) {
                 settle(plan, result)?;
             }
+            super::record::end(acts, &plans);
         }
         Ok(plans.into_iter().map(|plan| plan.outcome).collect())
     }
@@ -164,10 +166,12 @@ impl Writer<'_> {
             disabled: wanted.disabled,
             aliases: wanted.aliases.clone(),
             attributes: wanted.attributes.clone(),
+            password_stamp: wanted.password_stamp.clone(),
             created_ms: old.created_ms,
             modified_ms: old.modified_ms,
         });
-        if link != plan.stored.link || !plan.outcome.changes.is_empty() {
+        let is_changed = link != plan.stored.link || !plan.outcome.changes.is_empty();
+        if is_changed && !plan.stays_unlinked {
             self.link(old.principal, link).await?;
         }
         Ok(())
@@ -179,14 +183,11 @@ impl Writer<'_> {
         if entry.state() == AccountState::Creating {
             saga::advance(&self.service.admin.accounts, account).await?;
         }
-        if plan.drops_password {
-            let command = Kind::SetCredential(SetCredentialCommand {
-                account,
-                credential: Some(Credential::external()),
-                ..SetCredentialCommand::default()
-            });
-            shards.propose_anywhere(shard, command).await?;
-        }
+        let owner = Owner {
+            account: AccountId::new(account),
+            shard,
+        };
+        super::logins::end(shards, owner, plan).await?;
         let disabled = plan.has(Change::Disabled);
         if !disabled && !plan.has(Change::Enabled) {
             return Ok(());
@@ -199,10 +200,6 @@ impl Writer<'_> {
         shards.propose_anywhere(shard, command.clone()).await?;
         if disabled {
             // `SetDisabled` only suspends the app passwords of an account with a local password.
-            let owner = Owner {
-                account: AccountId::new(account),
-                shard,
-            };
             let credential = credential_of(shards, owner).await?.unwrap_or_default();
             for password in credential.app_passwords {
                 let name = password.name;

@@ -146,6 +146,7 @@ impl<R: Rows> View<'_, R> {
         entry.linked = true;
         entry.external_id = link.external_id;
         entry.attributes = link.attributes;
+        entry.password_stamp = link.password_stamp;
         entry.disabled_at_source = link.disabled;
         (entry.created_ms, entry.modified_ms) = (link.created_ms, link.modified_ms);
         for alias in link.aliases {

@@ -1,0 +1,187 @@
+//! Whether a source may link an account that it has found by its address, and what that ends.
+//!
+//! An address does not prove that the source's user is the person whose mail the account holds.
+
+use postino_proto::admin::v1::LdapDirectory;
+use postino_proto::store::v1::{Adoption, ExternalSource, RecordKind};
+use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Space};
+use postino_store_state::model::{Rows, account_status, external, grants, names, records};
+use prost::Message as _;
+use tonic::Status;
+
+use super::scope::View;
+
+/// What shard 0 knows about who an account belongs to.
+#[derive(Default)]
+pub(in crate::admin::people) struct Standing {
+    pub(in crate::admin::people) ldap: bool,
+    pub(in crate::admin::people) scim: bool,
+    pub(in crate::admin::people) sso: bool,
+    /// Empty unless the account has lost its LDAP link.
+    pub(super) former_ldap_id: String,
+    is_held: bool,
+    is_administrator: bool,
+    adoption: Adoption,
+}
+
+/// The entry that asks for an account.
+pub(super) struct Claimant<'a> {
+    pub(super) source: ExternalSource,
+    pub(super) external_id: &'a str,
+    pub(super) is_first_sync: bool,
+}
+
+/// What an adoption ends. Either of them also ends sessions and tokens.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Ending {
+    /// The directory takes the place of the account's password.
+    pub(super) password: bool,
+    pub(super) app_passwords: bool,
+}
+
+impl Standing {
+    pub(in crate::admin::people) fn read(
+        rows: &impl Rows,
+        space: Space,
+        account: u64,
+    ) -> Result<Self, DbError> {
+        let has = |source| external::find(rows, space, account, source).map(|it| it.is_some());
+        let profile = names::profile(rows, space, account)?;
+        Ok(Self {
+            ldap: has(ExternalSource::Ldap)?,
+            scim: has(ExternalSource::Scim)?,
+            sso: has(ExternalSource::Oidc)?,
+            is_held: account_status::find(rows, space, account)?.hold.is_some(),
+            is_administrator: grants::find(rows, space, account)?.is_some(),
+            adoption: profile.adoption(),
+            former_ldap_id: profile.former_ldap_id,
+        })
+    }
+
+    /// Whether LDAP or SCIM decides who has the account.
+    pub(super) fn is_managed(&self) -> bool {
+        self.ldap || self.scim
+    }
+
+    fn is_protected(&self) -> bool {
+        self.is_held || self.adoption == Adoption::Refused
+    }
+
+    /// Whether the claimant is known to be the account's user.
+    fn knows(&self, claimant: &Claimant<'_>) -> bool {
+        match claimant.source {
+            ExternalSource::Ldap => self.former_ldap_id == claimant.external_id,
+            ExternalSource::Oidc => self.is_managed(),
+            ExternalSource::Scim | ExternalSource::Unspecified => false,
+        }
+    }
+
+    pub(super) fn needs_consent(&self, claimant: &Claimant<'_>) -> bool {
+        let had_entry = !self.former_ldap_id.is_empty();
+        match claimant.source {
+            _ if self.adoption == Adoption::Allowed || self.knows(claimant) => false,
+            // The operator starts the first sync, and a new server has other ids for the same people.
+            ExternalSource::Ldap if claimant.is_first_sync => self.is_protected() && had_entry,
+            ExternalSource::Ldap => self.is_protected() || had_entry,
+            _ => self.is_protected(),
+        }
+    }
+
+    /// Whether no source manages the account, and some would need consent to adopt it.
+    pub(in crate::admin::people) fn awaits_consent(&self) -> bool {
+        let is_guarded = self.is_protected() || !self.former_ldap_id.is_empty();
+        is_guarded && self.adoption != Adoption::Allowed && !self.is_managed()
+    }
+
+    /// An administrator keeps all logins, since those must work when the source is misconfigured.
+    pub(super) fn ending(&self, claimant: &Claimant<'_>) -> Ending {
+        Ending {
+            password: !self.is_administrator && claimant.source == ExternalSource::Ldap,
+            app_passwords: !self.is_administrator && !self.knows(claimant),
+        }
+    }
+}
+
+impl<R: Rows> View<'_, R> {
+    /// Whether the source is an LDAP directory that has never been synchronised.
+    pub(super) fn is_first_sync(&self) -> Result<bool, Status> {
+        if self.scope.source != ExternalSource::Ldap {
+            return Ok(false);
+        }
+        let name = (RecordKind::Ldap, self.scope.domain.as_str());
+        let record = records::find(self.rows, self.space, name, 0).map_err(broken)?;
+        let directory = record.and_then(|it| LdapDirectory::decode(it.value).ok());
+        Ok(directory.is_some_and(|it| !it.started))
+    }
+}
+
+pub(super) fn refusal(address: &str) -> Status {
+    Status::already_exists(format!(
+        "the address is in use by an account that may be another person's; if it is this user's, run \
+         postino account adoption {address} --allow"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An LDAP sync, the first one, SCIM and single sign-on.
+    fn claimants() -> [Claimant<'static>; 4] {
+        use ExternalSource::{Ldap, Oidc, Scim};
+        let all = [(Ldap, false), (Ldap, true), (Scim, false), (Oidc, false)];
+        all.map(|(source, is_first_sync)| Claimant {
+            source,
+            external_id: "new",
+            is_first_sync,
+        })
+    }
+
+    fn standing(words: &str) -> Standing {
+        let has = |word: &str| words.split(' ').any(|it| it == word);
+        let former = ["old", "new"].into_iter().find(|id| has(id));
+        Standing {
+            scim: has("scim"),
+            is_held: has("held"),
+            is_administrator: has("admin"),
+            former_ldap_id: former.unwrap_or_default().to_owned(),
+            adoption: match (has("allowed"), has("restored")) {
+                (true, _) => Adoption::Allowed,
+                (_, true) => Adoption::Refused,
+                _ => Adoption::Unspecified,
+            },
+            ..Standing::default()
+        }
+    }
+
+    #[test]
+    fn an_account_that_may_be_a_leavers_needs_consent() {
+        for (words, needed) in [
+            ("", [false; 4]),
+            ("held", [true, false, true, true]),
+            ("restored", [true, false, true, true]),
+            ("held allowed", [false; 4]),
+            ("held scim", [true, false, true, false]),
+            ("old", [true, false, false, false]),
+            ("old held", [true; 4]),
+            ("new held", [false, false, true, true]),
+        ] {
+            let found = claimants().map(|it| standing(words).needs_consent(&it));
+            assert_eq!(found, needed, "{words}");
+        }
+    }
+
+    #[test]
+    fn only_a_known_user_or_an_administrator_keeps_app_passwords() {
+        for (words, ended) in [
+            ("", [true; 4]),
+            ("admin", [false; 4]),
+            ("scim", [true, true, true, false]),
+            ("new", [false, false, true, true]),
+        ] {
+            let found = claimants().map(|it| standing(words).ending(&it).app_passwords);
+            assert_eq!(found, ended, "{words}");
+        }
+    }
+}
