@@ -1,5 +1,7 @@
 //! Reads a directory's users and groups completely, before a sync changes anything.
 
+mod groups;
+
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use postino_clock::now_ms;
@@ -37,6 +39,7 @@ pub(super) struct Snapshot {
     pub(super) problems: Vec<(String, String)>,
     /// Indexes of `objects`, by normal DN and by `uid`.
     by_name: HashMap<String, usize>,
+    groups: groups::Details,
 }
 
 impl Snapshot {
@@ -56,6 +59,7 @@ impl Snapshot {
         };
         reader.users(&mut connection).await?;
         reader.groups(&mut connection).await?;
+        reader.outside_addresses(&mut connection).await;
         Ok(reader.snapshot)
     }
 
@@ -120,10 +124,12 @@ impl<'a> Reader<'a> {
 
     async fn groups(&mut self, connection: &mut Connection) -> Result<(), Failure> {
         let (base, filter) = (&self.settings.base_dn, &self.settings.group_filter);
-        let attributes = self.attributes(&["member", "uniqueMember", "memberUid"]);
+        let mut attributes = self.attributes(&["member", "uniqueMember", "memberUid"]);
+        attributes.extend(groups::attributes());
         let mut partial = Vec::new();
         let each = &mut |entry: Entry| {
             if let Some(index) = self.add(&entry, ExternalKind::Group) {
+                self.restrictions(index, &entry);
                 partial.extend(entry.next_member().map(|next| (index, entry.dn, next)));
             }
         };

@@ -7,6 +7,8 @@ mod difference;
 mod links;
 mod members;
 mod report;
+mod senders;
+mod unaddressed;
 
 use std::collections::HashMap;
 
@@ -38,6 +40,7 @@ pub(super) async fn run(store: &StoreClient, request: &SyncDirectoryRequest) -> 
         dry_run: request.dry_run,
         report: Report::default(),
         principals: HashMap::new(),
+        unaddressed: unaddressed::Unaddressed::default(),
     };
     if let Err(error) = sync.all(request).await {
         sync.report.0.error = error.to_string();
@@ -53,6 +56,7 @@ struct Run<'a> {
     /// The ids and addresses of the organisation's principals, by external id. The id is 0 for one that
     /// a dry run would create.
     principals: HashMap<String, (u64, String)>,
+    unaddressed: unaddressed::Unaddressed,
 }
 
 impl Run<'_> {
@@ -66,7 +70,7 @@ impl Run<'_> {
         let users = self
             .compare(&snapshot, &domains, ExternalKind::User)
             .await?;
-        let groups = self
+        let mut groups = self
             .compare(&snapshot, &domains, ExternalKind::Group)
             .await?;
         (self.report.0.users, self.report.0.groups) = (users.found, groups.found);
@@ -76,9 +80,13 @@ impl Run<'_> {
             (self.report.0.error, self.report.0.stopped) = (why, true);
             self.dry_run = true;
         }
+        let unaddressed = self
+            .unaddressed
+            .plan(self.domain, &snapshot, &mut groups.removed);
         self.remove_groups(&groups.removed).await?;
         self.write(ExternalKind::User, users.changed).await?;
         self.write(ExternalKind::Group, groups.changed).await?;
+        self.write_unaddressed(unaddressed).await?;
         self.members(&snapshot).await
     }
 
@@ -108,6 +116,7 @@ impl Run<'_> {
                     ..ListExternalRequest::default()
                 };
                 let page = self.store.list_external(request).await?;
+                self.unaddressed.note(&page, self.domain);
                 for entry in page.entries {
                     let principal = (entry.principal, entry.address.clone());
                     self.principals.insert(entry.external_id.clone(), principal);
@@ -118,6 +127,7 @@ impl Run<'_> {
                 next = Some(page.next).filter(|next| !next.is_empty());
             }
         }
+        own.extend(self.gaining_addresses(snapshot));
         let is_linked = |id: &str| self.principals.contains_key(id);
         let objects = &snapshot.objects;
         Ok(Difference::new(self.domain, kind, objects, own, is_linked))
@@ -134,7 +144,10 @@ impl Run<'_> {
                 self.store.unlink_external(request).await?;
             }
             for group in batch {
-                self.principals.remove(&group.external_id);
+                let known = self.principals.get(&group.external_id);
+                if known.is_some_and(|(id, _)| *id == group.principal) {
+                    self.principals.remove(&group.external_id);
+                }
                 self.report.change("remove-group", &group.address, "");
             }
         }

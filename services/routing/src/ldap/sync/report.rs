@@ -47,6 +47,7 @@ impl Report {
         let is_new = outcome.changes().any(|it| it == ExternalChange::Created);
         for change in outcome.changes() {
             let (action, detail) = match change {
+                ExternalChange::Created if outcome.group_restored => ("restore", String::new()),
                 ExternalChange::Created if entry.disabled => ("create", "disabled".to_owned()),
                 ExternalChange::Created => ("create", entry.display_name.clone()),
                 _ if is_new => continue,

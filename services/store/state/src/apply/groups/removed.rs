@@ -11,7 +11,7 @@ use crate::apply::commit::{Commit, Outcome, refuse};
 use crate::apply::names::former;
 use crate::apply::{directory as entries, external, share_links, targets};
 use crate::model::groups::{self, removed as rows};
-use crate::model::{self, Rows, aliases, directory, fixed};
+use crate::model::{self, Rows, aliases, directory, fixed, organisations};
 
 /// The most former addresses that a removed group keeps.
 const FORMER_ADDRESSES: usize = 200;
@@ -93,7 +93,13 @@ pub(in crate::apply) fn restore(
     let row = rows::find(&commit.rows, space, id)?.ok_or_else(missing)?;
     let mut add = Vec::new();
     for member in take(commit, id, &row)? {
-        if model::external::find(&commit.rows, space, member.principal, source)?.is_none() {
+        let link = model::external::find(&commit.rows, space, member.principal, source)?;
+        // An account may have moved to another organisation, which ends its memberships.
+        let is_near = match commit.directory_account(member.principal)? {
+            Some(it) => organisations::may_share(&commit.rows, space, &it.domain, &command.domain)?,
+            None => true,
+        };
+        if link.is_none() && is_near {
             add.push(member);
         }
     }
