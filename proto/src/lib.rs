@@ -16,6 +16,7 @@ pub mod groups;
 pub mod login;
 mod options;
 pub mod packed;
+mod past_holders;
 mod reason;
 mod records;
 mod role;

@@ -65,7 +65,17 @@ impl Services {
             checksummer,
         };
         let packs = Packs::new(shards.clone());
-        let accounts = Accounts::new(config.clone(), shards.clone(), reaper.clone());
+        let client = everywhere.clone();
+        let accounts = Accounts::new(config.clone(), shards.clone(), reaper.clone())
+            .with_departures(move |departure| {
+                let client = client.clone();
+                Box::pin(async move {
+                    client
+                        .settle_meetings(departure)
+                        .await
+                        .map_err(tonic::Status::from)
+                })
+            });
         let reader = DirectoryReader::new(shards.clone(), notifier.clone());
         let filter = FilterService::new(config.clone(), shards.clone(), everywhere.clone());
         let identity = IdentityService::new(config.clone(), shards.clone(), everywhere.clone());

@@ -195,6 +195,7 @@ impl Home {
     #[postino_boxed::boxed]
     pub async fn read(&self, request: ReadObjectsRequest) -> Result<ReadObjectsResponse, Error> {
         let mut page = self.access.read(request).await?;
+        self.readdress(&mut page.objects).await;
         page.objects = self.conceal(page.objects).await?;
         Ok(page)
     }
@@ -205,8 +206,9 @@ impl Home {
         &self,
         request: ReadObjectsRequest,
     ) -> Result<Vec<CollectionObject>, Error> {
-        self.conceal(Pages::new(&self.access, request).all().await?)
-            .await
+        let mut objects = Pages::new(&self.access, request).all().await?;
+        self.readdress(&mut objects).await;
+        self.conceal(objects).await
     }
 
     /// One object with its data.
@@ -220,6 +222,19 @@ impl Home {
             keys: vec![name.to_owned()],
         });
         Ok(self.read(selection(collection, names)).await?.objects.pop())
+    }
+
+    /// The same with its stored addresses, for a change.
+    pub(crate) async fn stored(
+        &self,
+        collection: u64,
+        name: &str,
+    ) -> Result<Option<CollectionObject>, Error> {
+        let names = Select::Names(ObjectKeys {
+            keys: vec![name.to_owned()],
+        });
+        let page = self.access.read(selection(collection, names)).await?;
+        Ok(self.conceal(page.objects).await?.pop())
     }
 
     /// All of the account, for checks that must see what the user may not.

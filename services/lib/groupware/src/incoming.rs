@@ -87,7 +87,11 @@ impl Pending {
     async fn attempt(&self, message: &Arc<Incoming>, item: &PutObject) -> Result<Processed, Error> {
         let reception = self
             .home
-            .receive(message, &self.incoming.author, Trust::Author)
+            .receive(
+                message,
+                (&self.incoming.author, self.incoming.leaver),
+                Trust::Author,
+            )
             .await?;
         let books = reception.owner.room && message.method() != Method::Reply;
         if books && !self.incoming.internal {

@@ -119,7 +119,7 @@ impl Home {
         author: &str,
         invitation: &mut Invitation,
     ) -> Result<(), Error> {
-        let reception = self.receive(message, author, Trust::User).await?;
+        let reception = self.receive(message, (author, 0), Trust::User).await?;
         invitation.stored = reception.stored;
         invitation.standing = match reception.effect {
             Effect::Changed(_) | Effect::Answered(_) => Standing::New,
@@ -191,7 +191,7 @@ impl Home {
         answer: Option<Answer>,
         into: &Collection,
     ) -> Result<(), Error> {
-        let mut reception = self.receive(message, author, Trust::User).await?;
+        let mut reception = self.receive(message, (author, 0), Trust::User).await?;
         let (own, outgoing) = (reception.owner.own(), &mut reception.outgoing);
         match (&reception.effect, answer, &mut reception.copy) {
             (Effect::Outdated, ..) => {

@@ -9,6 +9,7 @@ mod collections;
 mod conditions;
 mod conflicts;
 mod content;
+mod departure;
 mod destination;
 mod error;
 mod free_busy;
@@ -20,6 +21,7 @@ mod objects;
 mod outgoing;
 mod overlap;
 mod owner;
+mod parties;
 mod reception;
 pub mod worker;
 
@@ -34,6 +36,8 @@ pub use incoming::{Processed, process};
 pub use invitation::{Invitation, Standing};
 pub use outgoing::Delivery;
 pub use owner::Owner;
+#[doc(hidden)]
+pub use parties::restored_state;
 pub use postino_calendar::{Busy, BusyKind};
 pub use postino_itip::{Answer, Conflict, MAX_ATTENDEES};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use postino_calendar::Component;
 use postino_client::StoreClient;
-use postino_itip::{Method, Write};
+use postino_itip::{Method, Write, identity};
 use postino_proto::sharing::{FORBIDDEN, Rights};
 use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::{
@@ -17,6 +17,7 @@ use crate::content::{Content, check_component, check_name, uid_of};
 use crate::destination::{Pages, changes, commit, deletion, retry};
 use crate::outgoing::Outgoing;
 use crate::overlap::overlapping;
+use crate::parties::Parties;
 use crate::{Conditions, Error, Home, Owner, Written, compute, conflicts, is_private, now};
 
 /// A put that is ready to be committed.
@@ -181,7 +182,7 @@ impl Home {
         let attempt = || async {
             let source = self.existing(from.id, name, conditions).await?;
             check_component(to, source.summary.as_ref().map_or("", |it| &it.component))?;
-            let target = self.object(to.id, to_name).await?;
+            let target = self.stored(to.id, to_name).await?;
             self.check_privacy(target.as_ref().filter(|_| conditions.overwrite))?;
             let mut request = match &target {
                 None => changes([]),
@@ -216,7 +217,7 @@ impl Home {
         conditions: &Conditions,
     ) -> Result<CollectionObject, Error> {
         let object = self
-            .object(collection, name)
+            .stored(collection, name)
             .await?
             .ok_or(Error::NotFound)?;
         conditions.check(Some(&object))?;
@@ -248,7 +249,7 @@ impl Home {
         conditions: &Conditions,
         split_from: Option<&CollectionObject>,
     ) -> Result<Plan, Error> {
-        let old = self.object(place.0, place.1).await?;
+        let old = self.stored(place.0, place.1).await?;
         let old = old.as_ref();
         self.check_privacy(old)?;
         conditions.check(old)?;
@@ -298,7 +299,8 @@ impl Home {
             request,
             old: old.cloned(),
             altered: altered.is_some(),
-            is_meeting,
+            // The client's object may name the owner at a lost address.
+            is_meeting: is_meeting || altered.is_some(),
         })
     }
 
@@ -360,33 +362,39 @@ async fn schedule(
     conditions: &Conditions,
 ) -> Result<(Option<Content>, Outgoing), Error> {
     let mut outgoing = Outgoing::after(old);
-    let (own, old, conditions) = (
-        owner.own(),
-        old.map(|it| it.data.clone()),
-        conditions.clone(),
-    );
-    let (organizer, content) = (own.clone(), new.clone());
-    let (old, (removed, invited)) = compute(move || {
-        let old = old.and_then(|it| Component::parse(&it).ok());
-        let both = old
-            .as_ref()
-            .zip(content.as_ref().and_then(|it| it.calendar.as_ref()));
-        let people = both.map(|(old, new)| {
-            (
-                postino_itip::uninvited(&organizer, old, new),
-                postino_itip::attendees(new),
-            )
+    let data = old.map(|it| it.data.clone());
+    let mut stored = compute(move || Ok(data.and_then(|it| Component::parse(&it).ok()))).await?;
+    if let (Some(object), Some(calendar)) = (old, &mut stored) {
+        outgoing.parties = Parties::of(store, owner, object, calendar).await?;
+    }
+    let own = outgoing.parties.narrow(owner.clone()).own();
+    let (organizer, content, parties) = (own.clone(), new.clone(), outgoing.parties.clone());
+    let (old, readdressed, (removed, invited)) = compute(move || {
+        let given = content.as_ref().and_then(|it| it.calendar.as_ref());
+        let Some((old, given)) = stored.as_ref().zip(given) else {
+            return Ok((stored, None, Default::default()));
+        };
+        let readdressed = (!parties.moved.is_empty()).then(|| {
+            let mut new = given.clone();
+            parties.update(old, &mut new);
+            new
         });
-        Ok((old, people.unwrap_or_default()))
+        let new = readdressed.as_ref().unwrap_or(given);
+        let people = (
+            postino_itip::uninvited(&organizer, old, new),
+            postino_itip::attendees(new),
+        );
+        Ok((stored, readdressed, people))
     })
     .await?;
     let resend = overlapping(store, removed, invited).await?;
-    compute(move || {
-        let new = new.as_ref().and_then(|it| it.calendar.as_ref());
+    let (writer, given, conditions) = (own.clone(), new.clone(), conditions.clone());
+    let (altered, mut outgoing) = compute(move || {
+        let given = given.as_ref().and_then(|it| it.calendar.as_ref());
         let write = Write {
-            own: &own,
+            own: &writer,
             old: old.as_ref(),
-            new,
+            new: readdressed.as_ref().or(given),
             merge: conditions.schedule_tag.is_some(),
             resend: &resend,
             now: now(),
@@ -396,12 +404,19 @@ async fn schedule(
         outgoing
             .messages
             .retain(|it| !conditions.silent || it.method() != Method::Reply);
+        let mut calendar = outcome.calendar.or(readdressed);
+        if let Some(calendar) = &mut calendar {
+            identity::mark_gone(calendar, &outgoing.parties.gone);
+        }
         // An object at the size limit can still be deleted.
-        let content = outcome
-            .calendar
+        let content = calendar
             .map(Content::of)
-            .filter(|it| new.is_some() || it.is_ok());
+            .filter(|it| given.is_some() || it.is_ok());
         Ok((content.transpose()?, outgoing))
     })
-    .await
+    .await?;
+    if let Some(content) = altered.as_ref().or(new.as_deref()) {
+        outgoing.record(store, &own, content).await?;
+    }
+    Ok((altered, outgoing))
 }

@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use postino_itip::{Headers, Ledger, Message, Version};
+use postino_client::StoreClient;
+use postino_itip::{Addresses, Headers, Ledger, Message, Version};
 use postino_proto::store::v1::{
     CollectionObject, OutgoingItip, RecipientProgress, SchedulingEffects, SchedulingState,
     SeenReply, SentItip, TrackMessagesRequest, TrackedMessage,
 };
 use postino_types::{QueueId, ShardId};
 
+use crate::content::Content;
+use crate::parties::Parties;
 use crate::{Error, Home, MAX_ATTENDEES, Owner, compute, now};
 
 /// Messages of one `TrackMessages`.
@@ -31,6 +34,7 @@ pub struct Delivery {
 pub(crate) struct Outgoing {
     pub(crate) messages: Vec<Message>,
     pub(crate) ledger: Ledger,
+    pub(crate) parties: Parties,
     /// A sentence for the messages' text.
     pub(crate) note: String,
     sent: Vec<SentItip>,
@@ -54,12 +58,29 @@ impl Outgoing {
         }
     }
 
+    /// Records whom the addresses in the object to be stored stand for.
+    pub(crate) async fn record(
+        &mut self,
+        store: &StoreClient,
+        own: &Addresses,
+        content: &Content,
+    ) -> Result<(), Error> {
+        match content.calendar.as_ref().filter(|it| own.take_part_in(it)) {
+            Some(it) => self.parties.record(store, own, it, &mut self.ledger).await,
+            None => Ok(()),
+        }
+    }
+
     /// The emails for the commit, and the state to store with the object.
     pub(crate) async fn seal(
-        self,
+        mut self,
         home: &Home,
         owner: &Owner,
     ) -> Result<(SchedulingEffects, SchedulingState), Error> {
+        self.messages.retain_mut(|it| {
+            it.recipients.retain(|to| !self.parties.gone.contains(to));
+            !it.recipients.is_empty()
+        });
         if self.messages.is_empty() {
             return Ok((SchedulingEffects::default(), self.into_state()));
         }
@@ -136,7 +157,7 @@ impl Outgoing {
         previous
     }
 
-    fn into_state(mut self) -> SchedulingState {
+    pub(crate) fn into_state(mut self) -> SchedulingState {
         // Removed attendees would add up.
         let mut left: usize = self.sent.iter().map(|it| it.recipients.len()).sum();
         self.sent.retain(|it| {

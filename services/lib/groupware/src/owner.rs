@@ -34,7 +34,7 @@ impl Home {
 }
 
 impl Owner {
-    async fn of(store: &StoreClient, id: u64) -> Result<Option<Self>, Error> {
+    pub(crate) async fn of(store: &StoreClient, id: u64) -> Result<Option<Self>, Error> {
         let senders = store.cached_senders(id).await?;
         let folded: Vec<_> = senders
             .iter()
@@ -73,6 +73,17 @@ impl Owner {
             }
         }
         Ok(Some(owner))
+    }
+
+    /// The owner of an account that has left the directory.
+    pub(crate) fn removed(account: Account, address: &str) -> Self {
+        Self {
+            name: String::new(),
+            addresses: vec![address.to_owned()],
+            room: false,
+            account,
+            lists: Vec::new(),
+        }
     }
 
     /// The owner of the account at an address or alias.

@@ -1,9 +1,10 @@
 //! An incoming message, compared with the recipient's calendar.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use postino_calendar::Component;
-use postino_itip::{Addresses, Effect, Incoming, Method, Receipt, Trust};
+use postino_itip::{Addresses, Effect, Incoming, Method, Receipt, Trust, identity};
 use postino_proto::collections::INBOX;
 use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::{ChangeCollectionsRequest, CollectionKind, CollectionObject};
@@ -11,6 +12,7 @@ use postino_proto::store::v1::{ChangeCollectionsRequest, CollectionKind, Collect
 use crate::content::Content;
 use crate::destination::{Pages, changes, deletion};
 use crate::outgoing::Outgoing;
+use crate::parties::Parties;
 use crate::{Error, Home, MAX_ATTENDEES, Owner, compute, object_name};
 
 /// What a message would do. Nothing has been changed.
@@ -26,10 +28,11 @@ pub(crate) struct Reception {
 }
 
 impl Home {
+    /// `leaver` is that of `IncomingItip`.
     pub(crate) async fn receive(
         &self,
         message: &Arc<Incoming>,
-        from: &str,
+        (from, leaver): (&str, u64),
         mut trust: Trust,
     ) -> Result<Reception, Error> {
         let (store, whole, uid) = (
@@ -43,15 +46,22 @@ impl Home {
             .await?
             .into_iter()
             .min_by_key(|it| it.id);
-        let (mut calendar, mut history) = (None, Vec::new());
+        let (mut calendar, mut history, mut parties) = (None, Vec::new(), Parties::default());
+        let mut heir = None;
         if let Some(object) = &stored {
             self.check_privacy(Some(object))?;
             if !self.is_own() {
                 self.collection(object.collection).await?;
             }
             let data = object.data.clone();
-            calendar = Some(compute(move || Ok(Component::parse(&data)?)).await?);
+            let mut copy = compute(move || Ok(Component::parse(&data)?)).await?;
+            parties = Parties::of(store, &owner, object, &mut copy).await?;
+            if parties.organizer(&copy) == Some(leaver) {
+                heir = succeed(message, author.as_ref(), leaver, &mut parties, &mut copy);
+            }
+            calendar = Some(copy);
         }
+        let owner = parties.narrow(owner);
         if self.is_own() && message.needs_history(calendar.as_ref()) {
             history = Pages::with_uids(&whole, INBOX, uid).all().await?;
         }
@@ -67,6 +77,7 @@ impl Home {
             }
             let invited: Vec<_> = postino_itip::attendees(&scope)
                 .into_iter()
+                .filter(|it| !parties.gone.contains(it))
                 .take(MAX_ATTENDEES)
                 .collect();
             if author.is_reached_by(store, &invited).await? {
@@ -78,6 +89,8 @@ impl Home {
             .map(|it| it.addresses.clone())
             .unwrap_or_default();
         addresses.push(from.to_owned());
+        addresses.retain(|it| !parties.is_gone(it));
+        addresses.extend(heir);
         let message = message.clone();
         compute(move || {
             let history: Vec<_> = history
@@ -92,6 +105,7 @@ impl Home {
                 history: &history,
             };
             let mut outgoing = Outgoing::after(stored.as_ref());
+            outgoing.parties = parties;
             let effect = message.apply(receipt, &mut outgoing.ledger)?;
             let copy = match &effect {
                 Effect::Changed(copy) | Effect::Answered(copy) => {
@@ -113,6 +127,30 @@ impl Home {
     }
 }
 
+/// Gives a copy of a leaver's meeting the organiser that the departure's message names, and returns that
+/// address. A cancellation is the leaver's own, whoever has the address now.
+fn succeed(
+    message: &Incoming,
+    author: Option<&Owner>,
+    leaver: u64,
+    parties: &mut Parties,
+    copy: &mut Component,
+) -> Option<String> {
+    let (old, new) = (
+        identity::organizer(copy)?,
+        identity::organizer(message.calendar())?,
+    );
+    if message.method() == Method::Cancel {
+        parties.assign(&new, leaver);
+        parties.gone.insert(new.clone());
+    } else {
+        let author = author.filter(|it| it.own().contains(&new))?;
+        parties.assign(&new, author.account.account);
+    }
+    identity::readdress(copy, &BTreeMap::from([(old, new.clone())]));
+    Some(new)
+}
+
 impl Reception {
     pub(crate) fn is_change(&self) -> bool {
         matches!(self.effect, Effect::Changed(_) | Effect::Answered(_))
@@ -120,18 +158,28 @@ impl Reception {
 
     /// Stores the copy, or deletes the object if there is none, and sends the replies.
     pub(crate) async fn into_request(
-        self,
+        mut self,
         home: &Home,
         calendar: u64,
     ) -> Result<ChangeCollectionsRequest, Error> {
+        let mut content = None;
+        if let Some(copy) = self.copy {
+            let copy = compute(move || Content::of(copy)).await?;
+            let own = self.owner.own();
+            self.outgoing
+                .record(&home.access.store, &own, &copy)
+                .await?;
+            content = Some(copy);
+        }
+        let is_readdressed = !self.outgoing.parties.moved.is_empty();
         let (effects, state) = self.outgoing.seal(home, &self.owner).await?;
-        let change = match self.copy {
+        let change = match content {
             None => self.stored.as_ref().map(deletion),
-            Some(copy) => {
-                let content = compute(move || Content::of(copy)).await?;
+            Some(content) => {
                 let name = object_name(&content.summary.uid, CollectionKind::Calendar);
                 let mut put = content.put(self.stored.as_ref(), (calendar, &name));
-                put.keep_schedule_tag = matches!(self.effect, Effect::Answered(_));
+                put.keep_schedule_tag =
+                    matches!(self.effect, Effect::Answered(_)) && !is_readdressed;
                 put.scheduling = Some(state);
                 Some(Change::Put(put))
             }

@@ -7,8 +7,10 @@ use bytes::Bytes;
 use futures::{FutureExt, TryStreamExt};
 use postino_client::{CallError, StoreClient};
 use postino_message::decode::{Encoding, TransferDecoder};
+use postino_proto::store::v1::settled_meeting::Action;
 use postino_proto::store::v1::{
-    ChangeCollectionsRequest, IncomingItip, ItipOffer, SchedulingEffects, TakeItipRequest,
+    ChangeCollectionsRequest, Departure, EndDepartureRequest, IncomingItip, ItipOffer,
+    SchedulingEffects, TakeItipRequest,
 };
 use postino_telemetry::metric::{Counter, Family, Labels};
 use postino_telemetry::{Registry, Role, in_current_role, mark, propagate};
@@ -17,12 +19,17 @@ use tokio::time::sleep;
 use tracing::field::Empty;
 use tracing::{Instrument, Span};
 
+use crate::departure::Run;
 use crate::{Error, Processed, decode_part, process};
 
 /// The wait after a failure.
 const RETRY: Duration = Duration::from_millis(500);
 /// How long a message is retried. The shard's leader offers it again soon after.
 const RETRY_FOR: Duration = Duration::from_secs(25);
+/// How long a departure may run. The store forgets it a minute later.
+const DEPARTURE: Duration = Duration::from_secs(240);
+/// Attempts of one departure, after which the store is told why it has stopped.
+const ATTEMPTS: usize = 5;
 /// The wait if the store is of an earlier release, which logs each unknown call.
 const OLD_STORE: Duration = Duration::from_secs(60);
 /// How often the cached number of shards is read.
@@ -74,10 +81,13 @@ impl Worker {
     async fn follow(&self, shard: u32) -> Result<(), CallError> {
         let request = TakeItipRequest {
             shard,
-            departures: false,
+            departures: true,
         };
         let mut offers = self.store.take_itip(request).await?;
         while let Some(mut offer) = offers.try_next().await? {
+            if let Some(departure) = offer.departure.take() {
+                tokio::spawn(in_current_role(self.clone().depart(departure)));
+            }
             if let Some(message) = offer.message.take() {
                 let span = span(&message, &offer);
                 let work = self.clone().work(message, offer).instrument(span);
@@ -85,6 +95,49 @@ impl Worker {
             }
         }
         Ok(())
+    }
+
+    async fn depart(self, departure: Departure) {
+        let mut run = Run::new(&self.store, &departure);
+        let attempts = async {
+            for _ in 1..ATTEMPTS {
+                match run.settle().await {
+                    Err(error) if error.is_temporary() => sleep(RETRY).await,
+                    result => return result,
+                }
+            }
+            run.settle().await
+        };
+        let error = match tokio::time::timeout(DEPARTURE, Box::pin(attempts)).await {
+            Ok(Ok(())) => String::new(),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "the time limit was reached".to_owned(),
+        };
+        let mut report = run.report;
+        report.error = error;
+        let account = departure.account.unwrap_or_default().account;
+        if departure.purge && !report.meetings.is_empty() {
+            let failed = report
+                .meetings
+                .iter()
+                .filter(|it| it.action() == Action::Failed)
+                .count();
+            let meetings = report.meetings.len() - failed;
+            tracing::info!(
+                account,
+                meetings,
+                failed,
+                "the meetings of an erased account were cancelled"
+            );
+        }
+        let request = EndDepartureRequest {
+            account: departure.account,
+            id: departure.id.clone(),
+            report: Some(report),
+        };
+        if let Err(error) = self.store.end_departure(request).await {
+            tracing::debug!(account, %error, "the end of a departure was not reported");
+        }
     }
 
     async fn work(self, mut message: IncomingItip, offer: ItipOffer) {

@@ -243,7 +243,7 @@ fn admit_agent(receipt: Receipt<'_>, ledger: &mut Ledger) -> bool {
         || (receipt.trust == Trust::User && ledger.get(&via, None).is_some())
 }
 
-fn sent_by(organizer: &Property) -> Option<String> {
+pub(crate) fn sent_by(organizer: &Property) -> Option<String> {
     party::address(&Property::new("ORGANIZER", organizer.parameter("SENT-BY")?))
 }
 

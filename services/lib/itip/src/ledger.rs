@@ -15,6 +15,10 @@ pub(crate) const RESCHEDULED: &str = "rescheduled";
 pub(crate) const REMOVED: &str = "removed";
 /// In the organiser's copy: it was deleted, and the attendees have a cancellation.
 pub(crate) const WITHDRAWN: &str = "withdrawn";
+/// Precedes an address. The stamp is the id of the account or group that it stands for.
+const PARTY: &str = "party ";
+/// Instead of parties: the stamp is when the addresses were right, in Unix milliseconds.
+const WRITTEN: &str = "written";
 /// The last message that the copy's owner sent.
 const SENT: &str = "sent";
 
@@ -66,6 +70,54 @@ impl Ledger {
     /// Adds or replaces an entry.
     pub fn set(&mut self, subject: &str, recurrence_id: Option<i64>, version: Version) {
         self.0.insert((subject.to_owned(), recurrence_id), version);
+    }
+
+    /// The ids of the local parties, by address.
+    #[doc(hidden)]
+    pub fn parties(&self) -> BTreeMap<String, u64> {
+        let party = |(subject, _, version): (&str, Key, Version)| {
+            Some((
+                subject.strip_prefix(PARTY)?.to_owned(),
+                version.stamp.cast_unsigned(),
+            ))
+        };
+        self.entries().filter_map(party).collect()
+    }
+
+    /// Replaces them.
+    #[doc(hidden)]
+    pub fn set_parties(&mut self, ids: &BTreeMap<String, u64>) {
+        self.0
+            .retain(|(it, _), _| it != WRITTEN && !it.starts_with(PARTY));
+        for (address, id) in ids {
+            self.set(
+                &format!("{PARTY}{address}"),
+                None,
+                Version::new(0, id.cast_signed()),
+            );
+        }
+    }
+
+    /// Replaces them by the time of the object's last change.
+    #[doc(hidden)]
+    pub fn forget_parties(&mut self, modified_ms: u64) {
+        if !self.0.is_empty() {
+            let written_ms = self.written_ms().unwrap_or(modified_ms);
+            self.set_parties(&BTreeMap::new());
+            self.set(WRITTEN, None, Version::new(0, written_ms.cast_signed()));
+        }
+    }
+
+    /// That time.
+    #[doc(hidden)]
+    pub fn written_ms(&self) -> Option<u64> {
+        self.get(WRITTEN, None).map(|it| it.stamp.cast_unsigned())
+    }
+
+    /// Whether the copy's owner has sent invitations to the meeting.
+    #[doc(hidden)]
+    pub fn is_organizers(&self) -> bool {
+        self.entries().any(|it| it.0 == RESCHEDULED)
     }
 
     pub(crate) fn get(&self, subject: &str, key: Key) -> Option<Version> {

@@ -7,6 +7,8 @@
 mod attendee;
 mod booking;
 mod compare;
+#[doc(hidden)]
+pub mod identity;
 mod incoming;
 mod ledger;
 mod mail;

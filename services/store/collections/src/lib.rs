@@ -11,6 +11,7 @@ mod service;
 
 use postino_client::StoreClient;
 use postino_proto::store::v1::collections_server::CollectionsServer;
+use postino_proto::store::v1::departures_server::DeparturesServer;
 use postino_proto::store::v1::scheduling_server::SchedulingServer;
 use postino_store_cluster::shards::Shards;
 use postino_store_request::acls::Acls;
@@ -44,9 +45,10 @@ impl CollectionService {
         &self.scheduler
     }
 
-    /// Adds the services `Collections` and `Scheduling`.
+    /// Adds the services `Collections`, `Scheduling` and `Departures`.
     pub fn add_routes(&self, router: &mut Router) {
         add_routes!(router, *self => CollectionsServer);
         add_routes!(router, self.scheduler => SchedulingServer);
+        add_routes!(router, self.scheduler => DeparturesServer);
     }
 }

@@ -6,14 +6,15 @@ use postino_proto::collections::{INBOX, MAX_KEYS};
 use postino_proto::sharing::{FORBIDDEN, Rights};
 use postino_proto::store::v1::read_objects_request::Select;
 use postino_proto::store::v1::{
-    Collection, CollectionObject, ListCollectionsResponse, ListDeletedObjectsRequest,
-    ListDeletedObjectsResponse, MailboxAcl, ReadObjectsRequest, ReadObjectsResponse,
+    Collection, CollectionKind, CollectionObject, ListCollectionsResponse,
+    ListDeletedObjectsRequest, ListDeletedObjectsResponse, MailboxAcl, ObjectPeriod,
+    ReadMeetingsRequest, ReadMeetingsResponse, ReadObjectsRequest, ReadObjectsResponse,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Snapshot, Space};
 use postino_store_request::{accounts, acls};
 use postino_store_state::model::Flow;
-use postino_store_state::model::account::AccountRow;
+use postino_store_state::model::account::{self, AccountRow};
 use postino_store_state::model::collections::{CollectionRow, Home, Lookup};
 use tonic::Status;
 
@@ -21,6 +22,8 @@ use crate::page::{self, Page};
 
 /// Deleted objects of one page. One request can recover them all.
 const DELETED_PAGE: u32 = 500;
+/// The start of the line that makes an event a meeting.
+const ORGANIZER: &[u8] = b"\nORGANIZER";
 
 /// Which deleted objects a list shows.
 #[derive(Clone, Copy)]
@@ -51,6 +54,69 @@ impl<'a> Reader<'a> {
             home: Home::new(space, id),
             account,
             principals,
+        })
+    }
+
+    /// The same for the owner, also of a removed account. `None` if the account has no data.
+    pub(crate) fn of_leaver(
+        rows: &'a Snapshot<'a>,
+        space: Space,
+        id: u64,
+    ) -> Result<Option<Self>, Status> {
+        let here = accounts::check_standing(account::standing(rows, space, id).map_err(broken)?)?;
+        let removed = account::row(rows, space, id).map_err(broken)?;
+        let found = here.or(removed.filter(AccountRow::is_restorable));
+        Ok(found.map(|account| Self {
+            rows,
+            home: Home::new(space, id),
+            account,
+            principals: &[],
+        }))
+    }
+
+    /// A page of the events that have an organiser and may end after `now`.
+    pub(crate) fn meetings(
+        &self,
+        request: &ReadMeetingsRequest,
+        now: i64,
+    ) -> Result<ReadMeetingsResponse, Status> {
+        let readable = self.readable().map_err(broken)?.into_iter();
+        let mut calendars: Vec<_> = readable
+            .filter(|(it, _)| {
+                it.kind == i32::from(CollectionKind::Calendar) && it.id >= request.collection
+            })
+            .map(|it| it.0.id)
+            .collect();
+        calendars.sort_unstable();
+        let Some(&collection) = calendars.first() else {
+            return Ok(ReadMeetingsResponse::default());
+        };
+        let period = ObjectPeriod {
+            start: now,
+            end: i64::MAX,
+        };
+        let mut read = ReadObjectsRequest {
+            collection,
+            select: Some(Select::Period(period)),
+            with_data: true,
+            ..ReadObjectsRequest::default()
+        };
+        if collection == request.collection {
+            read.after = request.after.clone();
+        }
+        let mut page = self.objects(&read)?;
+        page.objects.retain(|it| {
+            let mut words = it.data.windows(ORGANIZER.len());
+            it.summary.iter().any(|it| it.component == "VEVENT")
+                && words.any(|it| it.eq_ignore_ascii_case(ORGANIZER))
+        });
+        Ok(ReadMeetingsResponse {
+            objects: page.objects,
+            collection: match page.next.is_empty() {
+                true => calendars.get(1).copied().unwrap_or(0),
+                false => collection,
+            },
+            after: page.next,
         })
     }
 

@@ -2,8 +2,10 @@
 //!
 //! `plan` prepares outgoing messages for the commit of their event, within the `limits` of submission.
 //! `dispatch` assigns incoming ones to workers by the rules of `claims`, and `offers` streams them.
+//! `departures` has a worker hand over or cancel a leaver's meetings.
 
 mod claims;
+mod departures;
 mod dispatch;
 mod limits;
 mod offers;
@@ -27,6 +29,7 @@ pub struct Scheduler {
     notifier: Arc<Notifier>,
     limits: Arc<OnceLock<RecipientLimits>>,
     dispatchers: Arc<dispatch::Dispatchers>,
+    departures: Arc<departures::Board>,
 }
 
 impl Scheduler {
@@ -44,6 +47,7 @@ impl Scheduler {
             notifier,
             limits: Arc::default(),
             dispatchers: Arc::default(),
+            departures: Arc::default(),
         }
     }
 }

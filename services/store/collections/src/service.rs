@@ -158,7 +158,11 @@ impl CollectionService {
         mut request: ChangeCollectionsRequest,
     ) -> Result<ChangeCollectionsResponse, Status> {
         // A repeated request must not count against the sending limits again.
-        if request.scheduling.iter().any(|it| !it.messages.is_empty()) {
+        if request
+            .scheduling
+            .iter()
+            .any(|it| !it.messages.is_empty() && it.leaver == 0)
+        {
             let id = request.request_id.clone();
             let earlier = self.shards.read_small(group, move |rows, space| {
                 accounts::standing(rows, space, account)?;

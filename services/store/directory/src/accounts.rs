@@ -18,6 +18,7 @@ pub struct Accounts {
     pub mover: Arc<Mover>,
     /// Wakes the reapers after an account is dropped.
     pub(crate) reaper: Arc<Notify>,
+    pub(crate) settle: Option<super::departures::Settle>,
 }
 
 impl Accounts {
@@ -28,6 +29,7 @@ impl Accounts {
             config,
             shards,
             reaper,
+            settle: None,
         }
     }
 

@@ -9,6 +9,7 @@ mod alias_index;
 mod announce;
 pub mod bulk;
 mod currency;
+mod departures;
 mod groups;
 pub mod mover;
 mod reads;

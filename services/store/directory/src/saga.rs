@@ -6,7 +6,7 @@ use futures::{StreamExt as _, stream};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    AccountEntry, AccountState, ActivateAccountCommand, Credential, DropAccountCommand,
+    Account, AccountEntry, AccountState, ActivateAccountCommand, Credential, DropAccountCommand,
     ForgetAccountCommand, InitAccountCommand,
 };
 use postino_proto::{Fault, FaultKind};
@@ -109,6 +109,11 @@ pub async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
         return create(context, id, row).await;
     }
     if row.state == i32::from(AccountState::Removing) {
+        let place = Account {
+            account: id,
+            shard: row.shard,
+        };
+        context.cancel_meetings(place, &row.address).await?;
         return remove(context, id, ShardId::new(row.shard)).await;
     }
     Ok(())

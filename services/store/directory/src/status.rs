@@ -4,7 +4,7 @@
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    AccountRemoval, ChangeAccountStatusCommand, DropAccountCommand, RemovalStage,
+    Account, AccountRemoval, ChangeAccountStatusCommand, DropAccountCommand, RemovalStage,
     SetAccountStatusCommand, StatusChange,
 };
 use postino_store_cluster::shards::unexpected;
@@ -21,6 +21,8 @@ pub(crate) struct Step {
     version: u64,
     shard: ShardId,
     command: Kind,
+    /// For a purge: the address, unless its domain is gone or belongs to others now.
+    organizer: Option<String>,
 }
 
 impl Step {
@@ -51,17 +53,31 @@ impl Step {
                 removed: stage == Some(RemovalStage::Removing),
             }),
         };
+        let mut organizer = None;
+        if let (Kind::DropAccount(_), Some(row)) = (&command, &row)
+            && !account_status::is_former_domain(rows, space, &row.domain, account)?
+        {
+            organizer = Some(row.address.clone());
+        }
         Ok(row.map(|row| Self {
             account,
             version: status.version,
             shard: ShardId::new(row.shard),
             command,
+            organizer,
         }))
     }
 
     /// Proposes the command, and then tells the control group.
     pub(crate) async fn take(self, context: &Accounts) -> Result<(), Status> {
         let shards = &context.shards;
+        if let Some(address) = &self.organizer {
+            let place = Account {
+                account: self.account,
+                shard: self.shard.get(),
+            };
+            context.cancel_meetings(place, address).await?;
+        }
         let erases = matches!(self.command, Kind::DropAccount(_));
         let dropped = match shards
             .propose_anywhere(self.shard, self.command)

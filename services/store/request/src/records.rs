@@ -41,8 +41,6 @@ const fn roles(kind: RecordKind, access: Access) -> &'static [Role] {
         ],
         (RecordKind::Spam, Access::Read) => &[Role::Ingress, Role::Queue, Role::Store],
         (RecordKind::Spam, Access::Write) => &[Role::Queue],
-        (RecordKind::PastHolders, Access::Read) => &[Role::Access],
-        (RecordKind::PastHolders, Access::Write) => &[],
         (RecordKind::Sso, Access::Read) => &[Role::Routing],
         (RecordKind::Sso, Access::Write) => &[],
         (RecordKind::Ldap, Access::Read) => &[Role::Routing],

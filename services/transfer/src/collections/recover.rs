@@ -168,7 +168,7 @@ impl Owner {
                 if_version: Some(0),
                 data: it.data.clone(),
                 summary: it.summary.clone(),
-                scheduling: it.scheduling.clone(),
+                scheduling: postino_groupware::restored_state(it),
                 ..PutObject::default()
             })
         };

@@ -29,7 +29,12 @@ impl Scheduling for Scheduler {
         &self,
         request: Request<TakeItipRequest>,
     ) -> Result<Response<Self::TakeItipStream>, Status> {
-        let group = self.shards.mail(request.into_inner().shard)?;
+        let request = request.into_inner();
+        let group = self.shards.mail(request.shard)?;
+        let mut departures = self.departures.join(group.shard());
+        if !request.departures {
+            departures.close();
+        }
         let (scheduler, mut jobs) = (self.clone(), self.join(&group));
         Ok(Response::new(pages::stream(move |pages| async move {
             let (mut heartbeats, mut reads) = (ticks(), FuturesUnordered::new());
@@ -44,6 +49,10 @@ impl Scheduling for Scheduler {
                         Some(job) => reads.push(scheduler.offer(group.shard(), job)),
                         None => return Ok(()),
                     },
+                    Some(departure) = departures.recv() => {
+                        let departure = Some(departure);
+                        pages.send(ItipOffer { departure, ..ItipOffer::default() }).await?;
+                    }
                     Some(read) = reads.next() => match read {
                         Ok(offer) => pages.send(offer).await?,
                         Err(status) => tracing::debug!(%status, "a scheduling message cannot be read yet"),

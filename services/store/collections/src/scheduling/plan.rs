@@ -98,21 +98,33 @@ impl Scheduler {
         if messages.is_empty() {
             return Ok(planned);
         }
-        let owner = self
-            .everywhere
-            .cached_login_account(account.account)
-            .await?;
-        let owner = owner.entry.ok_or_else(accounts::no_account)?;
-        // A delegate may still cancel the meetings of a disabled account.
-        if owner.disabled && request.principals.is_empty() {
-            let why = "the account is disabled, and cannot send mail";
-            return Err(Failure::Refused(Reason::Forbidden, why.into()));
+        let is_departure = effects.leaver != 0;
+        plan.of_removed =
+            effects.leaver == account.account && self.departures.is_purging(account.account);
+        let owner = match plan.of_removed {
+            true => self.purged_sender(account, &messages).await?,
+            false => {
+                let owner = self.everywhere.cached_login_account(account.account);
+                let owner = owner.await?.entry.ok_or_else(accounts::no_account)?;
+                // A delegate may still cancel the meetings of a disabled account.
+                if owner.disabled && request.principals.is_empty() && !is_departure {
+                    let why = "the account is disabled, and cannot send mail";
+                    return Err(Failure::Refused(Reason::Forbidden, why.into()));
+                }
+                self.check_senders(&owner, &messages).await?;
+                owner
+            }
+        };
+        if !is_departure {
+            planned.charged = self.count(account, &messages).await?;
         }
-        self.check_senders(&owner, &messages).await?;
-        planned.charged = self.count(account, &messages).await?;
         let mut body = Vec::new();
         for message in &messages {
-            let envelope = message.envelope(&owner, &effects.actor);
+            let mut envelope = message.envelope(&owner, &effects.actor, effects.leaver);
+            if plan.of_removed {
+                // A bounce would reach the next holder of the address.
+                envelope.reverse_path.clear();
+            }
             plan.messages.push(PlannedItip {
                 queue_id: message.id.to_string(),
                 trace: message.start_trace(&envelope).encode_to_vec().into(),
@@ -165,6 +177,27 @@ impl Scheduler {
                 .collect::<Result<_, _>>()?,
             message: message.message,
             after: message.after,
+        })
+    }
+
+    /// An erased account sends from the address at which the attendees know it, if that is still hosted.
+    async fn purged_sender(
+        &self,
+        account: Account,
+        messages: &[Checked],
+    ) -> Result<AccountEntry, Failure> {
+        let sender = &messages[0].sender;
+        let found = self
+            .everywhere
+            .cached_lookup(format!("@{}", sender.domain()));
+        if !found.await?.domain_is_local || messages.iter().any(|it| it.sender != *sender) {
+            let why = format!("{sender} is not an address of this account");
+            return Err(Failure::Refused(Reason::Forbidden, why));
+        }
+        Ok(AccountEntry {
+            account: account.account,
+            address: sender.to_string(),
+            ..AccountEntry::default()
         })
     }
 
@@ -244,7 +277,7 @@ fn local_id(
 }
 
 impl Checked {
-    fn envelope(&self, owner: &AccountEntry, actor: &str) -> Envelope {
+    fn envelope(&self, owner: &AccountEntry, actor: &str, leaver: u64) -> Envelope {
         let bare = |to: &EmailAddress| Recipient {
             address: to.to_string(),
             original: to.to_string(),
@@ -276,7 +309,7 @@ impl Checked {
                 calendar: Some(CalendarOrigin {
                     actor: actor.to_owned(),
                     after: self.after.clone(),
-                    leaver: 0,
+                    leaver,
                 }),
                 ..ScriptOrigin::default()
             }),

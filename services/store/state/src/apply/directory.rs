@@ -144,6 +144,7 @@ pub(super) fn create_account(commit: &mut Commit<'_>, command: CreateAccountComm
     if let Some(taken) = commit.address(&command.domain, &command.local_part)? {
         return Err(address_taken(commit, &taken)?);
     }
+    super::past_holders::before_claim(commit, (&command.domain, &command.local_part))?;
     domain_limits::admit(commit, &command.domain, 1)?;
     let quota_octets = domain_limits::quota(commit, &command.domain, command.quota_octets)?;
     targets::claim(commit, (&command.domain, &command.local_part))?;
@@ -346,6 +347,7 @@ pub(super) fn delete(
         .rows
         .delete(Family::Directory, directory::saga(space, id));
     super::grants::forget_account(commit, id)?;
+    super::past_holders::note(commit, (&row.domain, &row.local_part), id)?;
     commit.count_address(&row.domain, |count| count.saturating_sub(1))?;
     domain_limits::count(commit, &row.domain, |count| count.saturating_sub(1))?;
     commit.count_load(row.shard, |count| count.saturating_sub(1))

@@ -79,6 +79,7 @@ pub(super) fn release_target(
     row: &DomainRow,
 ) -> Outcome<()> {
     if !row.alias_of.is_empty() {
+        super::past_holders::note_domain(commit, domain, &row.alias_of)?;
         super::aliases::unindex(commit, (domain, ""), std::slice::from_ref(&row.alias_of));
         let mut target = commit.domain(&row.alias_of)?;
         target.alias_domains = target.alias_domains.saturating_sub(1);

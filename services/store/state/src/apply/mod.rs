@@ -53,6 +53,7 @@ mod names;
 mod organisations;
 mod overlay;
 mod packs;
+mod past_holders;
 mod placement;
 mod reap;
 mod records;

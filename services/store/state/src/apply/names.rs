@@ -91,6 +91,7 @@ pub(super) fn rename_account(commit: &mut Commit<'_>, command: &RenameAccountCom
     }
     targets::claim(commit, (&command.domain, &command.local_part))?;
     vacate(commit, &old, command)?;
+    super::past_holders::before_claim(commit, (&command.domain, &command.local_part))?;
     if old.domain != command.domain {
         domain_limits::admit(commit, &command.domain, 1)?;
     }

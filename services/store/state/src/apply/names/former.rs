@@ -56,7 +56,8 @@ pub(in crate::apply) fn take_owner(
 ) -> Outcome<Option<u64>> {
     let space = commit.space();
     let owner = aliases::former_owner(&commit.rows, space, name)?;
-    if owner.is_some() {
+    if let Some(owner) = owner {
+        crate::apply::past_holders::note(commit, name, owner)?;
         commit
             .rows
             .delete(Family::Directory, aliases::former(space, name));

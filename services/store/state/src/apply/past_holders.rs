@@ -1,0 +1,77 @@
+//! Records who loses an address. Imported events, and those of earlier releases, name people only by
+//! address, and must not pass to its next holder.
+
+use postino_proto::store::v1::{PastHolder, PastHolders, PutRecordRequest, RecordKind};
+use prost::Message;
+
+use super::commit::{Commit, Outcome};
+use crate::levels;
+use crate::model::{account_status, records};
+
+/// Holders of one address. Beyond that, the oldest are forgotten.
+const MAX_HOLDERS: usize = 100;
+
+/// Notes that an account or group has had the address until now. A name is a domain and a folded local part.
+pub(super) fn note(commit: &mut Commit<'_>, name: (&str, &str), principal: u64) -> Outcome<()> {
+    let holder = PastHolder {
+        until_ms: commit.now_ms(),
+        principal,
+        alias_of: String::new(),
+    };
+    add(commit, name, holder)
+}
+
+/// Notes that a domain has been an alias of `target` until now.
+pub(super) fn note_domain(commit: &mut Commit<'_>, domain: &str, target: &str) -> Outcome<()> {
+    let holder = PastHolder {
+        until_ms: commit.now_ms(),
+        principal: 0,
+        alias_of: target.to_owned(),
+    };
+    add(commit, (domain, ""), holder)
+}
+
+/// Before an account takes a free address: notes whom it leads to by a domain alias, and the accounts that
+/// were removed from it before this feature level.
+pub(super) fn before_claim(commit: &mut Commit<'_>, name: (&str, &str)) -> Outcome<()> {
+    if commit.shard.level() < levels::DEPARTURES {
+        return Ok(());
+    }
+    let removed = account_status::removed_at(&commit.rows, commit.space(), name.0, name.1)?;
+    for (principal, removal) in removed {
+        let holder = PastHolder {
+            until_ms: removal.removed_ms,
+            principal,
+            alias_of: String::new(),
+        };
+        add(commit, name, holder)?;
+    }
+    let target = commit.domain(name.0)?.alias_of;
+    match commit.address(&target, name.1)? {
+        Some(row) if row.account != 0 => note(commit, name, row.account),
+        _ => Ok(()),
+    }
+}
+
+fn add(commit: &mut Commit<'_>, name: (&str, &str), holder: PastHolder) -> Outcome<()> {
+    if commit.shard.level() < levels::DEPARTURES {
+        return Ok(());
+    }
+    let key = PastHolders::key(&format!("{}@{}", name.1, name.0));
+    let name = (RecordKind::Cluster, key.as_str());
+    let mut past = PastHolders::of(records::find(&commit.rows, commit.space(), name, 0)?);
+    let holders = &mut past.holders;
+    holders.push(holder);
+    // Of one holder's consecutive entries, the latest stays.
+    holders.sort_by_key(|it| std::cmp::Reverse(it.until_ms));
+    holders.dedup_by(|a, b| a.principal == b.principal && a.alias_of == b.alias_of);
+    holders.truncate(MAX_HOLDERS);
+    holders.reverse();
+    let put = PutRecordRequest {
+        kind: RecordKind::Cluster.into(),
+        key,
+        value: past.encode_to_vec().into(),
+        ..PutRecordRequest::default()
+    };
+    super::records::put(commit, put).map(drop)
+}
