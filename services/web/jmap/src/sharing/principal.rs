@@ -135,7 +135,7 @@ fn to_json(principal: &PrincipalEntry) -> Value {
         "type": kind,
         "name": if principal.name.is_empty() { &principal.address } else { &principal.name },
         "description": null,
-        "email": Some(&principal.address).filter(|it| !it.is_empty() && !principal.without_address),
+        "email": Some(&principal.address).filter(|it| !it.is_empty()),
         "timeZone": null,
         "capabilities": {},
     })
