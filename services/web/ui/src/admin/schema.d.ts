@@ -1332,6 +1332,8 @@ export interface components {
         /** @description The events of one message, or one refusal. */
         Timeline: {
             events: components["schemas"]["Event"][];
+            /** @description The address in the From field, which anyone can forge. Empty if it is the same as `sender`. */
+            headerFrom: string;
             messageId: string;
             /** @description Empty for a refusal. */
             queueId: string;

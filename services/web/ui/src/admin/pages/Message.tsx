@@ -85,6 +85,7 @@ export function Message({ id }: { id: string }): JSX.Element {
                 facts={[
                   [text.state, <State key="state" name={timeline.state} />],
                   [text.sender, timeline.sender === "" ? "<>" : timeline.sender],
+                  [text.headerFrom, timeline.headerFrom],
                   [text.recipients, timeline.recipients.join(", ")],
                   ["Message-ID", timeline.messageId],
                   [text.size, timeline.size > 0 && size(timeline.size)],

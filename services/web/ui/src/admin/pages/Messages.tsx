@@ -48,7 +48,15 @@ export function timelineColumns(): Column<Timeline>[] {
       cell: ({ queueId, startedAt }) =>
         queueId ? <a href={href(["messages", queueId])}>{exactTime(startedAt)}</a> : exactTime(startedAt),
     },
-    { title: text.sender, cell: ({ sender }) => (sender === "" ? "<>" : sender) },
+    {
+      title: text.sender,
+      cell: ({ sender, headerFrom }) => (
+        <>
+          {sender === "" ? "<>" : sender}
+          {headerFrom && <p class="muted">From: {headerFrom}</p>}
+        </>
+      ),
+    },
     {
       title: text.recipients,
       cell: ({ recipients, state, events }) => (
