@@ -127,7 +127,8 @@ export class Draft {
   remember(): void {
     if (this.isEnded) return;
     const snapshot = this.snapshot();
-    if (this.isDirty || this.hasStrays || this.request || snapshot.missing.length) this.hasCopy = keepCopy(snapshot);
+    if (this.isDirty || this.hasStrays || this.request || snapshot.missing.length)
+      this.hasCopy = keepCopy(snapshot, session().ownId);
     else forget(this.messageId);
   }
 

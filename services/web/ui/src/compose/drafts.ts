@@ -1,13 +1,15 @@
 // The open composers.
 import { signal } from "@preact/signals";
-import { isTemporary } from "../jmap/client";
+import { isTemporary, session } from "../jmap/client";
 import { common } from "../shared/messages";
 import { toast, toastError } from "../shared/overlays";
+import { hasEnded, onNews } from "../shared/session";
 import type { Snapshot } from "./content";
 import { Draft } from "./Draft";
 import { knownIdentities } from "./identities";
 import type { ComposeRequest } from "./index";
 import { claim, localCopies, readCopy } from "./local";
+import { confirmLoss, LOGOUT_WAIT_MS } from "./logout";
 import { t } from "./messages";
 import { earlierReply, prepare } from "./prepare";
 import { deliver, send } from "./send";
@@ -34,7 +36,7 @@ const entryOf = (messageId: string): Entry | undefined =>
 async function add(messageId: string, fromServer?: Snapshot): Promise<Draft | null> {
   const release = await claim(messageId);
   if (!release) return null;
-  const copy = readCopy(messageId);
+  const copy = readCopy(messageId, session().ownId);
   const snapshot = copy ?? fromServer;
   if (!snapshot) {
     release();
@@ -151,7 +153,7 @@ export function sendDraft(draft: Draft, timing: Timing): Promise<void> {
   return send(draft, timing, () => remove(draft));
 }
 
-const LOGOUT_WAIT_MS = 5000;
+onNews("loggingOut", () => Promise.allSettled(entries.value.map(({ draft }) => draft.save())));
 
 /** Saves what can be saved before a logout. */
 export async function closeAll(): Promise<void> {
@@ -159,10 +161,10 @@ export async function closeAll(): Promise<void> {
   const timeout = new Promise((resolve) => setTimeout(resolve, LOGOUT_WAIT_MS));
   await Promise.race([Promise.allSettled(drafts.map((draft) => draft.save())), timeout]);
   const isUnsaved = (draft: Draft): boolean => !["idle", "saved"].includes(draft.saving.value) || draft.isAtRisk;
-  if (drafts.some(isUnsaved) && !confirm(t.logOutUnsaved)) throw new Error(t.notLoggedOut);
+  if (drafts.some(isUnsaved)) confirmLoss();
   drafts.forEach(remove);
 }
 
 addEventListener("beforeunload", (event) => {
-  if (entries.value.some(({ draft }) => draft.isAtRisk)) event.preventDefault();
+  if (!hasEnded.value && entries.value.some(({ draft }) => draft.isAtRisk)) event.preventDefault();
 });

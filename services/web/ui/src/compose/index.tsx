@@ -5,7 +5,7 @@ import { useEffect } from "preact/hooks";
 import type { Address } from "../jmap/types";
 import { toastError } from "../shared/overlays";
 import { beforeLogout } from "../shared/session";
-import { forgetAll, localCopies } from "./local";
+import { localCopies } from "./local";
 import { holdKeys } from "./typeAhead";
 
 export type ComposeRequest =
@@ -31,10 +31,7 @@ export function compose(request: ComposeRequest): void {
     .finally(() => setTimeout(release));
 }
 
-beforeLogout.add(async () => {
-  await loaded?.closeAll();
-  forgetAll();
-});
+beforeLogout.add(() => loaded?.closeAll());
 
 /** A browser does not repeat a failed import, so the composer loads soon after the mailbox, while the server answers. */
 const PRELOAD_MS = 3000;

@@ -1,5 +1,5 @@
 // The browser's copies of drafts that have changes which the server has not confirmed.
-import { me } from "../shared/session";
+import { hasEnded, me } from "../shared/session";
 import type { Snapshot } from "./content";
 
 const prefix = (): string => `postino.draft ${me.peek()?.address} `;
@@ -17,18 +17,23 @@ export function localCopies(): string[] {
   return ownKeys().map((key) => key.slice(prefix().length));
 }
 
-export function readCopy(messageId: string): Snapshot | null {
+/** `owner` is the account's id. A copy of an earlier account with the same address is removed. */
+export function readCopy(messageId: string, owner: string): Snapshot | null {
   try {
-    return JSON.parse(localStorage.getItem(prefix() + messageId) ?? "null");
+    const copy = JSON.parse(localStorage.getItem(prefix() + messageId) ?? "null");
+    if ((copy?.owner ?? owner) === owner) return copy;
+    forget(messageId);
+    return null;
   } catch {
     return null;
   }
 }
 
 /** Returns false if the browser refuses it. An older copy is then removed: it must not replace newer work. */
-export function keepCopy(snapshot: Snapshot): boolean {
+export function keepCopy(snapshot: Snapshot, owner: string): boolean {
+  if (hasEnded.peek()) return false;
   try {
-    localStorage.setItem(prefix() + snapshot.messageId, JSON.stringify(snapshot));
+    localStorage.setItem(prefix() + snapshot.messageId, JSON.stringify({ ...snapshot, owner }));
     return true;
   } catch {
     forget(snapshot.messageId);

@@ -40,8 +40,6 @@ export const t = messages(
     attachOriginal: "Attach the original",
     staysOpen: "The draft stays open until the server can be reached.",
     notSaved: (reason: string) => `The draft was not saved. ${reason}`,
-    logOutUnsaved: "A draft could not be saved. Log out and lose its changes?",
-    notLoggedOut: "You are still logged in.",
     saving: {
       idle: "",
       saving: "Saving…",
@@ -143,8 +141,6 @@ export const t = messages(
     attachOriginal: "Allega l’originale",
     staysOpen: "La bozza resta aperta finché il server non è raggiungibile.",
     notSaved: (reason) => `La bozza non è stata salvata. ${reason}`,
-    logOutUnsaved: "Una bozza non è stata salvata. Uscire e perdere le modifiche?",
-    notLoggedOut: "La sessione è ancora attiva.",
     saving: {
       idle: "",
       saving: "Salvataggio…",

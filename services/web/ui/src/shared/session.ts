@@ -22,10 +22,41 @@ export const me = signal<Me | null | undefined>(undefined);
 /** Run before logout, to remove what the browser keeps of the account. */
 export const beforeLogout = new Set<() => void | Promise<void>>();
 
+/** Set while the page reloads after a logout, or after another user's login. It then shows nothing. */
+export const hasEnded = signal(false);
+
+type News = { kind: "loggedIn"; address: string } | { kind: "loggingOut" | "loggedOut" };
+
+/** Reaches the other tabs of web mail and of the console. They all share one session cookie. */
+const tabs = new BroadcastChannel("postino.session");
+export const tellTabs = (news: News): void => tabs.postMessage(news);
+
+export function onNews(kind: News["kind"], listener: (news: News) => void): void {
+  tabs.addEventListener("message", ({ data }: MessageEvent<News>) => data.kind === kind && me.value && listener(data));
+}
+
+/** Nothing of the previous account may stay on the screen or in memory. */
+function end(): void {
+  hasEnded.value = true;
+  location.replace(location.pathname);
+}
+
+function recheck(): void {
+  if (me.value) refreshMe().catch(() => undefined);
+}
+
+onNews("loggedOut", end);
+onNews("loggedIn", (news) => {
+  if ("address" in news && news.address !== me.value?.address) end();
+  else if (isExpired.value) recheck();
+});
+// No news comes from another origin, such as a console on its own port, or reaches the back/forward cache.
+document.addEventListener("visibilitychange", () => document.hidden || recheck());
+
 function adopt(user: Me): void {
-  // Nothing of the previous account may stay in memory.
+  if (!me.value || isExpired.value) tellTabs({ kind: "loggedIn", address: user.address });
   if (me.value && me.value.address !== user.address) {
-    location.replace(location.pathname);
+    end();
     return;
   }
   batch(() => {
@@ -50,5 +81,6 @@ export async function logIn(address: string, password: string, code?: string): P
 export async function logOut(): Promise<void> {
   for (const step of beforeLogout) await step();
   await request("DELETE", "/api/session");
-  location.replace(location.pathname);
+  tellTabs({ kind: "loggedOut" });
+  end();
 }

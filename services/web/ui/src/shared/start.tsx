@@ -1,5 +1,7 @@
 import "./theme";
+import { effect } from "@preact/signals";
 import { type ComponentType, type JSX, render } from "preact";
+import { removeCopies } from "../compose/logout";
 import { Button } from "./Button";
 import { Dialog } from "./Dialog";
 import { useLoad } from "./hooks";
@@ -9,13 +11,14 @@ import { Logo } from "./Logo";
 import { common } from "./messages";
 import { Overlays, toastError } from "./overlays";
 import { Await, Notice } from "./Status";
-import { logOut, me, refreshMe } from "./session";
+import { beforeLogout, hasEnded, logOut, me, refreshMe } from "./session";
 
 /** Throws a better error than the one with which the session check failed. */
 type Explain = (error: unknown) => never;
 
 function Gate({ application: Application, explain }: { application: ComponentType; explain?: Explain }): JSX.Element {
   const checked = useLoad(() => refreshMe().catch(explain));
+  if (hasEnded.value) return <main />;
   if (me.value === undefined) return <Await value={checked}>{() => null}</Await>;
   if (me.value === null) {
     return (
@@ -29,27 +32,42 @@ function Gate({ application: Application, explain }: { application: ComponentTyp
       </main>
     );
   }
-  // The application stays mounted behind the login, so that an open draft survives.
+  // The application stays mounted behind the login, though hidden, so that an open draft survives.
   return (
     <>
       <Application />
       <Overlays />
       {isExpired.value && (
-        <Dialog title={common.logIn}>
-          <div class="stack">
-            <Notice>{common.expired}</Notice>
-            <LoginForm address={me.value.address} />
-            <Button variant="quiet" onClick={() => logOut().catch(toastError)}>
-              {common.logOut}
-            </Button>
-          </div>
-        </Dialog>
+        <div class="relogin">
+          <Dialog title={common.logIn}>
+            <div class="stack">
+              <Notice>{common.expired}</Notice>
+              <LoginForm address={me.value.address} />
+              <Button variant="quiet" onClick={() => logOut().catch(toastError)}>
+                {common.logOut}
+              </Button>
+            </div>
+          </Dialog>
+        </div>
       )}
     </>
   );
 }
 
+/** The title may have a subject or an address. */
+function hideWhileExpired(): (() => void) | undefined {
+  document.documentElement.classList.toggle("is-expired", isExpired.value);
+  if (!isExpired.value) return undefined;
+  const { title } = document;
+  document.title = "Postino";
+  return () => {
+    document.title = title;
+  };
+}
+
 /** Shows the application once a user is logged in. */
 export function start(application: ComponentType, explain?: Explain): void {
+  beforeLogout.add(removeCopies);
+  effect(hideWhileExpired);
   render(<Gate application={application} explain={explain} />, document.getElementById("app") ?? document.body);
 }
