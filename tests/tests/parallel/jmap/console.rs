@@ -2,6 +2,7 @@
 
 mod account;
 mod audit;
+mod boundary;
 mod commands;
 mod global;
 mod import;

@@ -186,18 +186,25 @@ async fn shares(alice: &Api, olga: &Api) -> Result<()> {
     let body = json!({"grantee": TEAM, "rights": "write", "sendAs": true});
     olga.call(&add(DESK), body).await?;
     let mut share = json!({"owner": DESK, "grantee": TEAM, "mailbox": null, "rights": "write",
-        "sendAs": true, "sendOnBehalf": false});
-    assert_eq!(olga.get("/shares").await?["items"], json!([share]));
+        "calendar": null, "addressBook": null, "sendAs": true, "sendOnBehalf": false,
+        "suspended": false});
+    assert_eq!(olga.column("/shares", "grantee").await?, [BOB, TEAM]);
+    assert_eq!(olga.get("/shares").await?["items"][1], share);
     assert_eq!(alice.column("/shares", "owner").await?.len(), 3);
 
     let path = format!("/shares/{DESK}");
-    refused(olga, &format!("DELETE {path}/{BOB}"), Value::Null, 403).await?;
+    // She can end every share of her accounts. Other addresses get one answer, whether they exist or not.
+    olga.call(&format!("DELETE {path}/{BOB}"), Value::Null)
+        .await?;
+    for grantee in [BOB, "nobody@example.org"] {
+        refused(olga, &format!("DELETE {path}/{grantee}"), Value::Null, 403).await?;
+    }
     olga.call(&format!("DELETE {path}/{TEAM}?sendAs=true"), Value::Null)
         .await?;
     share["sendAs"] = json!(false);
     assert_eq!(olga.get(&path).await?["items"], json!([share]));
     olga.call(&format!("DELETE {path}/{TEAM}"), Value::Null)
         .await?;
-    assert_eq!(alice.column(&path, "grantee").await?, [BOB]);
+    assert_eq!(alice.column("/shares", "owner").await?, [BOB]);
     Ok(())
 }

@@ -111,6 +111,10 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "GET /groups/{address}/members",
         "GET /shares/{address}",
         "DELETE /shares/{address}/{grantee}",
+        "GET /organisations",
+        "DELETE /organisations/{name}",
+        "DELETE /organisations/{name}/{domain}",
+        "GET /crossings",
         "GET /directories",
         "GET /directories/{domain}",
         "DELETE /directories/{domain}",
@@ -161,6 +165,10 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         (
             "POST /shares/{address}",
             json!({"grantee": OLGA, "rights": "full"}),
+        ),
+        (
+            "POST /organisations/{name}",
+            json!({"domains": ["other.test"]}),
         ),
         ("PUT /directories/{domain}", json!({"settings": {}})),
         ("POST /directories/{domain}/syncs", json!({})),

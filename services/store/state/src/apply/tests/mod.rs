@@ -22,6 +22,7 @@ mod mailboxes;
 mod mending;
 mod moving;
 mod names;
+mod organisations;
 mod packs;
 mod placement;
 mod reaping;
