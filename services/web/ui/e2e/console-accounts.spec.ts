@@ -116,3 +116,43 @@ test("accounts are imported after a preview", async ({ page, server, alice }) =>
   const password = /^"nora@import.test",(.+)$/m.exec(list)?.[1] ?? "";
   await server.jmap({ address: "nora@import.test", password }, "Mailbox/get");
 });
+
+test("the help desk sees failures, sets a vacation reply and resets a password", async ({
+  page,
+  browser,
+  server,
+  alice,
+  bob,
+}) => {
+  await server.command(["admin", "grant", alice.address, "--global", "--role", "help-desk"]);
+  await expect(server.jmap({ ...bob, password: "wrong" }, "Mailbox/get")).rejects.toThrow();
+  await expect.poll(() => server.command(["account", "logins", bob.address])).toContain("wrong-password");
+  await logIn(page, alice, `/admin#/accounts/${bob.address}`);
+  await expect(row(page, "Wrong password")).toContainText("JMAP127.0.0.1");
+  await expect(page.getByRole("main").getByRole("button")).toHaveText(["", "Edit vacation reply"]);
+
+  await page.getByRole("button", { name: "Edit vacation reply" }).click();
+  await inspect(page, "vacation");
+  await fill(page, { Message: MARKUP }, "Save");
+  await expect(page.getByRole("region", { name: "Vacation reply" })).toContainText(`OnMessage${MARKUP}`);
+
+  await act(page, bob.address, "Reset password");
+  await page.getByRole("dialog").getByRole("button", { name: "Reset password" }).click();
+  const password = await page.getByRole("dialog").locator("code").innerText();
+  await inspect(page, "one-time-password");
+
+  const user = await browser.newPage();
+  await user.goto(new URL("/", page.url()).href);
+  await user.getByLabel("Email address").fill(bob.address);
+  await user.getByLabel("Password", { exact: true }).fill(password);
+  await user.keyboard.press("Enter");
+  await user.getByLabel("New password", { exact: true }).fill("walnut ferry compass");
+  await user.getByLabel("Repeat the new password").fill("walnut ferry");
+  await user.keyboard.press("Enter");
+  await expect(user.getByRole("alert")).toHaveText("The two new passwords differ.");
+  await user.getByLabel("Repeat the new password").fill("walnut ferry compass");
+  await user.keyboard.press("Enter");
+  await expect(user.getByRole("link", { name: "Inbox" })).toBeVisible();
+  await user.close();
+  await server.jmap({ ...bob, password: "walnut ferry compass" }, "Mailbox/get");
+});

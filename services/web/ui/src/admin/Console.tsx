@@ -39,7 +39,7 @@ import { StrongLoginRequired } from "../shared/SignOn";
 import { Empty } from "../shared/Status";
 import { logOut, me } from "../shared/session";
 import { isDark, themeChoice } from "../shared/theme";
-import { isGlobal } from "./api";
+import { isGlobal, may } from "./api";
 import { lazy } from "./lazy";
 import { text } from "./messages";
 import { Account } from "./pages/Account";
@@ -148,7 +148,7 @@ function Refusal({ address }: { address: string }): JSX.Element {
 }
 
 function accountPage(id: string): JSX.Element {
-  if (id === "import") return <Import />;
+  if (id === "import") return may() ? <Import /> : <Accounts />;
   if (id === "removed") return <RemovedAccounts />;
   return <Account key={id} address={id} />;
 }

@@ -1,7 +1,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { Button } from "../shared/Button";
 import { Await } from "../shared/Status";
-import type { Paged } from "./api";
+import { may, type Paged, type Role } from "./api";
 import { text } from "./messages";
 
 export interface Column<T> {
@@ -9,6 +9,8 @@ export interface Column<T> {
   cell: (row: T) => ComponentChildren;
   /** "actions" hides the title; "short" never wraps. */
   kind?: "number" | "actions" | "short";
+  /** The least role that sees a column of actions; by default, "full". */
+  least?: Role;
 }
 
 interface Props<T> {
@@ -20,7 +22,8 @@ interface Props<T> {
 }
 
 /** On a phone, each row is a list of labelled values. */
-export function Table<T>({ label, columns, rows, id, empty }: Props<T> & { rows: T[] }): JSX.Element {
+export function Table<T>({ label, columns: all, rows, id, empty }: Props<T> & { rows: T[] }): JSX.Element {
+  const columns = all.filter(({ kind, least }) => kind !== "actions" || may(least));
   if (rows.length === 0) return <p class="card muted no-rows">{empty ?? text.nothing}</p>;
   return (
     <table class="table" aria-label={label}>

@@ -16,6 +16,15 @@ export function isGlobal(): boolean {
   return me.value?.admin?.global ?? false;
 }
 
+const ROLES = ["read-only", "help-desk", "full"] as const;
+export type Role = (typeof ROLES)[number];
+
+/** Whether the administrator has at least this role. It only hides controls: the store decides. */
+export function may(least: Role = "full"): boolean {
+  const own = ROLES.indexOf((me.value?.admin?.role ?? "full") as Role);
+  return Math.max(own, 0) >= ROLES.indexOf(least);
+}
+
 /** Loads again `seconds` after each answer, while the page is visible. */
 export function useRefresh<L extends Loaded<unknown>>(loaded: L, seconds: number): L {
   useEffect(() => {

@@ -10,16 +10,27 @@ import { logIn } from "./session";
 /** With `address`, only that account can log in. */
 export function LoginForm({ address }: { address?: string }): JSX.Element {
   const [needsCode, setNeedsCode] = useState(false);
+  const [isOneTime, setOneTime] = useState(false);
+  const chosen = useRef<HTMLInputElement>(null);
   const first = useRef<HTMLInputElement>(null);
   const code = useRef<HTMLInputElement>(null);
   useEffect(() => (code.current ?? (address ? null : first.current))?.focus(), [needsCode]);
+  useEffect(() => chosen.current?.focus(), [isOneTime]);
 
   async function submit(value: (name: string) => string): Promise<void> {
+    if (value("new") !== value("again")) throw new Error(common.passwordsDiffer);
     try {
-      await logIn(value("address").trim(), value("password"), value("code").trim() || undefined);
+      await logIn(
+        value("address").trim(),
+        value("password"),
+        value("code").trim() || undefined,
+        value("new") || undefined,
+      );
     } catch (error) {
-      if (!(error instanceof HttpError && error.kind === "code-required")) throw error;
-      setNeedsCode(true);
+      const kind = error instanceof HttpError && error.kind;
+      if (kind === "code-required") setNeedsCode(true);
+      else if (kind === "new-password-required") setOneTime(true);
+      else throw error;
     }
   }
 
@@ -43,8 +54,29 @@ export function LoginForm({ address }: { address?: string }): JSX.Element {
           )}
         </Field>
         <Field label={common.password}>
-          {(field) => <input {...field} name="password" type="password" autocomplete="current-password" required />}
+          {(field) => (
+            <input
+              {...field}
+              name="password"
+              type="password"
+              autocomplete="current-password"
+              onInput={() => setOneTime(false)}
+              required
+            />
+          )}
         </Field>
+        {isOneTime && (
+          <>
+            <Field label={common.newPassword} hint={common.oneTime}>
+              {(field) => (
+                <input {...field} ref={chosen} name="new" type="password" autocomplete="new-password" required />
+              )}
+            </Field>
+            <Field label={common.newPasswordAgain}>
+              {(field) => <input {...field} name="again" type="password" autocomplete="new-password" required />}
+            </Field>
+          </>
+        )}
         {needsCode && (
           <Field label={common.code} hint={common.codeHint}>
             {(field) => <input {...field} ref={code} name="code" autocomplete="one-time-code" required />}

@@ -5,7 +5,8 @@ export interface Me {
   address: string;
   totp: boolean;
   recoveryCodesLeft: number;
-  admin: { global: boolean; domains: string[] } | null;
+  /** A full administrator has no `role`. */
+  admin: { global: boolean; domains: string[]; role?: string } | null;
   /** Whether this listener serves web mail, and the console. */
   mail: boolean;
   console: boolean;
@@ -74,8 +75,8 @@ export async function refreshMe(): Promise<void> {
   }
 }
 
-export async function logIn(address: string, password: string, code?: string): Promise<void> {
-  adopt(await request<Me>("POST", "/api/session", { address, password, code }));
+export async function logIn(address: string, password: string, code?: string, newPassword?: string): Promise<void> {
+  adopt(await request<Me>("POST", "/api/session", { address, password, code, newPassword }));
 }
 
 export async function logOut(): Promise<void> {

@@ -7,7 +7,7 @@ import { common } from "../../shared/messages";
 import { ask } from "../../shared/overlays";
 import { href, navigate } from "../../shared/router";
 import { Await, Notice } from "../../shared/Status";
-import { items, url, useGet } from "../api";
+import { items, may, url, useGet } from "../api";
 import { Facts } from "../Figures";
 import { Checkbox } from "../Input";
 import { text } from "../messages";
@@ -18,6 +18,7 @@ import { AccountLogins } from "./AccountLogins";
 import { AccountState, Actions, usage } from "./Accounts";
 import { DeletedMail } from "./DeletedMail";
 import { OwnerShares } from "./Shares";
+import { Vacation } from "./Vacation";
 
 const own = messages(
   {
@@ -95,7 +96,7 @@ function Forwarding({ account, onDone }: { account: AccountDetails; onDone: () =
     <>
       <div class="page-head">
         <h2>{own.forwarding}</h2>
-        <Button onClick={() => editForwarding(account, onDone)}>{own.edit}</Button>
+        {may() && <Button onClick={() => editForwarding(account, onDone)}>{own.edit}</Button>}
       </div>
       <section class="card account-facts" aria-label={own.forwarding}>
         <Facts
@@ -137,7 +138,7 @@ export function Account({ address }: { address: string }): JSX.Element {
     </ul>
   );
   return (
-    <Page title={address} actions={actions} source={details}>
+    <Page title={address} actions={actions} least="help-desk" source={details}>
       <Await value={details}>
         {(account) => (
           <>
@@ -154,6 +155,7 @@ export function Account({ address }: { address: string }): JSX.Element {
               />
             </div>
             <Forwarding account={account} onDone={details.reload} />
+            <Vacation address={address} />
             <h2>{own.addresses}</h2>
             <section class="card account-facts" aria-label={own.addresses}>
               <Facts

@@ -6,9 +6,10 @@ import { dateTime } from "../../shared/format";
 import { request } from "../../shared/http";
 import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
+import { common } from "../../shared/messages";
 import { ask } from "../../shared/overlays";
 import { Notice } from "../../shared/Status";
-import { url } from "../api";
+import { may, url } from "../api";
 import { CopyButton } from "../CopyButton";
 import { Facts } from "../Figures";
 import { Input } from "../Input";
@@ -16,6 +17,7 @@ import { text } from "../messages";
 import { removal } from "../remove";
 import { Table } from "../Table";
 import type { Schemas } from "../types";
+import { RecentLogins } from "./RecentLogins";
 
 const own = messages(
   {
@@ -23,6 +25,7 @@ const own = messages(
     last: "Last login",
     around: (time: string) => `${time}, or up to an hour later`,
     never: "None recorded",
+    oneTime: "One-time password, not yet changed",
     totp: "Two-step login",
     on: "On (TOTP)",
     off: "Off",
@@ -41,6 +44,7 @@ const own = messages(
     last: "Ultimo accesso",
     around: (time) => `${time}, o fino a un’ora dopo`,
     never: "Nessuno registrato",
+    oneTime: "Password monouso, non ancora cambiata",
     totp: "Accesso in due passaggi",
     on: "Attivo (TOTP)",
     off: "Non attivo",
@@ -88,21 +92,25 @@ export function AccountLogins({ address, logins, onDone }: Props): JSX.Element {
     <>
       <div class="page-head">
         <h2>{own.logins}</h2>
-        {logins.totp && <Button onClick={reset}>{own.reset}</Button>}
+        {logins.totp && may() && <Button onClick={reset}>{own.reset}</Button>}
       </div>
       <section class="card account-facts" aria-label={own.logins}>
         <Facts
           facts={[
             [own.last, logins.lastLoginAt ? own.around(dateTime(logins.lastLoginAt)) : own.never],
             [own.totp, logins.totp ? own.on : own.off],
+            [common.password, logins.oneTimePassword && own.oneTime],
           ]}
         />
       </section>
+      <RecentLogins address={address} />
       <div class="page-head">
         <h2>{own.passwords}</h2>
-        <Button icon={Plus} onClick={add}>
-          {own.add}
-        </Button>
+        {may() && (
+          <Button icon={Plus} onClick={add}>
+            {own.add}
+          </Button>
+        )}
       </div>
       <div role="status">
         {issued && (
@@ -126,6 +134,7 @@ export function AccountLogins({ address, logins, onDone }: Props): JSX.Element {
           {
             title: text.actions,
             kind: "actions",
+            least: "help-desk",
             cell: ({ name }) => (
               <Menu label={text.actionsFor(name)} items={[removal(name, own.removal, url([...path, name]), onDone)]} />
             ),

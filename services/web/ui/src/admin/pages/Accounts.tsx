@@ -9,15 +9,16 @@ import { Menu } from "../../shared/Menu";
 import { common } from "../../shared/messages";
 import { ask, toast, toastError } from "../../shared/overlays";
 import { href, navigate } from "../../shared/router";
-import { url, usePaged } from "../api";
+import { may, url, usePaged } from "../api";
 import { Filters, filters } from "../Filters";
 import { Checkbox, Input, Select } from "../Input";
 import { text } from "../messages";
+import { passwordReset, showPassword } from "../oneTime";
 import { Page } from "../Page";
 import { renaming } from "../rename";
 import { State } from "../State";
 import { PagedTable } from "../Table";
-import type { Account } from "../types";
+import type { Account, Schemas } from "../types";
 import { removeAccount } from "./RemovedAccounts";
 
 const own = messages(
@@ -29,7 +30,8 @@ const own = messages(
     room: "Room, which accepts invitations by itself",
     setName: "Set display name",
     of: (used: string, limit: string) => `${used} of ${limit}`,
-    setPassword: "Set password",
+    setPassword: "Set permanent password",
+    generated: "Leave it empty to generate a password that the user must change at the first login.",
     revoke: "Also revoke the app passwords",
     setQuota: "Set quota",
     storageLimit: "Storage in GiB",
@@ -45,7 +47,8 @@ const own = messages(
     room: "Sala, che accetta gli inviti da sola",
     setName: "Imposta il nome visualizzato",
     of: (used, limit) => `${used} di ${limit}`,
-    setPassword: "Imposta la password",
+    setPassword: "Imposta una password permanente",
+    generated: "Lascia vuoto per generare una password che l’utente dovrà cambiare al primo accesso.",
     revoke: "Revoca anche le password per le app",
     setQuota: "Imposta la quota",
     storageLimit: "Spazio in GiB",
@@ -107,10 +110,13 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
           messages: Math.ceil(Number(value("messages"))),
         }),
     });
+  const reset = !shared && passwordReset(address, onDone);
+  if (!may()) return <>{reset && <Menu label={text.actionsFor(address)} items={[reset]} />}</>;
   return (
     <Menu
       label={text.actionsFor(address)}
       items={[
+        reset,
         !shared && { label: own.setPassword, run: setPassword },
         { label: own.setQuota, run: setQuota },
         { label: own.setName, run: setName },
@@ -154,7 +160,9 @@ function NewAccount(): JSX.Element {
         options={{ person: own.person, shared: own.shared, room: own.room }}
         onChange={setKind}
       />
-      {kind === "person" && <Input label={common.password} name="password" kind="password" />}
+      {kind === "person" && (
+        <Input label={common.password} name="password" kind="password" hint={own.generated} isOptional />
+      )}
     </>
   );
 }
@@ -166,30 +174,40 @@ export function Accounts(): JSX.Element {
       title: own.add,
       body: <NewAccount />,
       submit: text.add,
-      onSubmit: (value) =>
-        request("POST", url(["accounts"]), {
-          address: value("address").trim(),
-          password: value("password"),
-          name: value("name").trim() || undefined,
-          shared: value("kind") === "shared" || undefined,
-          room: value("kind") === "room" || undefined,
-        }).then(list.reload),
+      onSubmit: async (value) => {
+        const user = { address: value("address").trim(), name: value("name").trim() || undefined };
+        if (value("kind") === "person" && !value("password")) {
+          showPassword(user.address, await request<Schemas["IssuedPassword"]>("POST", url(["users"]), user));
+        } else {
+          await request("POST", url(["accounts"]), {
+            ...user,
+            password: value("password"),
+            shared: value("kind") === "shared" || undefined,
+            room: value("kind") === "room" || undefined,
+          });
+        }
+        list.reload();
+      },
     });
   const buttons = (
     <>
       <Button icon={ArchiveRestore} onClick={() => navigate(href(["accounts", "removed"]))}>
         {text.removedAccounts}
       </Button>
-      <Button icon={Upload} onClick={() => navigate(href(["accounts", "import"]))}>
-        {text.importAccounts}
-      </Button>
-      <Button variant="primary" icon={Plus} onClick={add}>
-        {own.add}
-      </Button>
+      {may() && (
+        <>
+          <Button icon={Upload} onClick={() => navigate(href(["accounts", "import"]))}>
+            {text.importAccounts}
+          </Button>
+          <Button variant="primary" icon={Plus} onClick={add}>
+            {own.add}
+          </Button>
+        </>
+      )}
     </>
   );
   return (
-    <Page title={text.accounts} actions={buttons} source={list}>
+    <Page title={text.accounts} actions={buttons} least="read-only" source={list}>
       <Filters fields={{ q: text.addressOrName }} />
       <PagedTable
         label={text.accounts}
@@ -201,7 +219,12 @@ export function Accounts(): JSX.Element {
           { title: text.state, kind: "short", cell: (row) => <AccountState account={row} /> },
           { title: text.messages, kind: "number", cell: (row) => usage(row, "messages", count) },
           { title: text.storage, kind: "number", cell: (row) => usage(row, "bytes", size) },
-          { title: text.actions, kind: "actions", cell: (row) => <Actions account={row} onDone={list.reload} /> },
+          {
+            title: text.actions,
+            kind: "actions",
+            least: "help-desk",
+            cell: (row) => <Actions account={row} onDone={list.reload} />,
+          },
         ]}
       />
     </Page>

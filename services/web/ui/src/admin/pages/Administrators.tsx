@@ -7,7 +7,7 @@ import { Menu } from "../../shared/Menu";
 import { common } from "../../shared/messages";
 import { ask } from "../../shared/overlays";
 import { isGlobal, items, url, usePaged } from "../api";
-import { Checkbox, Input } from "../Input";
+import { Checkbox, Input, Select } from "../Input";
 import { text } from "../messages";
 import { Page } from "../Page";
 import { removal } from "../remove";
@@ -21,6 +21,11 @@ const own = messages(
     domainsHint: "Separated by commas. The administrator sees nothing of other domains.",
     exists: "This account is an administrator already. Edit its grant instead.",
     global: "All domains and the cluster",
+    role: "Role",
+    roleHint: "The help desk resets passwords, lifts throttles, sets vacation replies and recovers deleted mail.",
+    full: "Full administrator",
+    helpDesk: "Help desk",
+    readOnly: "Read-only",
     removal: "The account stays, but loses the console and its admin tokens.",
   },
   {
@@ -29,9 +34,17 @@ const own = messages(
     domainsHint: "Separati da virgole. L’amministratore non vede nulla degli altri domini.",
     exists: "Questo account è già un amministratore. Puoi modificarne i permessi.",
     global: "Tutti i domini e il cluster",
+    role: "Ruolo",
+    roleHint:
+      "L’help desk reimposta le password, sblocca gli accessi, imposta le risposte automatiche e recupera la posta eliminata.",
+    full: "Amministratore completo",
+    helpDesk: "Help desk",
+    readOnly: "Sola lettura",
     removal: "L’account resta, ma perde la console e i suoi token di amministrazione.",
   },
 );
+
+const roles = (): Record<string, string> => ({ full: own.full, "help-desk": own.helpDesk, "read-only": own.readOnly });
 
 /** The API's PUT would replace its grant. The account gives the spelling of the address that the list has. */
 async function refuseExisting(typed: string): Promise<void> {
@@ -52,6 +65,7 @@ function edit(old: Administrator | undefined, onDone: () => void): void {
         {!old && <Input label={common.address} name="address" hint={own.addressHint} />}
         <Input label={text.domains} name="domains" hint={own.domainsHint} value={old?.domains.join(", ")} isOptional />
         <Checkbox label={own.global} name="global" isChecked={old?.global} />
+        <Select label={own.role} name="role" hint={own.roleHint} value={old?.role ?? "full"} options={roles()} />
       </>
     ),
     submit: old ? common.save : text.add,
@@ -59,7 +73,9 @@ function edit(old: Administrator | undefined, onDone: () => void): void {
       const address = old?.address ?? value("address").trim();
       if (!old) await refuseExisting(address);
       const grant = value("global") ? { global: true } : { domains: items(value("domains")) };
-      await request("PUT", url(["administrators", address]), grant);
+      // A process of the previous release refuses any role.
+      const role = value("role") === "full" ? undefined : value("role");
+      await request("PUT", url(["administrators", address]), { ...grant, role });
       onDone();
     },
   });
@@ -80,6 +96,7 @@ export function Administrators(): JSX.Element {
         id={(row) => row.address}
         columns={[
           { title: text.address, cell: (row) => row.address },
+          { title: own.role, cell: (row) => roles()[row.role ?? "full"] ?? row.role },
           { title: text.domains, cell: (row) => (row.global ? own.global : row.domains.join(", ")) },
           {
             title: text.actions,

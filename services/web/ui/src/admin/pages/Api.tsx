@@ -84,7 +84,7 @@ export function Api(): JSX.Element {
     </Button>
   );
   return (
-    <Page title={text.api} actions={button} source={list}>
+    <Page title={text.api} actions={button} least="read-only" source={list}>
       <div class="card stack">
         <p>{own.about}</p>
         <code>{`curl -H "Authorization: Bearer $TOKEN" ${location.origin}${url(["queue"])}`}</code>
@@ -120,6 +120,7 @@ export function Api(): JSX.Element {
               {
                 title: text.actions,
                 kind: "actions",
+                least: "read-only",
                 cell: ({ id, name }) => (
                   <Menu
                     label={text.actionsFor(name)}

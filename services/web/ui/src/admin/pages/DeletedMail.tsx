@@ -9,7 +9,7 @@ import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { ask, toast } from "../../shared/overlays";
 import { Await } from "../../shared/Status";
-import { allPages, sum, url } from "../api";
+import { allPages, may, sum, url } from "../api";
 import { DAY, duration, HOUR } from "../duration";
 import { Input } from "../Input";
 import { text } from "../messages";
@@ -143,9 +143,9 @@ export function DeletedMail({ address, onDone }: { address: string; onDone: () =
             <option value={DAY}>{text.days(1)}</option>
             <option value={7 * DAY}>{text.days(7)}</option>
           </select>
-          {shown && shown.folders.length > 0 && (
+          {shown && shown.folders.length > 0 && may("help-desk") && (
             <>
-              <Button onClick={() => purge(shown, reload)}>{own.purge}</Button>
+              {may() && <Button onClick={() => purge(shown, reload)}>{own.purge}</Button>}
               <Button icon={ArchiveRestore} onClick={() => recover(shown, "", reload)}>
                 {own.recover}
               </Button>
@@ -169,6 +169,7 @@ export function DeletedMail({ address, onDone }: { address: string; onDone: () =
                 {
                   title: text.actions,
                   kind: "actions",
+                  least: "help-desk",
                   cell: ({ mailbox }) => (
                     <Menu
                       label={text.actionsFor(mailbox)}

@@ -9,7 +9,7 @@ import { Menu } from "../../shared/Menu";
 import { ask } from "../../shared/overlays";
 import { href, navigate } from "../../shared/router";
 import { Await, Notice, Spinner } from "../../shared/Status";
-import { url, useGet, useRefresh } from "../api";
+import { may, url, useGet, useRefresh } from "../api";
 import { Facts } from "../Figures";
 import { text } from "../messages";
 import { Page } from "../Page";
@@ -113,7 +113,7 @@ export function Directory({ domain }: { domain: string }): JSX.Element {
         <>
           <div class="page-head">
             <h2>{shown.dryRun ? own.dryResult : own.result}</h2>
-            {shown.report.stopped && (
+            {shown.report.stopped && may() && (
               <Button variant="danger" onClick={force}>
                 {own.force}
               </Button>

@@ -9,7 +9,7 @@ import { Menu } from "../../shared/Menu";
 import { ask } from "../../shared/overlays";
 import { href } from "../../shared/router";
 import { Await, Notice } from "../../shared/Status";
-import { url, useGet, useRefresh } from "../api";
+import { may, url, useGet, useRefresh } from "../api";
 import { CopyButton, copy } from "../CopyButton";
 import { domainAlias } from "../domainAlias";
 import { Figures } from "../Figures";
@@ -118,6 +118,7 @@ function Records({ name }: { name: string }): JSX.Element {
               {
                 title: text.actions,
                 kind: "actions",
+                least: "read-only",
                 cell: (record) => <CopyButton value={record.value} name={`${record.type} ${record.name}`} />,
               },
             ]}
@@ -175,9 +176,11 @@ export function Domain({ name }: { name: string }): JSX.Element {
             <Records key={details.keys.map((key) => key.selector).join()} name={name} />
             <div class="page-head">
               <h2>{own.keys}</h2>
-              <Button icon={KeyRound} onClick={() => addKey(details, domain.reload)}>
-                {own.newKey}
-              </Button>
+              {may() && (
+                <Button icon={KeyRound} onClick={() => addKey(details, domain.reload)}>
+                  {own.newKey}
+                </Button>
+              )}
             </div>
             <Table
               label={own.keys}

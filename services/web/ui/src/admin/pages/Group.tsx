@@ -7,7 +7,7 @@ import { Menu } from "../../shared/Menu";
 import { ask } from "../../shared/overlays";
 import { href, navigate } from "../../shared/router";
 import { Await } from "../../shared/Status";
-import { items, url, useGet, usePaged } from "../api";
+import { items, may, url, useGet, usePaged } from "../api";
 import { Facts } from "../Figures";
 import { Filters, filters } from "../Filters";
 import { Input } from "../Input";
@@ -46,9 +46,11 @@ function Members({ address, onDone }: { address: string; onDone: () => void }): 
     <>
       <div class="page-head">
         <h2>{own.members}</h2>
-        <Button icon={Plus} onClick={add}>
-          {own.addMembers}
-        </Button>
+        {may() && (
+          <Button icon={Plus} onClick={add}>
+            {own.addMembers}
+          </Button>
+        )}
       </div>
       <Filters fields={{ q: text.addressOrName }} />
       <PagedTable

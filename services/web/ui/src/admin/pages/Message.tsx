@@ -76,7 +76,7 @@ export function Message({ id }: { id: string }): JSX.Element {
     </a>
   );
   return (
-    <Page title={own.title} actions={link} source={message}>
+    <Page title={own.title} actions={link} least="read-only" source={message}>
       <Await value={message}>
         {(timeline) => (
           <>

@@ -93,7 +93,7 @@ export function Messages(): JSX.Element {
   const query = { from, to, messageId, client, queueId, since: since(period(DAYS)) };
   const list = useRefresh(usePaged<Timeline>(["messages"], query), 2);
   return (
-    <Page title={text.messages} actions={<Period choices={DAYS} />} source={list}>
+    <Page title={text.messages} actions={<Period choices={DAYS} />} least="read-only" source={list}>
       <Filters
         fields={{ from: own.from, to: own.to, messageId: "Message-ID", client: own.client, queueId: own.queueId }}
       />

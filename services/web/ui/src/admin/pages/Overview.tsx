@@ -71,7 +71,7 @@ export function Overview(): JSX.Element {
   ]);
   if (isGlobal()) figures.push([text.cluster, <ClusterHealth key="cluster" />]);
   return (
-    <Page title={text.overview} actions={<Period choices={DAYS} />} source={flow}>
+    <Page title={text.overview} actions={<Period choices={DAYS} />} least="read-only" source={flow}>
       <Figures figures={figures} />
       {flow.data?.counting && <Notice>{text.counting}</Notice>}
       <UnavailableShards shards={flow.data?.unavailableShards} />

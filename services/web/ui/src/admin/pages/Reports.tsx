@@ -91,7 +91,7 @@ export function Reports(): JSX.Element {
   const dmarc = useGet<DmarcSummary>(["reports", "dmarc"], query);
   const tls = useGet<TlsSummary>(["reports", "tls"], query);
   return (
-    <Page title={text.reports} actions={<Period choices={DAYS} />}>
+    <Page title={text.reports} actions={<Period choices={DAYS} />} least="read-only">
       <Filters fields={{ domain: text.domain }} />
       <Await value={dmarc}>
         {(summary) => (

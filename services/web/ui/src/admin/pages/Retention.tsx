@@ -9,7 +9,7 @@ import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { ask } from "../../shared/overlays";
 import { Await, Notice } from "../../shared/Status";
-import { allPages, sum, url, useGet } from "../api";
+import { allPages, may, sum, url, useGet } from "../api";
 import { DAY, duration } from "../duration";
 import { Input } from "../Input";
 import { text } from "../messages";
@@ -138,7 +138,7 @@ export function Retention({ domain }: { domain: string }): JSX.Element {
     <section class="stack" aria-label={own.title}>
       <div class="page-head">
         <h2>{own.title}</h2>
-        {free.length > 0 && (
+        {free.length > 0 && may() && (
           <Button icon={Plus} onClick={() => edit(domain, free, 30 * DAY, rules.reload)}>
             {own.add}
           </Button>

@@ -6,7 +6,7 @@ import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { common } from "../../shared/messages";
 import { ask } from "../../shared/overlays";
-import { url, usePaged } from "../api";
+import { may, url, usePaged } from "../api";
 import { Filters, filters } from "../Filters";
 import { Checkbox, Input, Select } from "../Input";
 import { text } from "../messages";
@@ -182,7 +182,7 @@ export function OwnerShares({ owner, isGroup }: Owner): JSX.Element {
     <>
       <div class="page-head">
         <h2>{text.shares}</h2>
-        <Button onClick={() => add({ owner, isGroup }, list.reload)}>{own.add}</Button>
+        {may() && <Button onClick={() => add({ owner, isGroup }, list.reload)}>{own.add}</Button>}
       </div>
       <PagedTable label={text.shares} list={list} id={idOf} columns={columns(list.reload)} empty={own.unshared} />
     </>

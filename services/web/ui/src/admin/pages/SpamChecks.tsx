@@ -4,7 +4,7 @@ import { count, dateTime } from "../../shared/format";
 import { request } from "../../shared/http";
 import { messages } from "../../shared/i18n";
 import { ask } from "../../shared/overlays";
-import { isGlobal, url } from "../api";
+import { isGlobal, may, url } from "../api";
 import { Facts } from "../Figures";
 import { text } from "../messages";
 import { State } from "../State";
@@ -92,7 +92,7 @@ export function SpamChecks({ status, onDone }: { status: Schemas["Spam"]; onDone
     <section class="stack" aria-label={own.protection}>
       <div class="page-head">
         <h2>{own.protection}</h2>
-        {isGlobal() && state !== "unavailable" && <Switch isOn={state !== "disabled"} onDone={onDone} />}
+        {isGlobal() && may() && state !== "unavailable" && <Switch isOn={state !== "disabled"} onDone={onDone} />}
       </div>
       <div class="card stack account-facts">
         <Facts

@@ -1,0 +1,64 @@
+import { request } from "../shared/http";
+import { messages } from "../shared/i18n";
+import type { MenuItem } from "../shared/Menu";
+import { ask, show } from "../shared/overlays";
+import { url } from "./api";
+import { CopyButton } from "./CopyButton";
+import { Checkbox } from "./Input";
+import type { Schemas } from "./types";
+
+const own = messages(
+  {
+    reset: "Reset password",
+    resetting:
+      "The present password stops working, and the account’s sessions end. Make sure that its owner asked for this.",
+    revoke: "Also revoke the app passwords",
+    title: "One-time password",
+    once: "Pass this password to the user now: it cannot be shown again. It is only good for choosing a new one, in web mail or on the password page.",
+  },
+  {
+    reset: "Reimposta la password",
+    resetting:
+      "La password attuale smette di funzionare e le sessioni dell’account terminano. Verifica che lo abbia chiesto il titolare.",
+    revoke: "Revoca anche le password per le app",
+    title: "Password monouso",
+    once: "Comunica ora questa password all’utente: non potrà essere mostrata di nuovo. Serve solo a sceglierne una nuova, nella posta web o nella pagina della password.",
+  },
+);
+
+export function showPassword(address: string, { password }: Schemas["IssuedPassword"]): void {
+  show(
+    `${own.title}: ${address}`,
+    <div class="stack">
+      <p>{own.once}</p>
+      <div class="row">
+        <code>{password}</code>
+        <CopyButton value={password} name={own.title} />
+      </div>
+    </div>,
+  );
+}
+
+/** The action that gives an account a one-time password, and shows it. */
+export function passwordReset(address: string, onDone: () => void): MenuItem {
+  const run = (): void =>
+    ask({
+      title: `${own.reset}: ${address}`,
+      body: (
+        <>
+          <p>{own.resetting}</p>
+          <Checkbox label={own.revoke} name="revoke" />
+        </>
+      ),
+      submit: own.reset,
+      onSubmit: async (value) => {
+        const [route, body] = [
+          url(["accounts", address, "one-time-password"]),
+          { revokeAppPasswords: Boolean(value("revoke")) },
+        ];
+        showPassword(address, await request<Schemas["IssuedPassword"]>("POST", route, body));
+        onDone();
+      },
+    });
+  return { label: own.reset, run };
+}
