@@ -201,6 +201,30 @@ async fn guessers_wait_at_every_process_and_others_do_not() -> Result<()> {
         }
     }
 
+    // The operator sees each protocol's attempts, and lets the office into Alice's account only.
+    let is_listed = async || {
+        let listed = cluster.command(&["account", "logins", ALICE, "--json"]);
+        let listed = listed.await.ok()?.success().ok()?;
+        let listed: serde_json::Value = serde_json::from_str(&listed).ok()?;
+        let rows = listed["logins"].as_array()?;
+        let has = |protocol: &str, client: &str, outcome: &str| {
+            rows.iter().any(|row| {
+                row["protocol"] == protocol
+                    && row["client"] == client
+                    && row["outcome"] == outcome
+                    && row["wait_seconds"].is_u64() == (client == OFFICE)
+            })
+        };
+        let has_both = |it: &str| has(it, OFFICE, "throttled") && has(it, HOME, "accepted");
+        ["imap", "pop3", "smtp"].into_iter().all(has_both).then_some(())
+    };
+    until("the logins are listed", seconds(30), is_listed).await?;
+    let lifted = cluster.command(&["account", "unthrottle", ALICE]).await?;
+    assert!(lifted.success()?.starts_with(&format!("{OFFICE} may")));
+    let alice = log_in(servers[0], OFFICE, ALICE, SECRET).await?;
+    let nobody = log_in(servers[0], OFFICE, "nobody@example.org", "x").await?;
+    assert_eq!((alice, nobody), (Answer::Welcome, Answer::Later));
+
     // Without a store nobody knows whether a password is wrong.
     for store in ["store-1", "store-2", "store-3"] {
         cluster.kill(store).await?;
@@ -328,6 +352,19 @@ async fn users_change_their_password_and_have_one_for_each_program() -> Result<(
     assert!(other.say("b NOOP").await?.starts_with("b OK "));
     assert!(opens(laptop).await?);
     assert_eq!(page(&postino, &revoke).await?.0, 400, "it is gone");
+
+    // A one-time password is good only for choosing another.
+    postino.until_risen().await?;
+    let once = postino.done(&["account", "passwd", BOB, "--one-time"]).await?;
+    let (bob, once) = (format!("address={BOB}"), format!("password={}", once.trim()));
+    let (bob, once) = (bob.as_str(), once.as_str());
+    let app_password = [bob, once, "name=laptop", "action=add"];
+    assert_eq!(page(&postino, &app_password).await?.0, 403);
+    let change = [&[bob, once][..], &new].concat();
+    assert_eq!(page(&postino, &change).await?.0, 200);
+    assert_eq!(page(&postino, &change).await?.0, 403);
+    let chosen = log_in_by(imap, None, BOB, "\"correct horse\"").await?;
+    assert_eq!(chosen, Answer::Welcome);
 
     let listed = postino.done(&["account", "app-password", "list", ALICE, "--json"]);
     let listed: serde_json::Value = serde_json::from_str(&listed.await?)?;

@@ -5,6 +5,7 @@ mod audit;
 mod boundary;
 mod commands;
 mod global;
+mod help_desk;
 mod import;
 mod organisation;
 mod protection;

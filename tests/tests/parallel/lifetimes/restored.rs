@@ -84,6 +84,13 @@ async fn back_up(backup: &Path) -> Result<[String; 2]> {
     };
     until_status(&old, "store-1", "feature level 9", has_risen).await?;
     add_account(&old, CAROL).await?;
+    for command in [
+        format!("admin grant {CAROL} --global --role read-only"),
+        format!("account passwd {CAROL} --one-time"),
+    ] {
+        let refused = old.command(&Vec::from_iter(command.split(' '))).await?;
+        assert!(refused.stderr.contains("feature level 10"), "{refused:?}");
+    }
     done(&old, &format!("account remove {CAROL}")).await?;
     let script = old.path().join("away.sieve");
     std::fs::write(&script, format!("redirect \"{FAR}\";"))?;

@@ -37,6 +37,11 @@ account disable: PUT /accounts/{address}/disabled
 account enable: PUT /accounts/{address}/disabled
 account passwd: PUT /accounts/{address}/password
 account reset-totp: DELETE /accounts/{address}/totp
+account logins: GET /accounts/{address}/logins
+account unthrottle: DELETE /accounts/{address}/throttle
+account vacation show: GET /accounts/{address}/vacation
+account vacation set: PUT /accounts/{address}/vacation
+account vacation off: PUT /accounts/{address}/vacation
 account quota: PUT /accounts/{address}/quota
 account app-password add: POST /accounts/{address}/app-passwords
 account app-password list: GET /accounts/{address}/details

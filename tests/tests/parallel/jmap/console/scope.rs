@@ -86,6 +86,9 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "GET /backups",
         "GET /accounts/{address}/details",
         "DELETE /accounts/{address}/totp",
+        "GET /accounts/{address}/logins",
+        "DELETE /accounts/{address}/throttle",
+        "GET /accounts/{address}/vacation",
         "DELETE /accounts/{address}/app-passwords/{name}",
         "GET /accounts/{address}/scripts",
         "GET /accounts/{address}/scripts/{name}",
@@ -150,6 +153,9 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         ("PUT /holds/{address}", json!({"reason": "r"})),
         ("PUT /spam/enabled", json!({"enabled": false})),
         ("PUT /accounts/{address}/name", json!({"name": "n"})),
+        ("POST /users", json!({"address": "new@example.org"})),
+        ("POST /accounts/{address}/one-time-password", json!({})),
+        ("PUT /accounts/{address}/vacation", json!({"enabled": true})),
         (
             "POST /accounts/{address}/rename",
             json!({"to": "taken@other.test"}),
@@ -258,6 +264,7 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
             403,
         ),
     ];
+    let limited = super::help_desk::Limited::add(&bench).await?;
     for (route, body, status) in &table {
         let request = route
             .replace("{queueId}", &id)
@@ -273,6 +280,7 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
             let reply = caller.send(&request, body).await?;
             assert_eq!(reply.status, *status, "{name}, {request}: {}", reply.text());
         }
+        limited.check(route, &request, body).await?;
         let reply = olga.send(&request, body).await?;
         let answer = reply.text();
         assert_eq!(reply.status, *status, "{request}: {answer}");

@@ -92,8 +92,8 @@ async fn operators_grant_and_revoke_administration() -> Result<()> {
     assert_eq!(bob.get(SESSION).await?.json()["admin"], scope);
     let listed: Value = serde_json::from_str(&postino.done(&["admin", "list", "--json"]).await?)?;
     let expected = json!([
-        {"address": ALICE, "scope": "global", "domains": []},
-        {"address": BOB, "scope": "domains", "domains": [DOMAIN]},
+        {"address": ALICE, "scope": "global", "domains": [], "role": "full"},
+        {"address": BOB, "scope": "domains", "domains": [DOMAIN], "role": "full"},
     ]);
     assert_eq!(listed, expected);
     let token = postino.done(&["admin", "token", BOB, "ci"]).await?;
