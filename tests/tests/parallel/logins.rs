@@ -216,7 +216,10 @@ async fn guessers_wait_at_every_process_and_others_do_not() -> Result<()> {
             })
         };
         let has_both = |it: &str| has(it, OFFICE, "throttled") && has(it, HOME, "accepted");
-        ["imap", "pop3", "smtp"].into_iter().all(has_both).then_some(())
+        ["imap", "pop3", "smtp"]
+            .into_iter()
+            .all(has_both)
+            .then_some(())
     };
     until("the logins are listed", seconds(30), is_listed).await?;
     let lifted = cluster.command(&["account", "unthrottle", ALICE]).await?;
@@ -355,8 +358,13 @@ async fn users_change_their_password_and_have_one_for_each_program() -> Result<(
 
     // A one-time password is good only for choosing another.
     postino.until_risen().await?;
-    let once = postino.done(&["account", "passwd", BOB, "--one-time"]).await?;
-    let (bob, once) = (format!("address={BOB}"), format!("password={}", once.trim()));
+    let once = postino
+        .done(&["account", "passwd", BOB, "--one-time"])
+        .await?;
+    let (bob, once) = (
+        format!("address={BOB}"),
+        format!("password={}", once.trim()),
+    );
     let (bob, once) = (bob.as_str(), once.as_str());
     let app_password = [bob, once, "name=laptop", "action=add"];
     assert_eq!(page(&postino, &app_password).await?.0, 403);

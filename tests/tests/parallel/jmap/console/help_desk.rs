@@ -68,13 +68,22 @@ impl Limited {
 async fn log_in(api: &Api, password: &str, new: &str) -> Result<Reply> {
     let body = json!({"address": NINA, "password": password, "newPassword": new}).to_string();
     let headers = [("Content-Type", "application/json")];
-    http(api.server, "POST", "/api/session", &headers, body.as_bytes()).await
+    http(
+        api.server,
+        "POST",
+        "/api/session",
+        &headers,
+        body.as_bytes(),
+    )
+    .await
 }
 
 /// Whether a list of logins has such an entry from loopback.
 fn has(list: &Value, protocol: &str, outcome: &str) -> bool {
     let mut rows = list["logins"].as_array().into_iter().flatten();
-    rows.any(|it| it["protocol"] == protocol && it["outcome"] == outcome && it["client"] == "127.0.0.1")
+    rows.any(|it| {
+        it["protocol"] == protocol && it["outcome"] == outcome && it["client"] == "127.0.0.1"
+    })
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,7 +98,11 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
     let added = alice.call("POST /users", json!({"address": NINA})).await?;
     let once = text(&added["password"])?;
     assert!(Imap::login(postino.imap(), NINA, &once).await.is_err());
-    assert!(Jmap::connect(alice.server, basic(NINA, &once)).await.is_err());
+    assert!(
+        Jmap::connect(alice.server, basic(NINA, &once))
+            .await
+            .is_err()
+    );
     let details = desk.get(&format!("{nina}/details")).await?;
     assert_eq!(details["logins"]["oneTimePassword"], true);
     for (password, new, status, detail) in [
@@ -103,7 +116,10 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
     ] {
         let reply = log_in(alice, password, new).await?;
         let answer = reply.text();
-        assert!(reply.status == status && answer.contains(detail), "{new}: {answer}");
+        assert!(
+            reply.status == status && answer.contains(detail),
+            "{new}: {answer}"
+        );
     }
     Imap::login(postino.imap(), NINA, CHOSEN).await?;
     let jmap = Jmap::connect(alice.server, basic(NINA, CHOSEN)).await?;
@@ -113,7 +129,9 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
         ["imap", "jmap", "web"].into_iter().all(has_both)
     };
     reader.until(&format!("{nina}/logins"), is_complete).await?;
-    let lifted = desk.call(&format!("DELETE {nina}/throttle"), Value::Null).await?;
+    let lifted = desk
+        .call(&format!("DELETE {nina}/throttle"), Value::Null)
+        .await?;
     assert_eq!(lifted["clients"], json!([]));
 
     // The user, the console and the command line have one vacation reply.
@@ -121,7 +139,10 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
     let reply = json!({"enabled": true, "text": text_body, "until": 4_102_444_800_000_u64});
     desk.call(&path, reply).await?;
     let own = jmap.call("VacationResponse/get", json!({})).await?["list"][0].take();
-    assert_eq!((&own["isEnabled"], &own["textBody"]), (&json!(true), &json!(text_body)));
+    assert_eq!(
+        (&own["isEnabled"], &own["textBody"]),
+        (&json!(true), &json!(text_body))
+    );
     assert_eq!(own["toDate"], "2100-01-01T00:00:00Z");
     let audited = reader.column("/audit?q=HelpDesk/SetVacation", "administrator");
     assert_eq!(audited.await?, [DESK]);
@@ -135,19 +156,36 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
     }
     postino.done(&["account", "vacation", "off", NINA]).await?;
     let off = reader.get(&format!("{nina}/vacation")).await?;
-    assert_eq!((&off["enabled"], &off["text"]), (&json!(false), &json!(text_body)));
+    assert_eq!(
+        (&off["enabled"], &off["text"]),
+        (&json!(false), &json!(text_body))
+    );
 
     // A reset ends the old password. No administrator and no external account gets one.
-    let reset = desk.call(&format!("POST {nina}/one-time-password"), json!({})).await?;
+    let reset = desk
+        .call(&format!("POST {nina}/one-time-password"), json!({}))
+        .await?;
     assert_eq!(log_in(alice, CHOSEN, "").await?.status, 401);
     let once = text(&reset["password"])?;
     assert_eq!(log_in(alice, &once, CHOSEN).await?.status, 200);
-    assert!(!alice.get("/audit?limit=200").await?.to_string().contains(&once));
+    assert!(
+        !alice
+            .get("/audit?limit=200")
+            .await?
+            .to_string()
+            .contains(&once)
+    );
     let external = "erin@example.org";
-    postino.done(&["account", "add", external, "--external"]).await?;
+    postino
+        .done(&["account", "add", external, "--external"])
+        .await?;
     for (address, status) in [("Reader@Example.org", 403), (DESK, 403), (external, 409)] {
         let request = format!("POST /accounts/{address}/one-time-password");
-        assert_eq!(desk.send(&request, &json!({})).await?.status, status, "{address}");
+        assert_eq!(
+            desk.send(&request, &json!({})).await?.status,
+            status,
+            "{address}"
+        );
     }
 
     // SCIM only reads.
@@ -160,7 +198,13 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
             ("Content-Type", "application/scim+json"),
         ];
         for (method, body, status) in [("GET", "", 200), ("POST", user.as_str(), 403)] {
-            let reply = http(api.server, method, "/scim/v2/Users", &headers, body.as_bytes());
+            let reply = http(
+                api.server,
+                method,
+                "/scim/v2/Users",
+                &headers,
+                body.as_bytes(),
+            );
             assert_eq!(reply.await?.status, status, "{method}");
         }
     }
@@ -173,11 +217,19 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
     }
 
     // A role for one domain ends there, and follows the domain's new name.
-    alice.call("POST /domains", json!({"name": "other.test"})).await?;
+    alice
+        .call("POST /domains", json!({"name": "other.test"}))
+        .await?;
     let grant = json!({"domains": ["other.test"], "role": "help-desk"});
-    alice.call(&format!("PUT /administrators/{DESK}"), grant).await?;
-    postino.done(&["domain", "rename", "other.test", "third.test"]).await?;
-    let me = desk.until("/me", |me| me["domains"][1] == "third.test").await?;
+    alice
+        .call(&format!("PUT /administrators/{DESK}"), grant)
+        .await?;
+    postino
+        .done(&["domain", "rename", "other.test", "third.test"])
+        .await?;
+    let me = desk
+        .until("/me", |me| me["domains"][1] == "third.test")
+        .await?;
     assert_eq!(me["role"], "help-desk");
     let outside = desk.send(&path, &json!({"enabled": true})).await?;
     assert_eq!(outside.status, 403);
@@ -186,8 +238,15 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
     let renamed = ["account", "rename", NINA, "nora@example.org"];
     postino.done(&renamed).await?;
     postino.done(&["alias", "remove", NINA]).await?;
-    postino.done(&["account", "add", NINA, "--one-time"]).await?;
-    assert!(is_complete(&alice.get("/accounts/nora@example.org/logins").await?));
-    assert_eq!(alice.get(&format!("{nina}/logins")).await?["logins"], json!([]));
+    postino
+        .done(&["account", "add", NINA, "--one-time"])
+        .await?;
+    assert!(is_complete(
+        &alice.get("/accounts/nora@example.org/logins").await?
+    ));
+    assert_eq!(
+        alice.get(&format!("{nina}/logins")).await?["logins"],
+        json!([])
+    );
     Ok(())
 }
