@@ -54,7 +54,7 @@ async fn scenario() -> Result<()> {
     let added = site.json(&add).await?;
     assert_eq!(added["schema"], "active-directory");
     assert_eq!(added["base_dn"], "DC=corp,DC=test");
-    let counts = json!({"create": 3, "create-group": 1, "add-member": 2});
+    let counts = json!({"create": 3, "create-group": 2, "add-member": 3});
     assert_eq!(site.sync().await?, counts);
     assert_eq!(site.members("staff").await?, ["Carol", "dave"]);
     assert!(!site.done("alias list").await?.contains("phone@"));

@@ -1,6 +1,7 @@
 //! Accounts, groups and passwords from real directory servers, on three stores.
 
 mod active_directory;
+mod groups;
 mod openldap;
 mod people;
 mod slapd;

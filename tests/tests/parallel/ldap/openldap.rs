@@ -25,6 +25,7 @@ async fn a_domain_follows_its_directory() -> Result<()> {
     let dead = Port::reserve()?;
     let flags = connect(&site, &slapd, &dead).await?;
     first_sync(&site).await?;
+    super::groups::scenario(&site, &slapd, &flags).await?;
     changes(&site, &slapd).await?;
     disabling(&site, &slapd).await?;
     guard(&site, &slapd).await?;
@@ -105,9 +106,10 @@ async fn first_sync(site: &Site) -> Result<()> {
     let before = site.json("account list").await?;
     let planned = site.json(&format!("{SYNC} --dry-run")).await?;
     let problem = r#"cn=typo,o=test: "no address" is not an address"#;
-    assert_eq!(planned["problems"], json!([problem]));
+    let outside = "staff@example.org: the outside member f1@remote.test is not copied (postino group member add)";
+    assert_eq!(planned["problems"], json!([problem, outside]));
     assert_eq!(site.json("account list").await?, before);
-    let counts = json!({"create": 10, "adopt": 2, "update": 2, "create-group": 2, "add-member": 5});
+    let counts = json!({"create": 10, "adopt": 2, "update": 2, "create-group": 3, "add-member": 6});
     assert_eq!(site.sync().await?, counts);
     assert!(site.done("account list --json").await?.contains("Carol Öz"));
     assert!(!site.done("alias list").await?.contains("boss@"));

@@ -13,6 +13,13 @@ use tokio::net::TcpStream;
 
 use super::SECRET;
 
+/// Exchange's attributes of groups, under the OID arc for examples (RFC 5612).
+const EXCHANGE: &str = "\
+attributetype (1.3.6.1.4.1.32473.470.1 NAME 'authOrig' SUP distinguishedName)
+attributetype (1.3.6.1.4.1.32473.470.2 NAME 'unauthOrig' SUP distinguishedName)
+attributetype (1.3.6.1.4.1.32473.470.3 NAME 'msExchRequireAuthToSendTo' SUP name)
+";
+
 pub(super) struct Slapd {
     pub(super) process: Option<Process>,
     pub(super) ca: Ca,
@@ -29,7 +36,7 @@ impl Slapd {
         let schemas = ["core", "cosine", "inetorgperson", "nis", "misc"];
         let schemas = schemas.map(|name| format!("include /etc/ldap/schema/{name}.schema\n"));
         let config = format!(
-            "{}modulepath /usr/lib/ldap\nmoduleload back_mdb\nmoduleload ppolicy\n\
+            "{}{EXCHANGE}modulepath /usr/lib/ldap\nmoduleload back_mdb\nmoduleload ppolicy\n\
              TLSCertificateFile {}\nTLSCertificateKeyFile {}\nallow bind_anon_dn\n\
              database mdb\nsuffix o=test\nrootdn cn=root,o=test\nrootpw {SECRET}\ndirectory {}\n\
              dbnosync\noverlay ppolicy\nlimits dn.exact=cn=reader,o=test size.prtotal=unlimited\n",

@@ -89,6 +89,7 @@ async fn providers_manage_users_and_groups_within_the_tokens_domains() -> Result
     bad_input(&own, &format!("Users/{carol}")).await?;
     let outsider = scope(&global, &own).await?;
     group(&cluster, [&global, &own], &carol, &outsider).await?;
+    group_without_address(&cluster, &own).await?;
 
     let path = format!("Users/{carol}");
     result(&cluster, "hold add cara@example.org --reason case").await?;
@@ -334,4 +335,40 @@ async fn group(
     own.send("POST Groups", new, 201).await?;
     own.delete(&path, 204).await?;
     Ok(())
+}
+
+/// The address desk@ is a shared mailbox.
+async fn group_without_address(cluster: &Cluster, own: &Client) -> Result<()> {
+    let bob = own.ids(r#"Users?filter=userName eq "bob""#).await?.remove(0);
+    let new = json!({ "displayName": "Desk", "externalId": "g-1", "members": [{ "value": bob }] });
+    let id = text(&own.send("POST Groups", new.clone(), 201).await?["id"])?;
+    own.send("POST Groups", json!({ "displayName": "Desk" }), 409)
+        .await?;
+    let found = own.ids(r#"Groups?filter=displayName eq "Desk""#).await?;
+    assert_eq!(found, [id.as_str()]);
+    result(cluster, "share add desk@example.org group=desk@example.org").await?;
+    let mut imap = Imap::login(cluster.imap()?, BOB, PASSWORD).await?;
+    let mut sees_desk = async |expected: bool| {
+        until("the share follows the group", seconds(60), async || {
+            let listed = imap.ok("LIST \"\" *").await.ok()?;
+            (listed.find("desk").is_some() == expected).then_some(())
+        })
+        .await
+    };
+    sees_desk(true).await?;
+    own.delete(&format!("Groups/{id}"), 204).await?;
+    sees_desk(false).await?;
+    assert_eq!(own.send("POST Groups", new, 201).await?["id"], id);
+    sees_desk(true).await?;
+
+    // Its members get the mail of an outer group.
+    let outer = "group add outer@example.org group=desk@example.org";
+    result(cluster, outer).await?;
+    let before = imap.count("INBOX").await?;
+    let (server, to) = (cluster.address("ingress-1", "submission")?, "outer@example.org");
+    smtp::submit(server, ALICE, PASSWORD, &[to], &message(ALICE, "outer")).await?;
+    until("the member's copy", seconds(60), async || {
+        (imap.count("INBOX").await.ok()? > before).then_some(())
+    })
+    .await
 }

@@ -124,6 +124,17 @@ async fn each_acceptance_and_refusal_is_logged_once_and_found_after_a_restart() 
     ] {
         assert_eq!(postino.command(bad).await?.code, 2, "{bad:?}");
     }
+
+    let (bounce, author) = ("bounce-771@far.test", "billing@vendor.test");
+    let invoice = format!("From: Vendor <{author}>\r\n\r\nText\r\n");
+    let id = smtp::send(postino.smtp(), bounce, &[BOB], invoice.as_bytes()).await?;
+    for from in ["Billing@vendor.test", "vendor.test", bounce] {
+        let found = search(&postino, &["--from", from, "--to", BOB]).await?;
+        assert_eq!(values(&found, "queue_id"), [id.as_str()], "{from}");
+        assert_eq!(events(&found[0])[0]["header_from"], author);
+    }
+    let text = postino.done(&["trace", "--from", author]).await?;
+    assert!(text.contains(bounce) && text.contains(author), "{text}");
     Ok(())
 }
 

@@ -445,5 +445,21 @@ async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result
         [&left[0]["address"], &left[0]["state"]],
         ["secret@remote.test", "deferred"]
     );
+
+    // A forged From field shows her no mail of another domain.
+    let forged = format!("From: {OLGA}\r\n\r\nText\r\n");
+    let mut ids = Vec::new();
+    for to in [BOB, ROOT] {
+        let (server, to) = (bench.postino.smtp(), [to]);
+        ids.push(postino_tests::smtp::send(server, "b@far.test", &to, forged.as_bytes()).await?);
+    }
+    let has_both = |it: &Value| ids.iter().all(|id| it.to_string().contains(id));
+    alice.until(&format!("/messages?from={OLGA}"), has_both).await?;
+    for from in [OLGA, "other.test", "LGA@oth&partial=true"] {
+        let page = olga.get(&format!("/messages?from={from}")).await?;
+        assert!(!page.to_string().contains(&ids[0]), "{page}");
+        let latest = &page["items"][0];
+        assert!(latest["sender"] == "b@far.test" && latest["headerFrom"] == OLGA, "{page}");
+    }
     Ok(())
 }
