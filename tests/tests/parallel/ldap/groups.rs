@@ -61,10 +61,18 @@ async fn submit(site: &Site, user: &str, to: &str) -> Result<String> {
 /// Waits until mail is refused with this enhanced status.
 async fn is_refused(site: &Site, user: &str, to: &str, status: &str) -> Result<()> {
     until(&format!("{to} answers {status}"), seconds(60), async || {
-        let mut client = smtp::Smtp::greet(site.0.address("ingress-1", "submission").ok()?).await.ok()?;
+        let mut client = smtp::Smtp::greet(site.0.address("ingress-1", "submission").ok()?)
+            .await
+            .ok()?;
         client.authenticate(&at(user), SECRET).await.ok()?;
-        client.expect(&format!("MAIL FROM:<{}>", at(user)), 250).await.ok()?;
-        let reply = client.command(&format!("RCPT TO:<{}>", at(to))).await.ok()?;
+        client
+            .expect(&format!("MAIL FROM:<{}>", at(user)), 250)
+            .await
+            .ok()?;
+        let reply = client
+            .command(&format!("RCPT TO:<{}>", at(to)))
+            .await
+            .ok()?;
         reply.text().contains(status).then_some(())
     })
     .await

@@ -339,7 +339,10 @@ async fn group(
 
 /// The address desk@ is a shared mailbox.
 async fn group_without_address(cluster: &Cluster, own: &Client) -> Result<()> {
-    let bob = own.ids(r#"Users?filter=userName eq "bob""#).await?.remove(0);
+    let bob = own
+        .ids(r#"Users?filter=userName eq "bob""#)
+        .await?
+        .remove(0);
     let new = json!({ "displayName": "Desk", "externalId": "g-1", "members": [{ "value": bob }] });
     let id = text(&own.send("POST Groups", new.clone(), 201).await?["id"])?;
     own.send("POST Groups", json!({ "displayName": "Desk" }), 409)
@@ -365,7 +368,10 @@ async fn group_without_address(cluster: &Cluster, own: &Client) -> Result<()> {
     let outer = "group add outer@example.org group=desk@example.org";
     result(cluster, outer).await?;
     let before = imap.count("INBOX").await?;
-    let (server, to) = (cluster.address("ingress-1", "submission")?, "outer@example.org");
+    let (server, to) = (
+        cluster.address("ingress-1", "submission")?,
+        "outer@example.org",
+    );
     smtp::submit(server, ALICE, PASSWORD, &[to], &message(ALICE, "outer")).await?;
     until("the member's copy", seconds(60), async || {
         (imap.count("INBOX").await.ok()? > before).then_some(())

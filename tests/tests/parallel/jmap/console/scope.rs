@@ -454,12 +454,17 @@ async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result
         ids.push(postino_tests::smtp::send(server, "b@far.test", &to, forged.as_bytes()).await?);
     }
     let has_both = |it: &Value| ids.iter().all(|id| it.to_string().contains(id));
-    alice.until(&format!("/messages?from={OLGA}"), has_both).await?;
+    alice
+        .until(&format!("/messages?from={OLGA}"), has_both)
+        .await?;
     for from in [OLGA, "other.test", "LGA@oth&partial=true"] {
         let page = olga.get(&format!("/messages?from={from}")).await?;
         assert!(!page.to_string().contains(&ids[0]), "{page}");
         let latest = &page["items"][0];
-        assert!(latest["sender"] == "b@far.test" && latest["headerFrom"] == OLGA, "{page}");
+        assert!(
+            latest["sender"] == "b@far.test" && latest["headerFrom"] == OLGA,
+            "{page}"
+        );
     }
     Ok(())
 }
