@@ -53,6 +53,8 @@ pub enum AliasAction {
 struct Row {
     address: String,
     targets: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    gone_targets: Vec<String>,
 }
 
 /// Runs `postino alias`.
@@ -83,14 +85,19 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
     let admin = target.admin()?;
     match action {
         AliasAction::Add { address, targets } => {
-            add(target, &admin, Row { address, targets }).await?
+            let gone_targets = Vec::new();
+            add(target, &admin, Row { address, targets, gone_targets }).await?
         }
         AliasAction::Import(arguments) => {
             provision::import_aliases(&admin, arguments, target.json).await?
         }
         AliasAction::List => {
             let rows = list(&admin).await?;
-            output::rows(target.json, &["address", "targets"], &rows);
+            let columns: &[&str] = match rows.iter().all(|row| row.gone_targets.is_empty()) {
+                true => &["address", "targets"],
+                false => &["address", "targets", "gone_targets"],
+            };
+            output::rows(target.json, columns, &rows);
         }
         AliasAction::Remove { address } => {
             admin
@@ -107,7 +114,7 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
 }
 
 async fn add(target: &Target, admin: &AdminClient, alias: Row) -> Result<(), AdminError> {
-    let Row { address, targets } = &alias;
+    let Row { address, targets, .. } = &alias;
     let request = AddAliasRequest {
         address: address.clone(),
         targets: targets.clone(),
@@ -167,5 +174,6 @@ fn row(alias: AliasEntry) -> Row {
     Row {
         address: alias.address,
         targets: alias.targets,
+        gone_targets: alias.gone_targets,
     }
 }

@@ -58,7 +58,7 @@ pub(crate) async fn account(
     ask(address)
 }
 
-/// The aliases that have the account as a target, with or without a +tag.
+/// The aliases that have the account as a live or gone target, with or without a +tag.
 pub(crate) async fn aliases(
     admin: &AdminClient,
     account: &EmailAddress,
@@ -70,7 +70,7 @@ pub(crate) async fn aliases(
         })
     };
     let all = pages::aliases(admin).await?.into_iter();
-    let pointing = all.filter(|alias| alias.targets.iter().any(is_account));
+    let pointing = all.filter(|alias| alias.targets.iter().chain(&alias.gone_targets).any(is_account));
     Ok(pointing.map(|alias| alias.address).collect())
 }
 

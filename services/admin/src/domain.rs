@@ -6,6 +6,7 @@ use postino_proto::admin::v1::{AddDomainRequest, RemoveDomainRequest};
 use serde::Serialize;
 
 use super::domain_alias::{self, DOMAIN_ALIASES, DomainAliasAction};
+pub use super::domain_limits::LimitsArgs;
 use super::next_step::{DOMAINS, HOSTED};
 use super::pages;
 use super::setup::records::{self, CheckArgs, DnsArgs};
@@ -33,6 +34,8 @@ pub enum DomainCommand {
         #[command(subcommand)]
         action: dkim::DkimAction,
     },
+    /// Show or change the limits of a domain: accounts, quota, storage and daily recipients.
+    Limits(Box<LimitsArgs>),
     /// Move all accounts, aliases and groups to another domain. The old one becomes a domain alias.
     Rename {
         /// The hosted domain.
@@ -83,6 +86,7 @@ pub async fn run_command(command: DomainCommand, target: Target) -> Result<(), A
             let done = domain_alias::run(action, &target).await;
             return done.map_err(|error| error.or_see(DOMAIN_ALIASES, DOMAIN_ALIASES));
         }
+        DomainCommand::Limits(arguments) => super::domain_limits::run(&arguments, &target).await,
         DomainCommand::Rename { old, new } => names::rename_domain(&target, &old, &new).await,
         DomainCommand::Show { domain } => domain_details::show(&target, &domain).await,
         DomainCommand::Dns(arguments) => records::print(*arguments, &target).await,

@@ -8,10 +8,11 @@ use serde_json::json;
 use tonic::Status;
 
 use crate::details::{self, optional};
+use crate::domain_limits::Limits;
 use crate::target::Target;
 use crate::{AdminError, dkim, output, pages};
 
-const FIELDS: [&str; 9] = [
+const FIELDS: [&str; 10] = [
     "domain",
     "alias_of",
     "domain_aliases",
@@ -21,6 +22,7 @@ const FIELDS: [&str; 9] = [
     "catch_all",
     "administrators",
     "dkim_keys",
+    "limits",
 ];
 /// Aliases in one call.
 const PAGE: u32 = 1000;
@@ -54,7 +56,8 @@ pub(crate) async fn show(target: &Target, domain: &Domain) -> Result<(), AdminEr
         all.retain(|it| it.domains.iter().any(|domain| domain == name));
         Vec::from_iter(all.into_iter().map(|it| it.address))
     });
-    let details = json!({
+    let limits = optional("limits", Limits::read(&admin, name)).await;
+    let mut details = json!({
         "domain": name,
         "alias_of": alias_of.map_or("", |it| it.target.as_str()),
         "domain_aliases": Vec::from_iter(own_aliases.map(|it| &it.domain)),
@@ -65,7 +68,10 @@ pub(crate) async fn show(target: &Target, domain: &Domain) -> Result<(), AdminEr
         "administrators": administrators,
         "dkim_keys": keys.as_ref().map(|keys| Vec::from_iter(keys.iter().map(dkim::Row::from))),
     });
-    output::done(target.json, &details::lines(&details, &FIELDS), &details);
+    details["limits"] = json!(limits.as_ref().map(Limits::phrases));
+    let lines = details::lines(&details, &FIELDS);
+    details["limits"] = json!(limits);
+    output::done(target.json, &lines, &details);
     Ok(())
 }
 

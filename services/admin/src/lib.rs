@@ -33,6 +33,7 @@ pub mod dkim;
 pub mod domain;
 pub mod domain_alias;
 mod domain_details;
+mod domain_limits;
 pub mod events;
 pub mod forward;
 pub mod group;

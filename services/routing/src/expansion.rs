@@ -90,6 +90,8 @@ pub struct Expansion<'a> {
     accounts: HashMap<u64, String>,
     /// Whether a target has a quota.
     limited: bool,
+    /// The accounts met so far whose domain has reached its storage limit.
+    in_full_domain: HashSet<u64>,
     refusal: Option<Reply>,
     /// The postmaster of ours that the letter is for, or that an alias leads to.
     postmaster: Option<Open>,
@@ -123,6 +125,7 @@ impl<'a> Expansion<'a> {
             targets: Vec::new(),
             accounts: HashMap::new(),
             limited: false,
+            in_full_domain: HashSet::new(),
             refusal: None,
             postmaster: None,
             follows_forwarding: true,
@@ -198,6 +201,16 @@ impl<'a> Expansion<'a> {
         }
     }
 
+    /// Whether every target is a mailbox in a domain that has reached its storage limit. A postmaster's mail
+    /// is taken in any case.
+    pub(crate) fn is_domain_full(&self) -> bool {
+        let is_full = |target: &Target| {
+            let local = target.local.as_ref();
+            local.is_some_and(|it| self.in_full_domain.contains(&it.account))
+        };
+        !self.targets.is_empty() && self.targets.iter().all(is_full) && !self.is_for_postmaster()
+    }
+
     /// The targets of aliases and forwarding that do not exist.
     pub(crate) fn into_dead_targets(self) -> Vec<String> {
         self.dead_targets
@@ -261,6 +274,9 @@ impl<'a> Expansion<'a> {
                 self.accounts.insert(entry.account, open.address.folded());
                 let forward = entry.forward.as_ref().filter(|_| self.follows_forwarding);
                 self.limited |= entry.quota_octets > 0 || entry.quota_messages > 0;
+                if entry.domain_full {
+                    self.in_full_domain.insert(entry.account);
+                }
                 if forward.is_some_and(|forward| forward.no_copy) {
                     self.bypassed.push((open.address.clone(), local));
                     self.held.extend(entry.held.then_some(local));

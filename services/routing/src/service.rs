@@ -44,6 +44,7 @@ pub struct RoutingService<R, D> {
 struct Findings {
     /// The mailbox whose quota matters.
     limited: Option<LocalTarget>,
+    is_domain_full: bool,
     dead_targets: Vec<String>,
     /// Whether an answer came from a replica while shard 0 had no quorum.
     is_stale: bool,
@@ -108,6 +109,11 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                 return (Step::Refused(unavailable()), Vec::new());
             }
         };
+        if found.is_domain_full && announced.is_some() && matches!(step, Step::Targets(_)) {
+            let text = "the domain has reached its storage limit";
+            let reply = Reply::new(452, EnhancedStatus::temporary(2, 2), text);
+            return (Step::Refused(reply), Vec::new());
+        }
         if let (Step::Targets(_), Some(mailbox), Some(octets)) = (&step, found.limited, announced)
             && !self.directory.has_room(mailbox, octets).await
         {

@@ -37,7 +37,12 @@ impl Session {
             return Ok(String::new());
         };
         if self.user.is_some() {
-            self.count_recipients(1 + remote.count()).await?;
+            let recipients = 1 + remote.count();
+            let charged = self.count_for_domain(recipients).await?;
+            if let Err(refusal) = self.count_recipients(recipients).await {
+                self.refund(charged).await;
+                return Err(refusal);
+            }
             return Ok(String::new());
         }
         if outcome.verdict == Verdict::Spam {
@@ -105,6 +110,50 @@ impl Session {
                 tracing::warn!(%error, "the sender of a forwarded message cannot be rewritten");
                 Err(unavailable())
             }
+        }
+    }
+
+    /// Counts a user's remote recipients against the limit of the account's domain, and returns what it has
+    /// counted. While the store cannot count, the message passes.
+    async fn count_for_domain(
+        &self,
+        recipients: usize,
+    ) -> Result<Option<CountRecipientsRequest>, Reply> {
+        let (store, Some(user)) = (&self.server.clients.store, &self.user) else {
+            return Ok(None);
+        };
+        let (account, recipients) = (user.account.get(), u32::try_from(recipients).unwrap_or(u32::MAX));
+        let counted = match store.domain_charge(account, recipients).await {
+            Ok(None) => return Ok(None),
+            Ok(Some(request)) => {
+                let counted = store.count_recipients(request).await;
+                counted.map(|counted| counted.allowed.then_some(request))
+            }
+            Err(error) => Err(error),
+        };
+        match counted {
+            Ok(None) => {
+                tracing::warn!(account, "an account's domain is over its recipient limit");
+                self.server.metrics.letter_limited("recipients");
+                let text = "This message exceeds the daily recipient limit of your domain";
+                Err(Reply::new(450, EnhancedStatus::temporary(7, 1), text))
+            }
+            Ok(charged) => Ok(charged),
+            Err(error) => {
+                tracing::warn!(%error, "a domain's recipients cannot be counted");
+                Ok(None)
+            }
+        }
+    }
+
+    /// A user who is over their own limit must not use up the domain's by retrying.
+    async fn refund(&self, charged: Option<CountRecipientsRequest>) {
+        let Some(mut request) = charged else {
+            return;
+        };
+        request.refund = true;
+        if let Err(error) = self.server.clients.store.count_recipients(request).await {
+            tracing::debug!(%error, "a refused message still counts towards its domain's limit");
         }
     }
 

@@ -73,6 +73,7 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
         }
         let found = Findings {
             limited: expansion.limited(),
+            is_domain_full: expansion.is_domain_full(),
             dead_targets: expansion.into_dead_targets(),
             is_stale,
         };

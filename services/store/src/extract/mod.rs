@@ -9,6 +9,7 @@ mod copied;
 mod directory;
 mod originals;
 mod scan;
+mod targets;
 
 use std::collections::BTreeMap;
 
@@ -21,6 +22,7 @@ use postino_types::{EmailAddress, MailboxName, SpecialUse};
 pub use collections::SavedCollection;
 pub use contents::{Content, Contents};
 pub use originals::Originals;
+pub use targets::SavedTargets;
 
 /// An account as a backup has it, without the contents of its messages.
 #[derive(Default)]

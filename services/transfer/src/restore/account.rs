@@ -84,6 +84,8 @@ pub(super) async fn restore(
             if is_new {
                 run.summary.created = true;
                 run.summary.warnings = recreate::create(target, &run.saved).await?;
+                let targets = super::targets::restore(target, source, &run.saved).await?;
+                run.summary.warnings.extend(targets);
                 let groups = groups::rejoin(target, source, &run.saved).await?;
                 run.summary.warnings.extend(groups);
             }

@@ -8,6 +8,7 @@ mod recreate;
 mod renamed;
 mod repair;
 mod summary;
+mod targets;
 
 use std::path::PathBuf;
 use std::sync::LazyLock;

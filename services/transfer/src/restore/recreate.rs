@@ -3,7 +3,7 @@
 use postino_client::{AdminClient, CallError};
 use postino_proto::admin::v1::{
     AddAccountRequest, AddAliasRequest, AddNamedAccountRequest, ChangeAccountScriptsRequest,
-    SetDisabledRequest, SetForwardRequest, SetQuotaRequest,
+    SetDisabledRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::script_change::Change;
@@ -108,18 +108,11 @@ pub(super) async fn create(
         octets: saved.quota_octets,
         messages: saved.quota_messages,
     };
-    admin.set_quota(quota).await?;
-    if let Some(forward) = &saved.forward {
-        let request = SetForwardRequest {
-            address: address(),
-            targets: forward.targets.clone(),
-            no_copy: forward.no_copy,
-        };
-        match admin.set_forward(request).await {
-            Err(error) if error.is_temporary() => return Err(error.into()),
-            Err(error) => warnings.push(format!("forwarding is not restored: {error}")),
-            Ok(_) => {}
-        }
+    match admin.set_quota(quota).await {
+        Err(error) if error.is_temporary() => return Err(error.into()),
+        // The domain's limits may no longer allow it.
+        Err(error) => warnings.push(format!("the quota is not restored: {error}")),
+        Ok(_) => {}
     }
     warnings.extend(scripts(&admin, saved).await?);
     Ok(warnings)

@@ -39,6 +39,9 @@ struct Forwarding {
     hidden_targets: u32,
     /// Those of `targets` that are hosted and reach no mailbox.
     dead_targets: Vec<String>,
+    /// Former targets whose account, group or alias was removed. They get no mail. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    gone_targets: Vec<String>,
     keeps_copy: bool,
 }
 
@@ -90,6 +93,7 @@ pub(crate) async fn describe_account(
             targets: forward.targets,
             hidden_targets: forward.hidden_targets,
             dead_targets: forward.dead_targets,
+            gone_targets: forward.gone_targets,
             keeps_copy: !details.no_copy,
         },
         redirects: details.redirects.map(Into::into),

@@ -21,6 +21,9 @@ pub(crate) struct Alias {
     /// Those of `targets` that are hosted and reach no mailbox. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     dead_targets: Vec<String>,
+    /// Former targets whose account, group or alias was removed. They get no mail. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    gone_targets: Vec<String>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -43,6 +46,7 @@ impl From<wire::Alias> for Alias {
             targets: alias.targets,
             hidden_targets: alias.hidden_targets,
             dead_targets: alias.dead_targets,
+            gone_targets: alias.gone_targets,
         }
     }
 }

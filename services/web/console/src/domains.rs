@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::Console;
+use crate::domain_limits::{self, LimitedDomain};
 use crate::extract::{Admin, Named, Query};
 use crate::page::{Done, ListQuery, Page, Reply, converted, text};
 
@@ -31,6 +32,9 @@ pub(crate) struct DomainDetails {
     accounts: u64,
     aliases: u64,
     keys: Vec<DkimKey>,
+    /// Absent if the domain has no limits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    limits: Option<LimitedDomain>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -221,6 +225,7 @@ pub(crate) async fn get_domain(Admin(admin): Admin, Named(name): Named) -> Reply
         accounts: details.accounts,
         aliases: details.aliases,
         keys: converted(details.keys),
+        limits: details.limits.and_then(domain_limits::described),
     }))
 }
 

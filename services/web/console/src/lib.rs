@@ -13,6 +13,7 @@ mod deleted_mail;
 mod directories;
 mod directory_syncs;
 mod domain_aliases;
+mod domain_limits;
 mod domains;
 mod extract;
 mod flow;

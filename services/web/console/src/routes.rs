@@ -5,7 +5,7 @@ use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
     Console, account_details, accounts, administrators, aliases, audit, cluster, deleted_mail,
-    directories, directory_syncs, domain_aliases, domains, flow, global_scripts, groups, help_desk,
+    directories, directory_syncs, domain_aliases, domain_limits, domains, flow, global_scripts, groups, help_desk,
     holds, import, logins, messages, moves, names, openapi, organisations, queue, removed, reports,
     retention, scripts, shares, spam,
 };
@@ -50,6 +50,7 @@ routes! {
     get "/api/admin/domains/{domain}" => domains::get_domain;
     delete "/api/admin/domains/{domain}" => domains::remove_domain;
     get "/api/admin/domains/{domain}/dns" => domains::get_zone;
+    put "/api/admin/domains/{domain}/limits" => domain_limits::set_domain_limits;
     post "/api/admin/domains/{domain}/keys" => domains::add_key;
     delete "/api/admin/domains/{domain}/keys/{selector}" => domains::retire_key;
     put "/api/admin/domains/{domain}/keys/{selector}" => domains::import_key;

@@ -25,41 +25,53 @@ impl Scheduler {
         self.limits.get_or_init(|| limits);
     }
 
-    /// What to count for recipients at these domains, each given as `@domain`; `None` if nothing.
+    /// What to count for recipients at these domains, each given as `@domain`: for the account, and for its
+    /// domain.
     pub(super) async fn charge(
         &self,
         account: Account,
         domains: &[String],
-    ) -> Result<Option<CountRecipientsRequest>, CallError> {
-        let Some(limits) = self.limits.get() else {
-            return Ok(None);
-        };
+    ) -> Result<Vec<CountRecipientsRequest>, CallError> {
         let found = self.everywhere.cached_lookups(domains).await?;
         let remote = found.iter().filter(|it| !it.domain_is_local).count();
+        let (recipients, mut charges) = (u32::try_from(remote).unwrap_or(u32::MAX), Vec::new());
+        if recipients == 0 {
+            return Ok(charges);
+        }
         let created = self
             .everywhere
             .cached_record(RecordKind::Cluster, CREATED_AT_LEVEL);
-        if remote == 0 || (limits.only_if_new && created.await?.is_none()) {
-            return Ok(None);
+        if let Some(limits) = self.limits.get()
+            && (!limits.only_if_new || created.await?.is_some())
+        {
+            charges.push(CountRecipientsRequest {
+                account: account.account,
+                shard: account.shard,
+                recipients,
+                per_hour: limits.per_hour,
+                per_day: limits.per_day,
+                refund: false,
+            });
         }
-        Ok(Some(CountRecipientsRequest {
-            account: account.account,
-            shard: account.shard,
-            recipients: u32::try_from(remote).unwrap_or(u32::MAX),
-            per_hour: limits.per_hour,
-            per_day: limits.per_day,
-            refund: false,
-        }))
+        let of_domain = self.everywhere.domain_charge(account.account, recipients);
+        charges.extend(of_domain.await?);
+        Ok(charges)
     }
 
     /// Takes back the count for a change that apply has refused.
     pub(crate) async fn refund(&self, planned: Planned) {
-        let Some(mut request) = planned.charged else {
-            return;
-        };
-        request.refund = true;
-        if let Err(error) = self.everywhere.count_recipients(request).await {
-            tracing::debug!(%error, "unsent invitations still count towards the limit");
+        self.take_back(&planned.charged).await;
+    }
+
+    pub(super) async fn take_back(&self, charged: &[CountRecipientsRequest]) {
+        for charge in charged {
+            let request = CountRecipientsRequest {
+                refund: true,
+                ..*charge
+            };
+            if let Err(error) = self.everywhere.count_recipients(request).await {
+                tracing::debug!(%error, "unsent invitations still count towards the limit");
+            }
         }
     }
 }

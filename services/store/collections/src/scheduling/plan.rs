@@ -27,7 +27,7 @@ pub(crate) struct Planned {
     pub(crate) plan: Option<SchedulingPlan>,
     /// The command's body.
     pub(crate) body: Option<Bytes>,
-    pub(super) charged: Option<CountRecipientsRequest>,
+    pub(super) charged: Vec<CountRecipientsRequest>,
 }
 
 enum Failure {
@@ -226,21 +226,26 @@ impl Scheduler {
         &self,
         account: Account,
         messages: &[Checked],
-    ) -> Result<Option<CountRecipientsRequest>, Failure> {
+    ) -> Result<Vec<CountRecipientsRequest>, Failure> {
         let recipients = messages.iter().flat_map(|it| &it.recipients);
         let domains: Vec<_> = recipients.map(|to| format!("@{}", to.domain())).collect();
-        let charge = self.charge(account, &domains).await?;
-        if let Some(request) = charge
-            && !self.everywhere.count_recipients(request).await?.allowed
-        {
+        let charges = self.charge(account, &domains).await?;
+        for (counted, request) in charges.iter().enumerate() {
+            if self.everywhere.count_recipients(*request).await?.allowed {
+                continue;
+            }
+            self.take_back(&charges[..counted]).await;
             tracing::warn!(
                 account = account.account,
                 "an account is over its recipient limit"
             );
-            let why = "the invitations exceed your hourly or daily recipient limit";
+            let why = match request.account == account.account {
+                true => "the invitations exceed your hourly or daily recipient limit",
+                false => "the invitations exceed the daily recipient limit of your domain",
+            };
             return Err(Failure::Refused(Reason::SendingLimit, why.into()));
         }
-        Ok(charge)
+        Ok(charges)
     }
 }
 

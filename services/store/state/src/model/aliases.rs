@@ -13,7 +13,8 @@ use postino_store_db::{DbError, Family, Key, Space};
 
 use super::{Range, Rows, last_u64};
 
-pub(super) const FORMER: u8 = 82;
+#[doc(hidden)]
+pub const FORMER: u8 = 82;
 pub(crate) const TARGET: u8 = 202;
 pub(crate) const BACKFILL: u8 = 203;
 

@@ -1,0 +1,138 @@
+//! The aliases and forwarding of an account that is created again. It has a new id, so the store brings none of
+//! its gone targets back.
+
+use postino_client::{AdminClient, CallError};
+use postino_proto::admin::v1::{
+    AddAliasRequest, ChangeAliasRequest, GetForwardRequest, SetForwardRequest,
+};
+use postino_proto::store::v1::lookup_response::Entry;
+use postino_store::backup::{SavedAccount, SavedTargets, Source};
+
+use super::recreate::look_up;
+use crate::target::Target;
+use crate::{AdminError, pages};
+
+/// Can be repeated. Returns warnings for the operator.
+pub(super) async fn restore(
+    target: &Target,
+    source: &Source,
+    saved: &SavedAccount,
+) -> Result<Vec<String>, AdminError> {
+    let (admin, found) = (target.admin()?, saved.targets(source).await?);
+    let mut warnings = forwarding(target, saved, &found).await?;
+    let own = SavedTargets::base(&saved.address);
+    let own_of = |mut gone: Vec<String>| {
+        gone.retain(|it| SavedTargets::base(it) == own);
+        gone
+    };
+    for alias in pages::aliases(&admin).await? {
+        let (address, add) = (alias.address, own_of(alias.gone_targets));
+        if !add.is_empty() && found.aliases.contains(&address) {
+            let request = ChangeAliasRequest {
+                address: address.clone(),
+                add,
+                remove: Vec::new(),
+            };
+            let done = admin.change_alias(request).await.map(drop);
+            warnings.extend(refusal(&format!("the alias {address}"), done)?);
+        }
+    }
+    for address in &found.former_addresses {
+        if entry(target, address).await?.is_none() {
+            let request = AddAliasRequest {
+                address: address.clone(),
+                targets: vec![saved.address.clone()],
+            };
+            let done = admin.add_alias(request).await.map(drop);
+            warnings.extend(refusal(&format!("the former address {address}"), done)?);
+        }
+    }
+    for (address, no_copy) in &found.forwarders {
+        let done = resume(&admin, (address, *no_copy), &own_of).await;
+        warnings.extend(refusal(&format!("the forwarding of {address}"), done)?);
+    }
+    Ok(warnings)
+}
+
+/// Sets those gone targets of another account's forwarding again that `own_of` selects.
+async fn resume(
+    admin: &AdminClient,
+    (address, no_copy): (&String, bool),
+    own_of: &impl Fn(Vec<String>) -> Vec<String>,
+) -> Result<(), CallError> {
+    let request = GetForwardRequest {
+        address: address.clone(),
+    };
+    let live = admin.get_forward(request).await?;
+    let returning = own_of(live.gone_targets);
+    if returning.is_empty() {
+        return Ok(());
+    }
+    let request = SetForwardRequest {
+        address: address.clone(),
+        no_copy: live.forward.as_ref().map_or(no_copy, |it| it.no_copy),
+        targets: [live.forward.unwrap_or_default().targets, returning].concat(),
+    };
+    admin.set_forward(request).await.map(drop)
+}
+
+/// Sets the account's own forwarding, without the targets whose account or group is another one now.
+async fn forwarding(
+    target: &Target,
+    saved: &SavedAccount,
+    found: &SavedTargets,
+) -> Result<Vec<String>, AdminError> {
+    let (mut targets, mut warnings) = (Vec::new(), Vec::new());
+    let forward = saved.forward.clone().unwrap_or_default();
+    for address in forward.targets {
+        match found.holders.get(&address) {
+            Some(holder) if holder_of(target, &address).await? != Some(*holder) => {
+                warnings.push(format!(
+                    "forwarding to {address} is not restored: the address is no longer that of the same account or group"
+                ));
+            }
+            _ => targets.push(address),
+        }
+    }
+    if !targets.is_empty() {
+        let request = SetForwardRequest {
+            address: saved.address.clone(),
+            targets,
+            no_copy: forward.no_copy,
+        };
+        let done = target.admin()?.set_forward(request).await.map(drop);
+        warnings.extend(refusal("forwarding", done)?);
+    }
+    Ok(warnings)
+}
+
+/// The account or group at an address, or behind the alias that its rename has left there.
+async fn holder_of(target: &Target, address: &str) -> Result<Option<u64>, AdminError> {
+    let mut found = entry(target, address).await?;
+    if let Some(Entry::Alias(alias)) = &found
+        && let [only] = &alias.targets[..]
+    {
+        found = entry(target, only).await?;
+    }
+    Ok(match found {
+        Some(Entry::Account(account)) => Some(account.account),
+        Some(Entry::Group(group)) => Some(group.id),
+        Some(Entry::Alias(_)) | None => None,
+    })
+}
+
+async fn entry(target: &Target, address: &str) -> Result<Option<Entry>, AdminError> {
+    match SavedTargets::base(address).and_then(|it| it.parse().ok()) {
+        Some(address) => look_up(target, &address).await,
+        None => Ok(None),
+    }
+}
+
+/// A permanent refusal as a warning.
+fn refusal(what: &str, done: Result<(), CallError>) -> Result<Option<String>, AdminError> {
+    match done {
+        Ok(()) => Ok(None),
+        Err(error) if error.is_temporary() => Err(error.into()),
+        Err(error) => Ok(Some(format!("{what} is not restored: {error}"))),
+    }
+}
