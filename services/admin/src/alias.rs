@@ -86,7 +86,16 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
     match action {
         AliasAction::Add { address, targets } => {
             let gone_targets = Vec::new();
-            add(target, &admin, Row { address, targets, gone_targets }).await?
+            add(
+                target,
+                &admin,
+                Row {
+                    address,
+                    targets,
+                    gone_targets,
+                },
+            )
+            .await?
         }
         AliasAction::Import(arguments) => {
             provision::import_aliases(&admin, arguments, target.json).await?
@@ -114,7 +123,9 @@ async fn act(action: AliasAction, target: &Target) -> Result<(), AdminError> {
 }
 
 async fn add(target: &Target, admin: &AdminClient, alias: Row) -> Result<(), AdminError> {
-    let Row { address, targets, .. } = &alias;
+    let Row {
+        address, targets, ..
+    } = &alias;
     let request = AddAliasRequest {
         address: address.clone(),
         targets: targets.clone(),

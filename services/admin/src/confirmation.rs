@@ -70,7 +70,13 @@ pub(crate) async fn aliases(
         })
     };
     let all = pages::aliases(admin).await?.into_iter();
-    let pointing = all.filter(|alias| alias.targets.iter().chain(&alias.gone_targets).any(is_account));
+    let pointing = all.filter(|alias| {
+        alias
+            .targets
+            .iter()
+            .chain(&alias.gone_targets)
+            .any(is_account)
+    });
     Ok(pointing.map(|alias| alias.address).collect())
 }
 

@@ -71,7 +71,9 @@ pub(crate) struct Limits {
 impl Limits {
     pub(crate) async fn read(admin: &AdminClient, domain: &str) -> Result<Self, AdminError> {
         let domain = domain.to_owned();
-        let found = admin.get_domain_limits(GetDomainLimitsRequest { domain }).await?;
+        let found = admin
+            .get_domain_limits(GetDomainLimitsRequest { domain })
+            .await?;
         let limits = found.limits.unwrap_or_default();
         Ok(Self {
             accounts: limits.accounts,
@@ -89,13 +91,19 @@ impl Limits {
     pub(crate) fn phrases(&self) -> Vec<String> {
         let mut all = Vec::new();
         if !self.renamed_to.is_empty() {
-            all.push(format!("no accounts since its rename to {}", self.renamed_to));
+            all.push(format!(
+                "no accounts since its rename to {}",
+                self.renamed_to
+            ));
         } else if self.accounts > 0 {
             let used = self.used_accounts.unwrap_or(0);
             all.push(format!("{used} of {} accounts", self.accounts));
         }
         if self.max_quota_bytes > 0 {
-            all.push(format!("at most {} per account", ByteSize::bytes(self.max_quota_bytes)));
+            all.push(format!(
+                "at most {} per account",
+                ByteSize::bytes(self.max_quota_bytes)
+            ));
         }
         if self.storage_bytes > 0 {
             let used = match self.used_storage_bytes.unwrap_or(0).div_ceil(1024) {
@@ -103,10 +111,14 @@ impl Limits {
                 kib => ByteSize::mib(kib.div_ceil(1024)),
             };
             let state = if self.storage_full { " (full)" } else { "" };
-            all.push(format!("{used} of {} storage{state}", ByteSize::bytes(self.storage_bytes)));
+            all.push(format!(
+                "{used} of {} storage{state}",
+                ByteSize::bytes(self.storage_bytes)
+            ));
         }
         if self.daily_recipients > 0 {
-            let recipients = output::counted(self.daily_recipients.into(), "recipient", "recipients");
+            let recipients =
+                output::counted(self.daily_recipients.into(), "recipient", "recipients");
             all.push(format!("{recipients} per day"));
         }
         all
@@ -117,14 +129,19 @@ impl Limits {
 pub(crate) async fn run(arguments: &LimitsArgs, target: &Target) -> Result<(), AdminError> {
     let (admin, domain) = (target.admin()?, arguments.domain.as_str());
     let mut limits = Limits::read(&admin, domain).await?;
-    let (quota, storage) = (arguments.max_quota.map(ByteSize::get), arguments.storage.map(ByteSize::get));
+    let (quota, storage) = (
+        arguments.max_quota.map(ByteSize::get),
+        arguments.storage.map(ByteSize::get),
+    );
     if arguments.accounts.or(quota).or(storage).is_some() || arguments.daily_recipients.is_some() {
         let request = SetDomainLimitsRequest {
             domain: domain.to_owned(),
             accounts: arguments.accounts.unwrap_or(limits.accounts),
             quota_octets: quota.unwrap_or(limits.max_quota_bytes),
             storage_octets: storage.unwrap_or(limits.storage_bytes),
-            daily_recipients: arguments.daily_recipients.unwrap_or(limits.daily_recipients),
+            daily_recipients: arguments
+                .daily_recipients
+                .unwrap_or(limits.daily_recipients),
         };
         admin.set_domain_limits(request).await?;
         limits = Limits::read(&admin, domain).await?;

@@ -31,6 +31,8 @@ struct Row {
     address: String,
     targets: Vec<String>,
     keeps_copy: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    gone_targets: Vec<String>,
 }
 
 pub(super) async fn run(
@@ -58,8 +60,8 @@ pub(super) async fn run(
     let request = GetForwardRequest {
         address: address.clone(),
     };
-    let forward = admin.get_forward(request).await?.forward;
-    let forward = forward.unwrap_or_default();
+    let found = admin.get_forward(request).await?;
+    let forward = found.forward.unwrap_or_default();
     let targets = forward.targets.join(", ");
     let sentence = match (targets.is_empty(), forward.no_copy) {
         (true, _) => format!("{address} does not forward"),
@@ -70,9 +72,10 @@ pub(super) async fn run(
         address,
         targets: forward.targets,
         keeps_copy: !forward.no_copy,
+        gone_targets: found.gone_targets,
     };
     output::done(json, &sentence, &row);
-    if !row.targets.is_empty() {
+    if !row.targets.is_empty() || !row.gone_targets.is_empty() {
         output::warnings(&alias_members::problems(admin, &row.address).await);
     }
     Ok(())

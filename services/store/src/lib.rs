@@ -46,9 +46,9 @@ pub use store::{Readiness, Store, StoreError};
 
 /// Backups: all shards as files, and files as the shards of a new cluster.
 pub mod backup {
+    pub use crate::extract::{Content, Contents, SavedAccount, SavedCollection, SavedMailbox};
     #[doc(hidden)]
     pub use crate::extract::{Originals, SavedTargets};
-    pub use crate::extract::{Content, Contents, SavedAccount, SavedCollection, SavedMailbox};
     #[doc(hidden)]
     pub use postino_store_cluster::backup::{
         BadObject, ObjectCheck, Objects, RENEWING, Renewed, SalvageReport, ShardOrigin, Skipped,

@@ -3,6 +3,7 @@
 mod fan_out;
 mod policies;
 mod renames;
+mod targets;
 
 use std::collections::BTreeMap;
 

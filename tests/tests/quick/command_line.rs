@@ -74,6 +74,7 @@ async fn accounts_and_domains_are_shown() -> Result<()> {
         "aliases": 1, "groups": 1, "catch_all": ["alice@example.org"],
         "administrators": ["bob@example.org"],
         "dkim_keys": shown(&postino, "domain dkim list example.org").await?,
+        "limits": shown(&postino, "domain limits example.org").await?,
     });
     assert_eq!(domain, expected);
     let text = postino.done(&words("domain show a.test")).await?;

@@ -122,7 +122,10 @@ impl Session {
         let (store, Some(user)) = (&self.server.clients.store, &self.user) else {
             return Ok(None);
         };
-        let (account, recipients) = (user.account.get(), u32::try_from(recipients).unwrap_or(u32::MAX));
+        let (account, recipients) = (
+            user.account.get(),
+            u32::try_from(recipients).unwrap_or(u32::MAX),
+        );
         let counted = match store.domain_charge(account, recipients).await {
             Ok(None) => return Ok(None),
             Ok(Some(request)) => {

@@ -53,10 +53,13 @@ impl SavedAccount {
                     (Family::Directory, [first, name @ ..]) if *first == tag => {
                         let row: AddressRow = parsed(value)?;
                         let base = SavedTargets::base(&row.address).filter(|_| row.account != 0);
-                        for (_, target) in wanted.iter().filter(|it| base.is_some() && it.0 == base) {
+                        for (_, target) in wanted.iter().filter(|it| base.is_some() && it.0 == base)
+                        {
                             found.holders.insert((*target).clone(), row.account);
                         }
-                        if let Some(forward) = row.forward.filter(|it| it.targets.iter().any(is_own)) {
+                        if let Some(forward) =
+                            row.forward.filter(|it| it.targets.iter().any(is_own))
+                        {
                             found.forwarders.push((row.address, forward.no_copy));
                         } else if row.targets.iter().any(is_own) {
                             by_name.insert(name.to_vec(), row.address.clone());

@@ -4,7 +4,7 @@ use postino_tests::status::HIGHEST;
 
 use super::*;
 
-const CAP: &str = "POSTINO_FEATURE_LEVEL";
+pub(super) const CAP: &str = "POSTINO_FEATURE_LEVEL";
 
 #[tokio::test]
 async fn a_renamed_group_keeps_its_members_senders_and_shares() -> Result<()> {
@@ -64,7 +64,7 @@ async fn a_renamed_group_keeps_its_members_senders_and_shares() -> Result<()> {
     cluster.down().await
 }
 
-async fn upgrade(cluster: &Cluster) -> Result<()> {
+pub(super) async fn upgrade(cluster: &Cluster) -> Result<()> {
     for store in ["store-1", "store-2", "store-3"] {
         cluster.stop(store).await?;
         cluster.start_without(store, CAP).await?;

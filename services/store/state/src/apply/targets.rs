@@ -285,8 +285,9 @@ pub(super) fn alias_removed(
     }
     if !name.1.is_empty() {
         let holder = sole_holder(commit, name)?;
+        // A directory disables a leaver, and then removes the aliases.
         let is_working = match holder {
-            Some(id) => commit.directory_account(id)?.is_some(),
+            Some(id) => commit.directory_account(id)?.is_some_and(|it| !it.disabled),
             None => !row.targets.is_empty(),
         };
         let last_account = commit.control()?.last_account.max(1);

@@ -134,24 +134,23 @@ async fn details_show_where_mail_goes_within_the_callers_domains() -> Result<()>
     ];
     set_aliases(alice, &aliases).await?;
     let dead = async |api: &Api| -> Result<Value> {
-        Ok(api.get("/aliases?q=team@").await?["items"][0]["deadTargets"].take())
+        let team = api.get("/aliases?q=team@").await?["items"][0].take();
+        Ok(json!([team["deadTargets"], team["goneTargets"]]))
     };
-    assert_eq!(dead(alice).await?, Value::Null);
+    assert_eq!(dead(alice).await?, json!([null, null]));
     let (remove_gone, remove_bob) = (
         format!("DELETE /accounts/{GONE}"),
         format!("DELETE /accounts/{BOB}"),
     );
-    tokio::try_join!(
-        olga.call(&remove_gone, Value::Null),
-        alice.call(&remove_bob, Value::Null)
-    )?;
-    let own = ["gone@mirror.test", "old@other.test"];
+    olga.call(&remove_gone, Value::Null).await?;
+    alice.call(&remove_bob, Value::Null).await?;
+    let (emptied, own) = ("old@other.test", "gone@mirror.test");
     assert_eq!(
         dead(alice).await?,
-        json!([own[0], own[1], "bob@shared.test"])
+        json!([[emptied], [own, "bob@shared.test"]])
     );
     // A mark on the last one would tell her about the accounts of example.org.
-    assert_eq!(dead(&olga).await?, json!(own));
+    assert_eq!(dead(&olga).await?, json!([[emptied], [own]]));
 
     let details = olga.get(&format!("{account}/details")).await?;
     assert!(!details.to_string().contains("example.org"), "{details}");
@@ -159,7 +158,8 @@ async fn details_show_where_mail_goes_within_the_callers_domains() -> Result<()>
         "aliases": ["info@other.test", "olga@mirror.test"],
         "lists": ["team@other.test"],
         "forwarding": {
-            "targets": ["x@remote.test", GONE], "hiddenTargets": 1, "deadTargets": [GONE], "keepsCopy": false,
+            "targets": ["x@remote.test"], "hiddenTargets": 0, "deadTargets": [], "goneTargets": [GONE],
+            "keepsCopy": false,
         },
         "redirects": {"targets": ["leak@remote.test"], "hiddenTargets": 1, "computed": true},
     });
@@ -171,9 +171,46 @@ async fn details_show_where_mail_goes_within_the_callers_domains() -> Result<()>
         details["lists"],
         json!(["all@example.org", "team@other.test"])
     );
-    assert_eq!(details["forwarding"]["deadTargets"], json!([BOB, GONE]));
+    assert_eq!(details["forwarding"]["goneTargets"], json!([GONE, BOB]));
     set_aliases(&olga, &[("@other.test", &[OLGA])]).await?;
-    assert_eq!(dead(&olga).await?, Value::Null);
+    assert_eq!(dead(&olga).await?, json!([[emptied], [own]]));
+
+    // She sees her domain's limits, and can neither change nor exceed them.
+    let (limits, quota) = (
+        "PUT /domains/other.test/limits",
+        format!("PUT {account}/quota"),
+    );
+    alice
+        .call(limits, json!({"accounts": 1, "maxQuotaBytes": 1 << 30}))
+        .await?;
+    assert_eq!(
+        olga.get("/domains/other.test").await?["limits"]["accounts"],
+        1
+    );
+    assert_eq!(olga.get(&account).await?["quota"]["bytes"], 1 << 30);
+    assert_eq!(olga.send(limits, &json!({})).await?.status, 403);
+    let hire = json!({"address": "hire@other.test", "password": "heron cable tundra"});
+    for (route, body, why) in [
+        (
+            quota.as_str(),
+            json!({"bytes": 1_u64 << 50, "messages": 0}),
+            "at most 1 GiB",
+        ),
+        (
+            quota.as_str(),
+            json!({"bytes": 0, "messages": 0}),
+            "at most 1 GiB",
+        ),
+        ("POST /accounts", hire, "account limit of 1"),
+    ] {
+        let error = olga
+            .call(route, body)
+            .await
+            .err()
+            .context(route.to_owned())?;
+        assert!(format!("{error:#}").contains(why), "{route}: {error:#}");
+    }
+    alice.call(limits, json!({})).await?;
 
     // Others' changes of her domains are in her log, without the other domain.
     let is_done = |it: &Value| it["items"][1]["result"] == "done";

@@ -70,6 +70,7 @@ directory sync: POST /directories/{domain}/syncs, GET /directories/{domain}/sync
 domain add: POST /domains
 domain list: GET /domains
 domain show: GET /domains/{domain}
+domain limits: PUT /domains/{domain}/limits
 domain remove: DELETE /domains/{domain}
 domain rename: POST /domains/{domain}/rename
 domain dns: GET /domains/{domain}/dns

@@ -136,6 +136,7 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
             "PUT /domains/{domain}/alias",
             json!({"target": "other.test"}),
         ),
+        ("PUT /domains/{domain}/limits", json!({"accounts": 1})),
         ("PUT /scripts/{name}", source.clone()),
         ("PUT /domains/{domain}/scripts/{stage}", source),
         (

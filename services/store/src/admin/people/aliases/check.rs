@@ -161,7 +161,7 @@ pub(super) fn check(row: &AddressRow, resolve: Resolve<'_>) -> Result<CheckAlias
 pub(super) fn add_gone(found: &mut CheckAliasResponse, own: &str, gone: Vec<String>) {
     let warning = |target: &String| {
         format!(
-            "{own}: target {target}: it was removed; a new holder of the address gets no mail until the target is set again"
+            "{own}: target {target}: it was removed, and gets no mail until it is restored or set again"
         )
     };
     found.warnings.splice(..0, gone.iter().map(warning));

@@ -56,8 +56,11 @@ impl<'a, R: Rows> Targets<'a, R> {
         if let Ok(name) = alias_address(&alias.address)
             && let Some(row) = self.find(&name.domain, &name.local_part)?
         {
-            alias.gone_targets = gone_addresses(self.rows, self.space, &row)?;
-            hide(self.view, &mut alias.gone_targets);
+            for target in gone_addresses(self.rows, self.space, &row)? {
+                if !self.leads_outside(&target)? {
+                    alias.gone_targets.push(target);
+                }
+            }
         }
         for target in &alias.targets {
             if !self.is_alive(target)? {
@@ -65,6 +68,16 @@ impl<'a, R: Rows> Targets<'a, R> {
             }
         }
         Ok(())
+    }
+
+    /// Whether an address is in a hosted domain outside the view, or in a domain alias of one.
+    fn leads_outside(&self, target: &str) -> Result<bool, DbError> {
+        let domain = target.rsplit_once('@').map_or("", |(_, domain)| domain);
+        let key = directory::domain(self.space, domain);
+        let row: Option<DomainRow> = self.rows.row(Family::Directory, key)?;
+        let main = row.unwrap_or_default().alias_of;
+        let is_hidden = |it: &str| !it.is_empty() && self.view.side_of_domain(it) == Side::Other;
+        Ok(is_hidden(domain) || is_hidden(&main))
     }
 
     fn is_alive(&mut self, target: &str) -> Result<bool, DbError> {

@@ -39,6 +39,7 @@ mod sharing;
 mod sieve;
 mod source_uids;
 mod spooling;
+mod targets;
 mod tracking;
 mod web_logins;
 
