@@ -218,6 +218,7 @@ async fn act(action: AccountAction, target: &Target) -> Result<(), AdminError> {
             let password = password::read(password_stdin)?;
             let weakness = password::weakness(&password, &address);
             set_password(admin, &address, password, revoke_app_passwords).await?;
+            crate::account_source::warn_of_local_password(admin, &address).await;
             output::warnings(weakness.as_slice());
             told(json, &format!("{address} has a new password"), &address);
         }

@@ -4,6 +4,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand
 
 use crate::account::{self, AccountAction};
 use crate::account_removal::{self, RemovedArgs};
+use crate::account_source::{self, AdoptionArgs};
 use crate::deleted_mail::{self, RecoverArgs};
 use crate::names::{self, ProfileArgs};
 use crate::next_step::{ACCOUNTS, ADDRESSES, DOMAINS};
@@ -64,6 +65,13 @@ enum Action {
     Vacation {
         #[command(subcommand)]
         action: VacationAction,
+    },
+    /// Allow or refuse that LDAP, SCIM or single sign-on links an account to the user with its address.
+    Adoption(AdoptionArgs),
+    /// Remove a linked account's local password, so that the directory's password applies again.
+    RemovePassword {
+        /// The account's address.
+        address: String,
     },
     /// Bring back deleted mail, to its mailboxes and with its flags.
     Recover(RecoverArgs),
@@ -177,6 +185,10 @@ impl AccountCommand {
             Action::Show { address } => account_details::show(&target, &address).await,
             Action::Name { address, name } => names::set_name(&target, address, name).await,
             Action::Account(action) => return account::run(action, target).await,
+            Action::Adoption(arguments) => account_source::set_adoption(&target, arguments).await,
+            Action::RemovePassword { address } => {
+                account_source::remove_password(&target, address).await
+            }
             Action::Recover(arguments) => deleted_mail::recover(&target, arguments).await,
             Action::Removed { domain } => account_removal::list(&target, domain).await,
             Action::Restore(account) => account_removal::restore(&target, account).await,

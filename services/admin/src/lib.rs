@@ -5,6 +5,7 @@ pub mod account_command;
 mod account_details;
 mod account_move;
 mod account_removal;
+mod account_source;
 pub mod acme;
 pub mod administrator;
 #[doc(hidden)]

@@ -48,7 +48,7 @@ pub struct AddArgs {
     /// The time between syncs; 0s: only on request.
     #[arg(long, value_name = "DURATION", default_value = "5m")]
     interval: Duration,
-    /// Stop a sync that would disable more than 5 accounts and more than this share of them.
+    /// Stop a sync if more than 5 users have vanished, and more than this share of them.
     #[arg(long, value_name = "PERCENT", default_value_t = 10)]
     max_disabled: u32,
     /// Replace all settings of the domain's directory.

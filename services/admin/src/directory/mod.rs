@@ -39,7 +39,7 @@ pub enum DirectoryAction {
         /// Only show what would change.
         #[arg(long)]
         dry_run: bool,
-        /// Continue even if many accounts would be disabled, or many groups removed.
+        /// Continue even if many users or groups have vanished.
         #[arg(long)]
         force: bool,
     },

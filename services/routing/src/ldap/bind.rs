@@ -4,15 +4,17 @@
 
 use std::sync::Arc;
 
+use postino_clock::now_ms;
+use postino_proto::admin::v1::LdapSettings;
 use postino_proto::routing::v1::{BindRequest, BindResult};
 use postino_proto::store::v1::get_external_request::Key;
 use postino_proto::store::v1::{ExternalKind, GetExternalRequest, Record, RecordKind};
 use postino_types::EmailAddress;
 
-use super::connection::Servers;
+use super::connection::{Connection, Servers, Waiter};
 use super::entry::{Entry, id_filter};
 use super::settings::NO_ATTRIBUTES;
-use super::{Failure, LdapService, decode, scope};
+use super::{Failure, LdapService, decode, scope, user};
 
 impl LdapService {
     pub(super) async fn check_password(&self, login: &BindRequest) -> Result<BindResult, Failure> {
@@ -71,12 +73,23 @@ async fn accepts(servers: &Servers, id: &str, password: &str) -> Result<bool, Fa
         return Ok(false);
     };
     let _permit = servers.binds.acquire().await;
-    let mut connection = servers.connect().await?;
-    let (filter, mut found) = (format!("(&{by_id}{})", settings.user_filter), Vec::new());
-    let each = &mut |entry: Entry| found.push(entry.dn);
-    let search = connection.search(&settings.base_dn, &filter, NO_ATTRIBUTES, each);
+    let filter = format!("(&{by_id}{})", settings.user_filter);
+    let check = |connection| accepts_at(connection, settings, &filter, password);
+    servers.run(Waiter::Person, check).await
+}
+
+async fn accepts_at(
+    mut connection: Connection,
+    settings: &LdapSettings,
+    filter: &str,
+    password: &str,
+) -> Result<bool, Failure> {
+    let mut found = Vec::new();
+    let each = &mut |entry: Entry| found.push((user::has_expired(&entry, now_ms()), entry.dn));
+    let search = connection.search(&settings.base_dn, filter, user::EXPIRY, each);
     search.await?;
-    let [dn] = &found[..] else {
+    // A server accepts a bind after `shadowExpire`.
+    let [(false, dn)] = &found[..] else {
         return Ok(false);
     };
     // A search of its own: negated, a filter with an unknown attribute would match nobody.

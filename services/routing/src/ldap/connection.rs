@@ -20,7 +20,7 @@ use super::{Failure, settings};
 
 /// The limit of a password check or a probe; less than the default `routing_client.attempt_timeout`.
 const CALL: Duration = Duration::from_secs(15);
-/// The limit for connecting and binding while another server is left to try.
+/// The limit for connecting, and for each search of a password check, while another server is left to try.
 const FAILOVER: Duration = Duration::from_secs(4);
 /// The limit for one page of a search.
 const SEARCH: Duration = Duration::from_secs(120);
@@ -55,6 +55,7 @@ impl From<LdapError> for Failure {
                 10 | 32 => "the base DN does not exist, or the bind DN may not read it",
                 34 => "a DN is invalid",
                 49 => "the bind DN or its password is wrong",
+                51 | 52 => "the server is busy or unavailable",
                 _ => "the server refused the request",
             },
             LdapError::Io { source } if is_bad_certificate(source) => {
@@ -75,9 +76,19 @@ fn is_bad_certificate(error: &std::io::Error) -> bool {
     )
 }
 
+/// Who waits for a server's answers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Waiter {
+    Person,
+    Sync,
+}
+
 /// The servers of one directory.
 pub(super) struct Servers {
     pub(super) settings: LdapSettings,
+    /// See `LdapDirectory`.
+    pub(super) current_rules: bool,
+    pub(super) started: bool,
     pub(super) binds: Semaphore,
     password: String,
     tls: Arc<ClientConfig>,
@@ -92,21 +103,39 @@ impl Servers {
         Ok(Self {
             tls: Arc::new(tls(&settings.ca_certificates).map_err(Failure::Settings)?),
             settings,
+            current_rules: directory.current_rules,
+            started: directory.started,
             binds: Semaphore::new(BINDS),
             password: directory.bind_password,
             preferred: AtomicUsize::new(0),
         })
     }
 
-    /// Connects to the first server that accepts the service account.
-    pub(super) async fn connect(&self) -> Result<Connection, Failure> {
+    /// Runs `work` on the first server that completes it. A server may accept the service account, and
+    /// then be busy or hang, so `work` starts anew on the next one.
+    pub(super) async fn run<T, F>(
+        &self,
+        waiter: Waiter,
+        work: impl Fn(Connection) -> F,
+    ) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<T, Failure>>,
+    {
         let (urls, first) = (&self.settings.urls, self.preferred.load(Ordering::Relaxed));
         let mut errors = Vec::new();
         for index in (first..urls.len()).chain(0..first) {
             let is_last = errors.len() + 1 == urls.len();
             let limit = if is_last { CALL } else { FAILOVER };
             let error = match timeout(limit, self.open(&urls[index])).await {
-                Ok(Ok(connection)) => return Ok(connection),
+                Ok(Ok(mut connection)) => {
+                    if waiter == Waiter::Person {
+                        connection.limit = limit;
+                    }
+                    match work(connection).await {
+                        Err(error @ Failure::Server(_)) => error,
+                        done => return done,
+                    }
+                }
                 Ok(Err(error)) => error,
                 Err(_) => Failure::timeout(),
             };
@@ -129,7 +158,11 @@ impl Servers {
             .set_starttls(!self.settings.plaintext);
         let (driver, ldap) = LdapConnAsync::with_settings(options, url).await?;
         let driver = tokio::spawn(driver.drive());
-        let mut connection = Connection { ldap, driver };
+        let mut connection = Connection {
+            ldap,
+            driver,
+            limit: SEARCH,
+        };
         let ldap = &mut connection.ldap;
         let bound = ldap.simple_bind(&self.settings.bind_dn, &self.password);
         bound.await?.success()?;
@@ -156,6 +189,8 @@ fn tls(pem: &str) -> Result<ClientConfig, String> {
 pub(super) struct Connection {
     ldap: Ldap,
     driver: JoinHandle<Result<(), LdapError>>,
+    /// For one page of a search.
+    limit: Duration,
 }
 
 impl Drop for Connection {
@@ -220,7 +255,11 @@ impl Connection {
         attributes: &[&str],
     ) -> Result<(Vec<Entry>, Vec<u8>), Failure> {
         let attributes = Vec::from_iter(attributes.iter().map(ToString::to_string));
-        let found = timeout(SEARCH, self.ldap.search(base, scope, filter, attributes)).await;
+        let found = timeout(
+            self.limit,
+            self.ldap.search(base, scope, filter, attributes),
+        )
+        .await;
         let (entries, result) = found.map_err(|_| Failure::timeout())??.success()?;
         let entries = entries.into_iter().map(|entry| Entry::parse(entry.0));
         let entries = entries.collect::<Option<Vec<_>>>();

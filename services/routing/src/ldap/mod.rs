@@ -9,6 +9,7 @@ mod metrics;
 mod settings;
 mod snapshot;
 mod sync;
+mod user;
 
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 use postino_proto::admin::v1::{LdapDirectory, LdapSchema, LdapSettings};
 
 use super::Failure;
-use super::connection::Servers;
+use super::connection::{Connection, Servers, Waiter};
 
 const URLS: usize = 8;
 const TEXT_BYTES: usize = 2048;
@@ -89,8 +89,14 @@ fn is_filter(text: &str) -> bool {
 /// Binds, reads the base DN, and returns the complete settings.
 pub(super) async fn probe(directory: LdapDirectory) -> Result<LdapSettings, Failure> {
     let servers = Servers::new(directory)?;
-    let mut connection = servers.connect().await?;
-    let mut settings = servers.settings;
+    let work = |connection| complete(connection, servers.settings.clone());
+    servers.run(Waiter::Person, work).await
+}
+
+async fn complete(
+    mut connection: Connection,
+    mut settings: LdapSettings,
+) -> Result<LdapSettings, Failure> {
     let names = [
         "supportedCapabilities",
         "defaultNamingContext",

@@ -9,10 +9,10 @@ use postino_proto::admin::v1::LdapSettings;
 use postino_proto::store::v1::ExternalKind;
 use postino_types::EmailAddress;
 
-use super::Failure;
-use super::connection::{Connection, Servers};
+use super::connection::{Connection, Servers, Waiter};
 use super::entry::{Entry, normal_dn};
 use super::settings::{ANY, NO_ATTRIBUTES};
+use super::{Failure, user};
 
 /// The characters of a display name that are kept.
 const NAME_LIMIT: usize = 200;
@@ -28,6 +28,11 @@ pub(super) struct Object {
     /// Folded and sorted.
     pub(super) aliases: Vec<String>,
     pub(super) disabled: bool,
+    /// The folded values of the mail attribute, if it has several.
+    pub(super) mail_values: Vec<String>,
+    /// Folded aliases in domains that the directory may not use.
+    pub(super) foreign_aliases: Vec<String>,
+    pub(super) user: user::Details,
     /// Keys of `Snapshot::by_name`.
     members: Vec<String>,
 }
@@ -49,9 +54,18 @@ impl Snapshot {
         domains: &[String],
         related: &[String],
     ) -> Result<Self, Failure> {
-        let mut connection = servers.connect().await?;
+        let work = |connection| Self::read_at(connection, &servers.settings, domains, related);
+        servers.run(Waiter::Sync, work).await
+    }
+
+    async fn read_at(
+        mut connection: Connection,
+        settings: &LdapSettings,
+        domains: &[String],
+        related: &[String],
+    ) -> Result<Self, Failure> {
         let mut reader = Reader {
-            settings: &servers.settings,
+            settings,
             domains,
             related,
             snapshot: Self::default(),
@@ -110,11 +124,13 @@ impl<'a> Reader<'a> {
         connection
             .search(base, &locked, NO_ATTRIBUTES, each)
             .await?;
-        let (attributes, now_ms) = (self.attributes(&["uid", "accountExpires"]), now_ms());
+        let (mut attributes, now_ms) = (self.attributes(&["uid"]), now_ms());
+        attributes.extend(user::attributes());
         let each = &mut |entry: Entry| {
             if let Some(index) = self.add(&entry, ExternalKind::User) {
-                let user = &mut self.snapshot.objects[index];
-                user.disabled = disabled.contains(&entry.dn) || entry.has_expired(now_ms);
+                let object = &mut self.snapshot.objects[index];
+                object.disabled = disabled.contains(&entry.dn) || user::has_expired(&entry, now_ms);
+                object.user = user::Details::of(&entry);
                 let uids = entry.texts("uid").map(|uid| (uid_key(uid), index));
                 self.snapshot.by_name.extend(uids);
             }
@@ -161,10 +177,13 @@ impl<'a> Reader<'a> {
         let aliases = entry.texts(&settings.alias_attribute).filter_map(smtp);
         let aliases = aliases.chain(entry.texts(&settings.mail_attribute));
         let aliases = aliases.flat_map(|text| text.trim().parse::<EmailAddress>());
-        let aliases = aliases.filter(|alias| {
+        let (aliases, foreign): (Vec<_>, Vec<_>) = aliases.partition(|alias| {
             self.is_ours(alias) || self.related.iter().any(|it| it == alias.domain().as_str())
         });
-        let mut aliases = BTreeSet::from_iter(aliases.map(|alias| alias.folded()));
+        let mut aliases = BTreeSet::from_iter(aliases.iter().map(EmailAddress::folded));
+        let values = entry.texts(&settings.mail_attribute);
+        let values = Vec::from_iter(values.flat_map(|text| text.trim().parse::<EmailAddress>()));
+        let values = values.iter().filter(|_| values.len() > 1);
         if let Some(address) = &address {
             aliases.remove(&address.folded());
         }
@@ -179,6 +198,9 @@ impl<'a> Reader<'a> {
             name: name.replace(char::is_control, " ").trim().to_owned(),
             aliases: aliases.into_iter().collect(),
             disabled: false,
+            mail_values: values.map(EmailAddress::folded).collect(),
+            foreign_aliases: foreign.iter().map(EmailAddress::folded).collect(),
+            user: user::Details::default(),
             members: members(entry).collect(),
         });
         Some(index)

@@ -3,7 +3,7 @@
 use postino_client::{AdminClient, CallError};
 use postino_proto::admin::v1::{
     AddAccountRequest, AddAliasRequest, AddNamedAccountRequest, ChangeAccountScriptsRequest,
-    SetDisabledRequest, SetQuotaRequest,
+    SetAdoptionRequest, SetDisabledRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_proto::store::v1::script_change::Change;
@@ -94,6 +94,7 @@ pub(super) async fn create(
     keep_former_addresses(&admin, &saved.address).await?;
     is_new(add(&admin, saved).await).map_err(|error| error.or_see(DOMAINS, ADDRESSES))?;
     let mut warnings = vec![NOT_RESTORED.to_owned()];
+    warnings.extend(refuse_adoption(&admin, saved).await?);
     if saved.credential.web.iter().any(|web| web.totp.is_some()) {
         warnings.push(NO_TOTP.to_owned());
     }
@@ -130,6 +131,30 @@ async fn keep_former_addresses(admin: &AdminClient, account: &str) -> Result<(),
         }
     }
     Ok(())
+}
+
+/// Keeps a directory or provider from giving the mail to a later holder of the address. A cluster that is
+/// still being upgraded cannot do that. Returns a warning if the user cannot log in without a link.
+async fn refuse_adoption(
+    admin: &AdminClient,
+    saved: &SavedAccount,
+) -> Result<Option<String>, AdminError> {
+    if saved.profile.shared {
+        return Ok(None);
+    }
+    let request = SetAdoptionRequest {
+        address: saved.address.clone(),
+        allowed: false,
+    };
+    match admin.set_adoption(request).await {
+        Err(error) if error.is_temporary() => Err(error.into()),
+        Ok(_) if saved.credential.is_external() => Ok(Some(format!(
+            "to link the account to its directory or provider again, run postino account adoption {} \
+             --allow",
+            saved.address
+        ))),
+        Ok(_) | Err(_) => Ok(None),
+    }
 }
 
 async fn add(admin: &AdminClient, saved: &SavedAccount) -> Result<(), CallError> {

@@ -208,7 +208,7 @@ pub(crate) async fn remove_account(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Set an account's password.
+/// Set an account's password. For an LDAP user, it replaces the directory's until it is removed.
 #[utoipa::path(put, path = "/api/admin/accounts/{address}/password",
     params(("address" = String, Path)), request_body = PasswordChange,
     responses((status = 204, description = "Set")))]

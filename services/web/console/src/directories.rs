@@ -51,7 +51,7 @@ struct DirectorySettings {
     name_attribute: String,
     /// Between syncs. Null: 300; 0: only on request.
     interval_seconds: Option<u32>,
-    /// A sync stops if it would disable more than 5 accounts and more than this share. Null: 10.
+    /// A sync stops if more than 5 users have vanished, and more than this share. Null: 10.
     max_disabled_percent: Option<u32>,
 }
 

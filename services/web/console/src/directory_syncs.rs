@@ -35,7 +35,7 @@ pub(crate) struct DirectorySync {
 struct SyncReport {
     /// Why the sync failed or stopped.
     error: Option<String>,
-    /// `maxDisabledPercent` stopped it before any change.
+    /// `maxDisabledPercent` stopped it. Only locks and password changes were applied.
     stopped: bool,
     users: u64,
     groups: u64,

@@ -4,6 +4,7 @@
 //! services, which authorise, filter and audit. The modules here only convert to and from JSON.
 
 mod account_details;
+mod account_source;
 mod accounts;
 mod administrators;
 mod aliases;

@@ -4,10 +4,10 @@ use axum::Router;
 use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
-    Console, account_details, accounts, administrators, aliases, audit, cluster, deleted_mail,
-    directories, directory_syncs, domain_aliases, domain_limits, domains, flow, global_scripts,
-    groups, help_desk, holds, import, logins, messages, moves, names, openapi, organisations,
-    queue, removed, reports, retention, scripts, shares, spam,
+    Console, account_details, account_source, accounts, administrators, aliases, audit, cluster,
+    deleted_mail, directories, directory_syncs, domain_aliases, domain_limits, domains, flow,
+    global_scripts, groups, help_desk, holds, import, logins, messages, moves, names, openapi,
+    organisations, queue, removed, reports, retention, scripts, shares, spam,
 };
 
 macro_rules! routes {
@@ -68,6 +68,9 @@ routes! {
     get "/api/admin/accounts/{address}" => accounts::get_account;
     delete "/api/admin/accounts/{address}" => accounts::remove_account;
     put "/api/admin/accounts/{address}/password" => accounts::set_password;
+    delete "/api/admin/accounts/{address}/password" => account_source::remove_password;
+    get "/api/admin/accounts/{address}/source" => account_source::get_account_source;
+    put "/api/admin/accounts/{address}/adoption" => account_source::set_adoption;
     put "/api/admin/accounts/{address}/quota" => accounts::set_quota;
     put "/api/admin/accounts/{address}/disabled" => accounts::set_disabled;
     get "/api/admin/accounts/{address}/details" => account_details::describe_account;

@@ -6,6 +6,7 @@
 mod difference;
 mod links;
 mod members;
+mod omissions;
 mod report;
 mod senders;
 mod unaddressed;
@@ -22,7 +23,7 @@ use postino_proto::store::v1::{
 use super::connection::Servers;
 use super::snapshot::Snapshot;
 use super::{Failure, decode, scope};
-use difference::Difference;
+use difference::{Difference, Rules};
 use report::Report;
 
 /// The most entries or members of one write.
@@ -40,6 +41,7 @@ pub(super) async fn run(store: &StoreClient, request: &SyncDirectoryRequest) -> 
         dry_run: request.dry_run,
         report: Report::default(),
         principals: HashMap::new(),
+        orphans: Vec::new(),
         unaddressed: unaddressed::Unaddressed::default(),
     };
     if let Err(error) = sync.all(request).await {
@@ -56,6 +58,8 @@ struct Run<'a> {
     /// The ids and addresses of the organisation's principals, by external id. The id is 0 for one that
     /// a dry run would create.
     principals: HashMap<String, (u64, String)>,
+    /// The addresses of the domain's accounts that no source manages, though one should.
+    orphans: Vec<String>,
     unaddressed: unaddressed::Unaddressed,
 }
 
@@ -68,16 +72,24 @@ impl Run<'_> {
             self.report.problem(dn, why);
         }
         let users = self
-            .compare(&snapshot, &domains, ExternalKind::User)
+            .compare(&servers, &snapshot, &domains, ExternalKind::User)
             .await?;
         let mut groups = self
-            .compare(&snapshot, &domains, ExternalKind::Group)
+            .compare(&servers, &snapshot, &domains, ExternalKind::Group)
             .await?;
         (self.report.0.users, self.report.0.groups) = (users.found, groups.found);
         let percent = servers.settings.max_disabled_percent();
         let excess = users.excess(percent).or_else(|| groups.excess(percent));
         if let Some(why) = excess.filter(|_| !request.force) {
-            (self.report.0.error, self.report.0.stopped) = (why, true);
+            if !self.dry_run {
+                // The dry run below reports these entries' problems.
+                self.attempt(ExternalKind::User, users.urgent).await?;
+            }
+            let done = match self.report.0.counts.is_empty() {
+                true => "nothing was changed",
+                false => "only locks and password changes were applied",
+            };
+            (self.report.0.error, self.report.0.stopped) = (format!("{why}; {done}"), true);
             self.dry_run = true;
         }
         let unaddressed = self
@@ -87,7 +99,13 @@ impl Run<'_> {
         self.write(ExternalKind::User, users.changed).await?;
         self.write(ExternalKind::Group, groups.changed).await?;
         self.write_unaddressed(unaddressed).await?;
-        self.members(&snapshot).await
+        self.members(&snapshot).await?;
+        self.report_orphans(&snapshot);
+        self.report_aliases(&snapshot).await?;
+        if request.dry_run {
+            self.report_unmapped(&snapshot);
+        }
+        Ok(())
     }
 
     /// The domain's servers, and all domains that use them.
@@ -101,6 +119,7 @@ impl Run<'_> {
 
     async fn compare(
         &mut self,
+        servers: &Servers,
         snapshot: &Snapshot,
         domains: &[String],
         kind: ExternalKind,
@@ -113,10 +132,12 @@ impl Run<'_> {
                     scope: Some(scope(domain, kind)),
                     after,
                     unlinked: false,
-                    ..ListExternalRequest::default()
+                    orphans: kind == ExternalKind::User && domain == self.domain,
+                    check_passwords: self.dry_run || !servers.started,
                 };
                 let page = self.store.list_external(request).await?;
                 self.unaddressed.note(&page, self.domain);
+                self.orphans.extend(page.orphans);
                 for entry in page.entries {
                     let principal = (entry.principal, entry.address.clone());
                     self.principals.insert(entry.external_id.clone(), principal);
@@ -130,7 +151,17 @@ impl Run<'_> {
         own.extend(self.gaining_addresses(snapshot));
         let is_linked = |id: &str| self.principals.contains_key(id);
         let objects = &snapshot.objects;
-        Ok(Difference::new(self.domain, kind, objects, own, is_linked))
+        let rules = match servers.current_rules {
+            true => Rules::Current,
+            false => Rules::Former,
+        };
+        Ok(Difference::new(
+            self.domain,
+            (kind, rules),
+            objects,
+            own,
+            is_linked,
+        ))
     }
 
     async fn remove_groups(&mut self, groups: &[ExternalEntry]) -> Result<(), Failure> {

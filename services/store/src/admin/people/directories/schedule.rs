@@ -116,6 +116,9 @@ impl LdapAdmin {
             tracing::warn!(domain, %error, "routing did not run the directory sync");
             Status::unavailable(no_routing(&error))
         })?;
+        if report.stopped && !request.dry_run {
+            in_force().await;
+        }
         if request.dry_run || !report.error.is_empty() {
             return Ok(report);
         }
