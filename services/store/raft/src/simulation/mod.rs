@@ -116,16 +116,25 @@ fn no_seed_breaks_a_promise() {
 
 #[test]
 fn a_seed_gives_the_same_history_again() {
-    for seed in 1..4 {
-        let first = sound(seed, PLAN);
+    let histories = [1, 2, 3].map(|seed| sound(seed, PLAN));
+    for (seed, first) in (1..).zip(&histories) {
         assert_eq!(first.difference(&sound(seed, PLAN)), None, "seed {seed}");
-        assert_ne!(first.difference(&sound(seed + 1, PLAN)), None);
+        assert_ne!(first.difference(&histories[seed as usize % 3]), None);
     }
 }
 
 /// Whether some seed shows that one of these promises is broken.
 fn found(mutant: Mutant, promises: &[Broken]) -> bool {
-    MUTANT_SEEDS.into_iter().any(|seed| {
+    // A seed that is known to find the mutant comes first, since each takes seconds.
+    let known = match mutant {
+        Mutant::ForgottenVote => 33,
+        Mutant::ForgottenPlace => 5,
+        Mutant::StoppedClock => 2,
+        Mutant::UnaskedReads => 1,
+        _ => 0,
+    };
+    let others = MUTANT_SEEDS.filter(|seed| *seed != known);
+    std::iter::once(known).chain(others).any(|seed| {
         let plan = Plan {
             mutant: Some(mutant),
             ..PLAN
