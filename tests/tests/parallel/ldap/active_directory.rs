@@ -62,17 +62,18 @@ async fn scenario() -> Result<()> {
     site.has_mail("carol", 1).await?;
     site.no_login("carol", "another", WRONG).await?;
 
-    // An alias becomes the address, one user is disabled, and one has expired.
+    // An alias becomes the address, one user is disabled, and one has expired and must change the password.
     let addresses = "SMTP:oz@example.org\nproxyAddresses: smtp:carol@example.org";
     let records = [
         set(r"Oz\, Carol", "mail", "oz@example.org"),
         set(r"Oz\, Carol", "proxyAddresses", addresses),
         set("dave", "userAccountControl", "514"),
         set("erin", "accountExpires", "130000000000000000"),
+        set("erin", "pwdLastSet", "0"),
     ];
     change(&records).await?;
     site.no_login("dave", SECRET, WRONG).await?;
-    let counts = json!({"rename": 1, "update": 1, "disable": 2});
+    let counts = json!({"rename": 1, "update": 1, "password": 1, "disable": 2});
     assert_eq!(site.sync().await?, counts);
     site.send("carol").await?;
     site.has_mail("oz", 2).await?;

@@ -5,6 +5,7 @@ mod groups;
 mod openldap;
 mod people;
 mod slapd;
+mod users;
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::cluster::Builder;

@@ -6,7 +6,7 @@ use postino_tests::port::Port;
 use postino_tests::replicas::agree;
 use postino_tests::wait::{seconds, until};
 use postino_tests::{Cluster, PASSWORD};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::slapd::{Slapd, delete, group, set, user};
 use super::{SECRET, SYNC, Site, WRONG, at};
@@ -18,7 +18,7 @@ const LOCK: &str = "pwdAccountLockedTime";
 async fn a_domain_follows_its_directory() -> Result<()> {
     let mut slapd = Slapd::new().await?;
     let builder = Cluster::builder().tls().set("listen.web", "127.0.0.1:0");
-    let site = Site::start(builder).await?;
+    let site = Site::start(builder.set("access.login_recheck", "1s")).await?;
     site.done("admin grant bob@example.org --global").await?;
     site.done("domain add example.net").await?;
     fill(&slapd).await?;
@@ -31,14 +31,20 @@ async fn a_domain_follows_its_directory() -> Result<()> {
     guard(&site, &slapd).await?;
     second_domain(&site, &slapd, &flags).await?;
     outage(&site, &mut slapd).await?;
+    super::users::scenario(&site, &slapd).await?;
     schedule(&site, &slapd, &flags).await?;
 
     site.done("directory remove example.org").await?;
     site.refused(SHOW, "has no directory").await?;
     site.no_login("u7", SECRET, WRONG).await?;
     site.send("u7").await?;
+    super::users::reconnect(&site, &slapd, &flags).await?;
     let audit = site.done("audit list --json").await?;
     assert!(audit.contains("AddDirectory") && !audit.contains(SECRET));
+    // A scheduled sync has created erin.
+    let erin = json!({"domain": "example.org", "address": at("erin"), "changes": "create"});
+    let acts: Vec<Value> = serde_json::from_str(&audit)?;
+    assert!(acts.iter().any(|act| act["arguments"] == erin), "{audit}");
     agree(&site.0, "store-1").await?;
     site.0.down().await
 }
@@ -107,7 +113,9 @@ async fn first_sync(site: &Site) -> Result<()> {
     let planned = site.json(&format!("{SYNC} --dry-run")).await?;
     let problem = r#"cn=typo,o=test: "no address" is not an address"#;
     let outside = "staff@example.org: the outside member f1@remote.test is not copied (postino group member add)";
-    assert_eq!(planned["problems"], json!([problem, outside]));
+    let alias = "carol@example.org: alias boss@example.net is not copied: its domain does not belong to \
+        this directory; see postino organisation";
+    assert_eq!(planned["problems"], json!([problem, outside, alias]));
     assert_eq!(site.json("account list").await?, before);
     let counts = json!({"create": 10, "adopt": 2, "update": 2, "create-group": 3, "add-member": 6});
     assert_eq!(site.sync().await?, counts);

@@ -13,11 +13,13 @@ use tokio::net::TcpStream;
 
 use super::SECRET;
 
-/// Exchange's attributes of groups, under the OID arc for examples (RFC 5612).
+/// Exchange's attributes, under the OID arc for examples (RFC 5612).
 const EXCHANGE: &str = "\
 attributetype (1.3.6.1.4.1.32473.470.1 NAME 'authOrig' SUP distinguishedName)
 attributetype (1.3.6.1.4.1.32473.470.2 NAME 'unauthOrig' SUP distinguishedName)
 attributetype (1.3.6.1.4.1.32473.470.3 NAME 'msExchRequireAuthToSendTo' SUP name)
+attributetype (1.3.6.1.4.1.32473.420.1 NAME 'msExchRecipientTypeDetails' SUP name)
+attributetype (1.3.6.1.4.1.32473.420.2 NAME 'msExchHideFromAddressLists' SUP name)
 ";
 
 pub(super) struct Slapd {

@@ -15,6 +15,7 @@ import { Page } from "../Page";
 import { Targets, TargetsInput } from "../Targets";
 import type { AccountDetails } from "../types";
 import { AccountLogins } from "./AccountLogins";
+import { AccountSource } from "./AccountSource";
 import { AccountState, Actions, usage } from "./Accounts";
 import { DeletedMail } from "./DeletedMail";
 import { OwnerShares } from "./Shares";
@@ -154,6 +155,7 @@ export function Account({ address }: { address: string }): JSX.Element {
                 ]}
               />
             </div>
+            {!account.shared && <AccountSource address={address} />}
             <Forwarding account={account} onDone={details.reload} />
             <Vacation address={address} />
             <h2>{own.addresses}</h2>

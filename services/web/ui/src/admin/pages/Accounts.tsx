@@ -19,6 +19,7 @@ import { renaming } from "../rename";
 import { State } from "../State";
 import { PagedTable } from "../Table";
 import type { Account, Schemas } from "../types";
+import { DirectoryWarning } from "./AccountSource";
 import { removeAccount } from "./RemovedAccounts";
 
 const own = messages(
@@ -78,6 +79,7 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
       title: `${own.setPassword}: ${address}`,
       body: (
         <>
+          <DirectoryWarning address={address} />
           <Input label={common.password} name="password" kind="password" />
           <Checkbox label={own.revoke} name="revoke" />
         </>
