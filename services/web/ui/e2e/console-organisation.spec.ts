@@ -87,6 +87,18 @@ test("a directory is added, tried and synchronised, and its password never retur
       expect(answer).toContain(domain);
       expect(answer).not.toContain(BIND.password);
     }
+
+    // A local password comes with a warning, and a way back.
+    const [directory, source] = [page.url(), page.getByRole("region", { name: "Source" })];
+    await page.goto(`/admin#/accounts/${user}`);
+    await expect(source).toContainText("LDAP");
+    await act(page, user, "Set permanent password");
+    await expect(page.getByRole("dialog")).toContainText("This is an LDAP user");
+    await fill(page, { Password: "heron cable tundra" }, "Save");
+    await button(page, "Use the directory’s password").click();
+    await fill(page, {}, "Use the directory’s password");
+    await expect(source).not.toContainText("Local password");
+    await page.goto(directory);
     await act(page, domain, "Remove");
     await fill(page, {}, "Remove");
     await expect(page.getByText("Nothing found.")).toBeVisible();

@@ -41,7 +41,8 @@ impl Run<'_> {
         let known: HashSet<&str> = own.iter().map(|(address, _)| address.as_str()).collect();
         for address in std::mem::take(&mut self.orphans) {
             if !known.contains(address.to_lowercase().as_str()) {
-                let why = "the account has no entry in the directory; disable or remove it";
+                let why =
+                    "the account has no entry in the directory; disable it, or give it a password";
                 self.report.problem(&address, why);
             }
         }

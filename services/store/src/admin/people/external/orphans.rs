@@ -20,7 +20,7 @@ const READS: usize = 32;
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 impl ExternalService {
-    /// The addresses of the orphans among a page of entries.
+    /// The addresses of the orphans among a page of entries. An account with a local password is none.
     pub(super) async fn orphans(
         &self,
         group: &Group,
@@ -30,22 +30,20 @@ impl ExternalService {
         let unlinked = entries.iter().filter(|it| !it.linked && !it.disabled);
         let ids = Vec::from_iter(unlinked.map(|it| it.principal));
         let found = self.shards.read(group, move |rows, space| {
-            let (mut orphans, mut unknown) = (Vec::new(), Vec::new());
+            let mut unmanaged = Vec::new();
             for id in ids {
                 let standing = Standing::read(rows, space, id).map_err(broken)?;
-                let account = account_entry(rows, space, id).map_err(broken)?;
-                let account = account.filter(|_| !standing.is_managed());
-                if !standing.former_ldap_id.is_empty() {
-                    orphans.extend(account.map(|it| it.address));
-                } else if check_passwords && !standing.sso {
-                    unknown.extend(account);
+                let had_entry = !standing.former_ldap_id.is_empty();
+                if !standing.is_managed() && (had_entry || (check_passwords && !standing.sso)) {
+                    unmanaged.extend(account_entry(rows, space, id).map_err(broken)?);
                 }
             }
-            Ok((orphans, unknown))
+            Ok(unmanaged)
         });
-        let (mut orphans, unknown): (Vec<String>, Vec<AccountEntry>) = found.await?;
+        let unmanaged: Vec<AccountEntry> = found.await?;
+        let mut orphans = Vec::new();
         let deadline = Instant::now() + TIMEOUT;
-        for some in unknown.chunks(READS) {
+        for some in unmanaged.chunks(READS) {
             let checks = Vec::from_iter(some.iter().map(|it| self.lacks_password(it, deadline)));
             let checked = some.iter().zip(join_all(checks).await);
             orphans.extend(checked.filter(|it| it.1).map(|it| it.0.address.clone()));

@@ -155,7 +155,7 @@ export function Account({ address }: { address: string }): JSX.Element {
                 ]}
               />
             </div>
-            {!account.shared && <AccountSource address={address} />}
+            {!account.shared && <AccountSource account={account} />}
             <Forwarding account={account} onDone={details.reload} />
             <Vacation address={address} />
             <h2>{own.addresses}</h2>

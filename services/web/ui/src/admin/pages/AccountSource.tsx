@@ -1,4 +1,5 @@
 import type { JSX } from "preact";
+import { useEffect, useRef } from "preact/hooks";
 import { Button } from "../../shared/Button";
 import { request } from "../../shared/http";
 import { messages } from "../../shared/i18n";
@@ -6,7 +7,7 @@ import { ask } from "../../shared/overlays";
 import { Notice } from "../../shared/Status";
 import { may, url, useGet } from "../api";
 import { Facts } from "../Figures";
-import type { Schemas } from "../types";
+import type { AccountDetails, Schemas } from "../types";
 
 const own = messages(
   {
@@ -51,14 +52,26 @@ export function DirectoryWarning({ address }: { address: string }): JSX.Element 
 }
 
 /** The systems that manage an account. It shows nothing for an ordinary local account. */
-export function AccountSource({ address }: { address: string }): JSX.Element | null {
+export function AccountSource({ account }: { account: AccountDetails }): JSX.Element | null {
+  const { address } = account;
   const { data: source, reload } = useSource(address);
+  // The page loads the account again after each action, such as a new password.
+  const first = useRef(account);
+  useEffect(() => {
+    if (account !== first.current) reload();
+  }, [account]);
   if (!source) return null;
   const links = [source.ldap && "LDAP", source.scim && "SCIM", source.sso && own.sso].filter(Boolean).join(", ");
   if (!links && !source.needsConsent) return null;
   const replaces = source.ldap && source.localPassword;
   const confirm = (title: string, body: string, run: () => Promise<unknown>): void =>
-    ask({ title: `${title}: ${address}`, body, submit: title, isDestructive: true, onSubmit: () => run().then(reload) });
+    ask({
+      title: `${title}: ${address}`,
+      body,
+      submit: title,
+      isDestructive: true,
+      onSubmit: () => run().then(reload),
+    });
   const remove = (): void =>
     confirm(own.remove, own.removing, () => request("DELETE", url(["accounts", address, "password"])));
   const allow = (): void =>
