@@ -89,6 +89,10 @@ pub const NEVER_MS: u64 = u64::MAX;
 /// The reply in the delivery history of a scheduled message that its sender has canceled.
 pub const CANCELED_BY_SENDER: &str = "canceled by the sender";
 
+/// Starts the `last_reply` of a scheduled message that its sender may no longer send. The reason follows.
+#[doc(hidden)]
+pub const NOT_RELEASED: &str = "the scheduled message was not sent: ";
+
 /// The upper bounds of the age classes in `DestinationCount::by_age`, in minutes. The last class has none.
 pub const QUEUE_AGE_MINUTES: [u64; 9] = [5, 10, 20, 40, 80, 160, 320, 640, 1280];
 

@@ -6,6 +6,7 @@ use crate::account::{self, AccountAction};
 use crate::account_removal::{self, RemovedArgs};
 use crate::account_source::{self, AdoptionArgs};
 use crate::deleted_mail::{self, RecoverArgs};
+use crate::forward_outside::{self, OutsideAction};
 use crate::names::{self, ProfileArgs};
 use crate::next_step::{ACCOUNTS, ADDRESSES, DOMAINS};
 use crate::target::Target;
@@ -73,6 +74,17 @@ enum Action {
         /// The account's address.
         address: String,
     },
+    /// After a stolen password: end all logins, hold queued mail, and suspend all that passes mail on.
+    Secure {
+        /// The account's address.
+        address: String,
+        /// List the steps, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// More subcommands of `forward`.
+    #[command(skip)]
+    Outside(OutsideAction),
     /// Bring back deleted mail, to its mailboxes and with its flags.
     Recover(RecoverArgs),
     /// List the removed accounts that can still be restored.
@@ -99,12 +111,20 @@ enum Action {
 impl FromArgMatches for AccountCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let remove = matches.subcommand_matches("remove");
+        let forward = matches.subcommand_matches("forward");
+        let is_outside = |it: &&ArgMatches| {
+            it.subcommand_name()
+                .is_some_and(OutsideAction::has_subcommand)
+        };
         let profile = matches
             .subcommand_matches("add")
             .map(ProfileArgs::from_arg_matches);
         Ok(Self {
             profile: profile.transpose()?.unwrap_or_default(),
-            action: Action::from_arg_matches(matches)?,
+            action: match forward.filter(is_outside) {
+                Some(forward) => Action::Outside(OutsideAction::from_arg_matches(forward)?),
+                None => Action::from_arg_matches(matches)?,
+            },
             one_time: ["add", "passwd"]
                 .into_iter()
                 .filter_map(|name| matches.subcommand_matches(name))
@@ -127,6 +147,7 @@ impl Subcommand for AccountCommand {
             .help("Erase the account at once, so that it cannot be restored");
         Action::augment_subcommands(command)
             .mut_subcommand("remove", |it| it.arg(purge))
+            .mut_subcommand("forward", OutsideAction::augment_subcommands)
             .mut_subcommand("add", ProfileArgs::augment_args)
             .mut_subcommand("add", |it| {
                 it.arg(one_time::flag().conflicts_with_all(["shared", "room", "external"]))
@@ -188,6 +209,13 @@ impl AccountCommand {
             Action::Adoption(arguments) => account_source::set_adoption(&target, arguments).await,
             Action::RemovePassword { address } => {
                 account_source::remove_password(&target, address).await
+            }
+            Action::Secure { address, dry_run } => {
+                crate::secure::run(&target, address, dry_run).await
+            }
+            Action::Outside(action) => {
+                let done = forward_outside::run(&target, action).await;
+                return done.map_err(|error| error.or_see(DOMAINS, DOMAINS));
             }
             Action::Recover(arguments) => deleted_mail::recover(&target, arguments).await,
             Action::Removed { domain } => account_removal::list(&target, domain).await,

@@ -2,10 +2,10 @@
 
 use clap::Subcommand;
 use postino_client::AdminClient;
-use postino_proto::admin::v1::{GetForwardRequest, SetForwardRequest};
+use postino_proto::admin::v1::{AccountForwarding, GetForwardRequest, SetForwardRequest};
 use serde::Serialize;
 
-use super::{AdminError, alias_members, output};
+use super::{AdminError, alias_members, forward_outside, output};
 
 /// The subcommands of `postino account forward`.
 #[derive(Debug, Subcommand)]
@@ -20,7 +20,7 @@ pub enum ForwardAction {
         #[arg(long)]
         no_copy: bool,
     },
-    /// Show where an account's mail is forwarded.
+    /// Show where an account's mail is forwarded, and where its Sieve script sends it.
     Show { address: String },
     /// Stop forwarding an account's mail.
     Clear { address: String },
@@ -33,6 +33,8 @@ struct Row {
     keeps_copy: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     gone_targets: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    sieve: Vec<forward_outside::Row>,
 }
 
 pub(super) async fn run(
@@ -48,6 +50,7 @@ pub(super) async fn run(
         };
         admin.set_forward(request).await.map(|_| address)
     };
+    let is_shown = matches!(action, ForwardAction::Show { .. });
     let address = match action {
         ForwardAction::Set {
             address,
@@ -63,7 +66,13 @@ pub(super) async fn run(
     let found = admin.get_forward(request).await?;
     let forward = found.forward.unwrap_or_default();
     let targets = forward.targets.join(", ");
+    let elsewhere = match is_shown {
+        true => forward_outside::of_account(admin, &address).await,
+        false => AccountForwarding::default(),
+    };
+    let sieve = forward_outside::scripted(&elsewhere);
     let sentence = match (targets.is_empty(), forward.no_copy) {
+        (true, _) if !sieve.is_empty() => format!("{address} sends mail on by Sieve"),
         (true, _) => format!("{address} does not forward"),
         (false, false) => format!("{address} forwards to {targets} and keeps a copy"),
         (false, true) => format!("{address} forwards to {targets} and keeps no copy"),
@@ -73,8 +82,10 @@ pub(super) async fn run(
         targets: forward.targets,
         keeps_copy: !forward.no_copy,
         gone_targets: found.gone_targets,
+        sieve,
     };
-    output::done(json, &sentence, &row);
+    let lines = [vec![sentence], forward_outside::lines(&elsewhere)].concat();
+    output::done(json, &lines.join("\n"), &row);
     if !row.targets.is_empty() || !row.gone_targets.is_empty() {
         output::warnings(&alias_members::problems(admin, &row.address).await);
     }

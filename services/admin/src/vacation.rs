@@ -34,6 +34,11 @@ pub(crate) enum VacationAction {
         #[arg(long, value_name = "DATE", value_parser = end)]
         until: Option<Timestamp>,
     },
+    /// Turn the vacation reply on again, with its text and dates.
+    On {
+        /// The account's address.
+        address: String,
+    },
     /// Turn the vacation reply off. Its text stays.
     Off {
         /// The account's address.
@@ -63,6 +68,7 @@ fn time(text: &str, day: fn(Date) -> Result<Date, jiff::Error>) -> Result<Timest
 
 pub(crate) async fn run(target: &Target, action: VacationAction) -> Result<(), AdminError> {
     let admin = target.admin()?;
+    let enabled = matches!(action, VacationAction::On { .. });
     let vacation = match action {
         VacationAction::Show { address } => {
             admin.get_vacation(GetVacationRequest { address }).await?
@@ -84,14 +90,14 @@ pub(crate) async fn run(target: &Target, action: VacationAction) -> Result<(), A
             };
             admin.set_vacation(request).await?
         }
-        VacationAction::Off { address } => {
+        VacationAction::On { address } | VacationAction::Off { address } => {
             let request = GetVacationRequest {
                 address: address.clone(),
             };
             let old = admin.get_vacation(request).await?;
             let request = SetVacationRequest {
                 address,
-                enabled: false,
+                enabled,
                 from_ms: old.from_ms,
                 to_ms: old.to_ms,
                 subject: old.subject,

@@ -219,8 +219,14 @@ impl Desk {
                 refused(recipients, &reply)
             }
             Group::Cancelled { recipients } => {
-                let why = "an operator has cancelled the delivery";
-                let reply = Reply::new(554, EnhancedStatus::permanent(0, 0), why);
+                let mut replies = job.letter.recipients.iter().map(|it| &it.last_reply);
+                let reply = match replies.find(|it| it.starts_with(postino_proto::NOT_RELEASED)) {
+                    Some(why) => Reply::new(550, EnhancedStatus::permanent(7, 1), why.clone()),
+                    None => {
+                        let why = "an operator has cancelled the delivery";
+                        Reply::new(554, EnhancedStatus::permanent(0, 0), why)
+                    }
+                };
                 refused(recipients, &reply)
             }
         }

@@ -84,6 +84,7 @@ impl Session {
         letter.origin.grant = Some(AuthorGrant {
             owner: owner.id,
             domain: author.domain().to_string(),
+            needs_send_as: owner.send_as,
         });
         let entry = self
             .server

@@ -31,7 +31,7 @@ pub use input::{Account, Environment, Message, NoAccount, Source};
 pub use limits::Limits;
 pub use notification::Notification;
 pub use outcome::{Action, Duplicate, Effect, Evaluation, Key, Origin, Outcome, Store};
-pub use redirects::redirects;
+pub use redirects::{notified, redirects};
 pub use reply::Reply;
 pub use run::{evaluate, run};
 pub use script::{EXTENSIONS, Include, Location, Needs, Script};

@@ -1,5 +1,6 @@
 //! The addresses that a script may redirect to, found without running it.
 
+use crate::mailto::Mailto;
 use crate::syntax::{self, Argument, Node};
 use crate::{CompileError, Limits};
 
@@ -9,18 +10,37 @@ use crate::{CompileError, Limits};
 /// The first syntax error, or an exceeded limit.
 pub fn redirects(source: &[u8], limits: &Limits) -> Result<Vec<String>, CompileError> {
     let mut found = Vec::new();
-    collect(syntax::parse(source, limits)?, &mut found);
+    collect(syntax::parse(source, limits)?, "redirect", &mut found);
     Ok(found)
 }
 
-fn collect(commands: Vec<Node>, found: &mut Vec<String>) {
+/// The recipients of each `notify` command. A URI with variables is returned as it is written.
+///
+/// # Errors
+/// The first syntax error, or an exceeded limit.
+#[doc(hidden)]
+pub fn notified(source: &[u8], limits: &Limits) -> Result<Vec<String>, CompileError> {
+    let (mut methods, mut found) = (Vec::new(), Vec::new());
+    collect(syntax::parse(source, limits)?, "notify", &mut methods);
+    for method in methods {
+        match Mailto::parse(&method) {
+            Ok(mailto) if !method.contains("${") => {
+                found.extend(mailto.recipients().map(ToString::to_string));
+            }
+            _ => found.push(method),
+        }
+    }
+    Ok(found)
+}
+
+fn collect(commands: Vec<Node>, name: &str, found: &mut Vec<String>) {
     for mut command in commands {
-        if command.name == "redirect"
+        if command.name == name
             && let Some((_, Argument::String(address))) = command.arguments.pop()
         {
             found.push(address);
         }
-        collect(command.block.unwrap_or_default(), found);
+        collect(command.block.unwrap_or_default(), name, found);
     }
 }
 
@@ -35,5 +55,13 @@ mod tests {
             reject "redirect \"string@x.test\";";"#;
         let found = redirects(source, &Limits::default()).unwrap();
         assert_eq!(found, ["a@x.test", "${to}"]);
+    }
+
+    #[test]
+    fn a_notification_names_all_its_recipients() {
+        let source =
+            br#"notify :message "m" "mailto:a@x.test?cc=b@x.test"; notify "mailto:${to}";"#;
+        let found = notified(source, &Limits::default()).unwrap();
+        assert_eq!(found, ["a@x.test", "b@x.test", "mailto:${to}"]);
     }
 }

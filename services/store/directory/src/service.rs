@@ -6,6 +6,7 @@ use postino_proto::store::v1::*;
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::lookup::account_entry;
+use postino_store_request::outside;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::{
     Flow, Rows, domain_limits, groups, last_u64, names, organisations,
@@ -154,7 +155,7 @@ fn lookup(
             Some(entry) => {
                 let (limits, usage) = domain_limits::find(rows, space, domain)?.unwrap_or_default();
                 Some(Entry::Account(AccountEntry {
-                    forward,
+                    forward: outside::allowed(rows, space, domain, forward)?,
                     domain_full: usage.full,
                     domain_daily_recipients: limits.daily_recipients,
                     ..entry

@@ -21,6 +21,7 @@ use tonic::Status;
 use tracing::field::Empty;
 
 use super::FilterService;
+use super::confinement::Questions;
 use super::content::Content;
 use super::evaluate::{Delivery, Evaluated, Job, Pace, moving};
 use super::listing::is_junk;
@@ -222,7 +223,9 @@ impl FilterService {
                 }
                 None => None,
             };
-            if domain.is_some() || row.sieve.is_some_and(|state| state.in_use) {
+            if domain.as_ref().is_some_and(|it| !it.is_empty())
+                || row.sieve.is_some_and(|state| state.in_use)
+            {
                 let (recipient, account) = (target.recipient, target.account);
                 jobs.push(Job {
                     recipient,
@@ -288,6 +291,7 @@ impl FilterService {
             global: None,
             library: Arc::clone(&self.sieve),
             is_spoofed,
+            questions: Questions::default(),
             hourly_limit: self.config.sieve_hourly_limit,
             mailbox_limit: self.config.mailbox_limit,
             now_ms: now_ms(),
@@ -317,7 +321,15 @@ impl FilterService {
             )
         };
         let spans: Vec<_> = delivery.jobs.iter().map(span).collect();
-        let Evaluated { verdicts, replies } = self.evaluate(shard, &delivery).await?;
+        let mut evaluated = self.evaluate(shard, &delivery).await?;
+        let temporary = |status: Status| Status::unavailable(status.message());
+        while Box::pin(delivery.questions.answer(&self.everywhere))
+            .await
+            .map_err(temporary)?
+        {
+            evaluated = self.evaluate(shard, &delivery).await?;
+        }
+        let Evaluated { verdicts, replies } = evaluated;
         // A domain's script may edit headers a moment before this shard's level has risen.
         let has_edits = verdicts
             .iter()

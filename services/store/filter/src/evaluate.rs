@@ -16,6 +16,7 @@ use postino_types::QueueId;
 use tonic::Status;
 
 use super::account::Facts;
+use super::confinement::{Confinement, Questions};
 use super::content::Content;
 use super::edits::Edits;
 use super::library::{AFTER, BEFORE, Compiled, Library};
@@ -61,6 +62,7 @@ pub(super) struct Delivery {
     pub(super) library: Arc<Library>,
     /// The message fails DMARC, and would pass it when sent on from here.
     pub(super) is_spoofed: bool,
+    pub(super) questions: Questions,
     pub(super) hourly_limit: u32,
     pub(super) mailbox_limit: u32,
     pub(super) now_ms: u64,
@@ -181,6 +183,13 @@ impl Delivery {
             (evaluation, error) = (kept(), Some(cause));
             Edits::default()
         });
+        let is_redirect = |it: &Action| matches!(it.effect, Effect::Redirect(_));
+        let sends = !evaluation.notifications.is_empty()
+            || evaluation.outcome.actions.iter().any(is_redirect);
+        let credential = match sends {
+            true => account::find_credential(snapshot, space, job.account).map_err(broken)?,
+            false => None,
+        };
         let planner = Planner {
             delivery: self,
             job,
@@ -191,6 +200,13 @@ impl Delivery {
             environment: &environment,
             original: &original,
             edits: &edits,
+            confinement: Confinement {
+                questions: &self.questions,
+                job,
+                own: &own,
+                address: &row.address,
+                is_disabled: credential.is_some_and(|it| it.disabled),
+            },
             sent: state.sent_at(self.now_ms),
         };
         let mut plan = planner.plan(evaluation, error.as_deref(), own.vacation.as_ref(), replies);
@@ -336,6 +352,7 @@ mod tests {
             global: None,
             library: Arc::default(),
             is_spoofed: false,
+            questions: Questions::default(),
             hourly_limit: 0,
             mailbox_limit: 0,
             now_ms: 1_000,

@@ -8,6 +8,7 @@
 
 mod account;
 mod admin;
+mod confinement;
 mod content;
 mod delivery;
 mod edits;
@@ -49,6 +50,7 @@ use tonic::{Request, Response, Status};
 
 pub use held::{FIRST_HELD_COPY, HeldCopies};
 use library::Library;
+pub use redirects::Outgoing;
 pub use submission::Submission;
 
 /// Changes in one call, and bytes of all of them.
@@ -81,6 +83,12 @@ impl FilterService {
     /// Adds `Scripts` and `Senders`. The admin services add `Sieve`, behind the audit log.
     pub fn add_routes(&self, router: &mut Router) {
         add_routes!(router, *self => ScriptsServer, SendersServer);
+    }
+
+    /// The client that reaches all shards, with its cache of the directory.
+    #[doc(hidden)]
+    pub fn store(&self) -> &StoreClient {
+        &self.everywhere
     }
 
     /// Writes the counts of script runs.

@@ -1,6 +1,6 @@
 //! The compiled scripts of accounts and domains, in bounded caches.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -18,12 +18,13 @@ use postino_store_db::{DbError, Space};
 use postino_store_state::levels;
 use postino_store_state::model::{Rows, records, sieve};
 use postino_telemetry::metric::Exposition;
-use postino_types::ShardId;
+use postino_types::{EmailAddress, ShardId};
 use prost::Message;
 use tokio::sync::Semaphore;
 use tonic::{Code, Status};
 
 use super::global;
+use super::redirects::Outgoing;
 
 /// Estimated bytes of compiled scripts in each cache.
 const MEMORY: u64 = 64 << 20;
@@ -41,6 +42,10 @@ pub(super) struct Compiled {
     pub(super) vacation: Option<VacationResponse>,
     /// Why a stored script does not compile, which can follow from a release with other limits.
     pub(super) error: Option<String>,
+    /// A domain's accounts may not send their mail on to outside addresses.
+    pub(super) outside_forbidden: bool,
+    /// The folded addresses that a domain's scripts redirect to or notify.
+    pub(super) targets: HashSet<String>,
     weight: usize,
 }
 
@@ -90,10 +95,20 @@ impl Compiled {
     }
 
     fn of_domain(scripts: &DomainScripts) -> Self {
-        let mut compiled = Self::default();
+        let mut compiled = Self {
+            outside_forbidden: scripts.outside_forbidden,
+            ..Self::default()
+        };
         for (name, source) in [(BEFORE, &scripts.before), (AFTER, &scripts.after)] {
             if !source.is_empty() {
                 compiled.add(name, source);
+                let limits = Limits::default();
+                let mut targets = postino_sieve::redirects(source, &limits).unwrap_or_default();
+                targets.extend(postino_sieve::notified(source, &limits).unwrap_or_default());
+                for target in targets {
+                    let address = Outgoing::bare(&target).parse::<EmailAddress>();
+                    compiled.targets.extend(address.ok().map(|it| it.folded()));
+                }
             }
         }
         compiled
@@ -105,6 +120,11 @@ impl Compiled {
             compiled.add(&script.name, &script.source);
         }
         compiled
+    }
+
+    /// Whether there is no script to run.
+    pub(super) fn is_empty(&self) -> bool {
+        self.scripts.is_empty() && self.error.is_none()
     }
 
     fn weight(&self) -> u32 {
@@ -302,7 +322,7 @@ async fn read_domain(shards: &Shards, domain: String) -> Result<DomainScripts, S
     }
 }
 
-async fn read_global(shards: &Shards) -> Result<GlobalScripts, Status> {
+pub(super) async fn read_global(shards: &Shards) -> Result<GlobalScripts, Status> {
     if let Some(scripts) = read_replica(shards, global::KEY.to_owned()).await? {
         return Ok(scripts);
     }

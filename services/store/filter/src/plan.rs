@@ -17,6 +17,7 @@ use postino_types::{EmailAddress, Flag, MailboxName, QueueId, ShardId};
 use prost::Message as _;
 
 use super::account::{Facts, special_use};
+use super::confinement::Confinement;
 use super::edits::Edits;
 use super::evaluate::{Delivery, Job};
 
@@ -43,6 +44,7 @@ pub(super) struct Planner<'a, 's> {
     /// The header as it was accepted.
     pub(super) original: &'a [u8],
     pub(super) edits: &'a Edits,
+    pub(super) confinement: Confinement<'a>,
     /// Recipients that the account's scripts have sent to in this hour.
     pub(super) sent: u32,
 }
@@ -72,7 +74,7 @@ impl Planner<'_, '_> {
         let mut vacation = None;
         for (index, Action { effect, origin }) in outcome.actions.into_iter().enumerate() {
             let edit = self.edits.number(index);
-            let mut note = match origin {
+            let mut note = match &origin {
                 Some(origin) => format!("{effect} by {origin}"),
                 None => format!("implicit {effect}"),
             };
@@ -88,7 +90,11 @@ impl Planner<'_, '_> {
                     edit,
                     ..self.file_into(&store, &mut note)
                 }),
-                Effect::Redirect(to) => match self.forbids_redirect(&to, edit, targets.len()) {
+                Effect::Redirect(to) => match self
+                    .confinement
+                    .forbids(&to, origin.as_ref())
+                    .or_else(|| self.forbids_redirect(&to, edit, targets.len()))
+                {
                     None => targets.push((edit, to)),
                     Some(why) => {
                         note += &format!(" (not sent: {why})");

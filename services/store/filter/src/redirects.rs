@@ -2,52 +2,112 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use bytes::Bytes;
+use postino_client::StoreClient;
 use postino_proto::console::v1::Redirects;
-use postino_proto::store::v1::{Account, GetScriptRequest, ListScriptsRequest, ScriptKey};
-use postino_sieve::{Limits, Location, Script};
-use postino_store_cluster::shards::internal;
+use postino_proto::store::v1::{
+    Account, GetScriptRequest, ListScriptsRequest, ScriptKey, ScriptSet,
+};
+use postino_sieve::{Include, Limits, Location, Script};
+use postino_store_cluster::shards::{Shards, internal};
 use tonic::Status;
 
 use super::FilterService;
+use super::library::read_global;
 
-/// The redirects of a script, and the names of the account's scripts that it includes.
-fn read(source: &[u8]) -> (Vec<String>, Vec<String>) {
-    let limits = Limits::default();
-    // A script that does not compile does nothing at delivery.
-    let Ok(script) = Script::compile(source, &limits) else {
-        return Default::default();
-    };
-    let includes = script.needs().includes.iter();
-    let own = includes.filter(|include| include.location == Location::Personal);
-    (
-        postino_sieve::redirects(source, &limits).unwrap_or_default(),
-        own.map(|include| include.name.clone()).collect(),
-    )
+/// What an account's active script sends, with the scripts that it includes.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct Outgoing {
+    /// The account's scripts and vacation response.
+    pub set: ScriptSet,
+    /// The addresses of `redirect` commands, as they are written.
+    pub redirects: BTreeSet<String>,
+    /// The recipients of `notify` commands.
+    pub notified: BTreeSet<String>,
+    /// Whether there is a `vacation` command.
+    pub replies: bool,
+}
+
+impl Outgoing {
+    /// Reads an account's scripts; on any node.
+    #[postino_boxed::boxed]
+    pub async fn of(
+        shards: &Shards,
+        store: &StoreClient,
+        account: Account,
+    ) -> Result<Self, Status> {
+        let account = Some(account);
+        let mut found = Self {
+            set: store.list_scripts(ListScriptsRequest { account }).await?,
+            ..Self::default()
+        };
+        let mut open = Vec::from_iter(found.set.active_script().map(|script| Include {
+            location: Location::Personal,
+            name: script.name.clone(),
+        }));
+        let mut seen = HashSet::new();
+        while let Some(include) = open.pop() {
+            if !seen.insert(include.clone()) {
+                continue;
+            }
+            let key = ScriptKey::named(&include.name);
+            let source = match include.location {
+                Location::Global => {
+                    let mut all = read_global(shards).await?.scripts.into_iter();
+                    let script = all.find(|script| script.name == include.name);
+                    script.map(|script| script.source).unwrap_or_default()
+                }
+                Location::Personal if found.set.find(&key).is_none() => continue,
+                Location::Personal => {
+                    let script = Some(key);
+                    let stored = store.get_script(GetScriptRequest { account, script });
+                    stored.await?.source
+                }
+            };
+            open.extend(found.add(source).await?);
+        }
+        Ok(found)
+    }
+
+    /// Adds what one script sends. Returns the scripts that it includes.
+    pub(super) async fn add(&mut self, source: Bytes) -> Result<Vec<Include>, Status> {
+        let parsed = tokio::task::spawn_blocking(move || {
+            let limits = Limits::default();
+            let needs = Script::compile(&source, &limits).ok()?.needs().clone();
+            let redirects = postino_sieve::redirects(&source, &limits).ok()?;
+            let notified = postino_sieve::notified(&source, &limits).ok()?;
+            Some((needs, redirects, notified))
+        });
+        // A script that does not compile does nothing at delivery.
+        let (needs, redirects, notified) = parsed.await.map_err(internal)?.unwrap_or_default();
+        self.redirects.extend(redirects);
+        self.notified.extend(notified);
+        self.replies |= needs.vacation;
+        Ok(needs.includes)
+    }
+
+    /// The addresses of redirects and notifications, each once.
+    pub fn targets(&self) -> Vec<String> {
+        let all = self.redirects.union(&self.notified);
+        all.map(|it| Self::bare(it).to_owned()).collect()
+    }
+
+    /// The address in a target, which a script may write as `Name <address>`.
+    pub fn bare(target: &str) -> &str {
+        let bracketed = target.trim_end().strip_suffix('>');
+        let address = bracketed.and_then(|rest| rest.rsplit_once('<'));
+        address.map_or(target, |(_, address)| address).trim()
+    }
 }
 
 impl FilterService {
-    /// The redirects of the active script and of the account's scripts that it includes; on any node.
+    /// The redirects of the active script and of the scripts that it includes; on any node.
     #[postino_boxed::boxed]
     pub async fn redirects_of(&self, account: Account) -> Result<Redirects, Status> {
-        let (store, account) = (&self.everywhere, Some(account));
-        let set = store.list_scripts(ListScriptsRequest { account }).await?;
-        let mut open = Vec::from_iter(set.active_script().map(|script| script.name.clone()));
-        let (mut seen, mut found) = (HashSet::new(), BTreeSet::new());
-        while let Some(name) = open.pop() {
-            let key = ScriptKey::named(&name);
-            if set.find(&key).is_none() || !seen.insert(name) {
-                continue;
-            }
-            let script = Some(key);
-            let stored = store.get_script(GetScriptRequest { account, script });
-            let source = stored.await?.source;
-            let parsed = tokio::task::spawn_blocking(move || read(&source));
-            let (redirects, includes) = parsed.await.map_err(internal)?;
-            found.extend(redirects);
-            open.extend(includes);
-        }
-        let (computed, targets): (Vec<String>, _) =
-            found.into_iter().partition(|target| target.contains("${"));
+        let found = Outgoing::of(&self.shards, &self.everywhere, account).await?;
+        let all = found.redirects.into_iter();
+        let (computed, targets): (Vec<String>, _) = all.partition(|target| target.contains("${"));
         Ok(Redirects {
             targets,
             hidden_targets: 0,

@@ -12,6 +12,8 @@ pub mod intake;
 pub mod leadership;
 pub mod lookup;
 pub mod names;
+#[doc(hidden)]
+pub mod outside;
 pub mod pages;
 mod parts;
 pub mod principals;

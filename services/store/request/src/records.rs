@@ -50,6 +50,7 @@ const fn roles(kind: RecordKind, access: Access) -> &'static [Role] {
         (RecordKind::Dkim | RecordKind::Webhook, _) => &[Role::Queue],
         (RecordKind::Srs | RecordKind::MtaSts, _) => &[Role::Routing],
         (RecordKind::Acme | RecordKind::Web | RecordKind::Push, _) => &[Role::Access],
+        (RecordKind::Secured, _) => &[],
         (RecordKind::Sasl, _) => &[Role::Ingress, Role::Access],
         (RecordKind::Report | RecordKind::Sieve | RecordKind::Retention, _) => &[],
     }

@@ -49,6 +49,10 @@ impl Dispatch for SpoolService {
             suspensions::record(self, &group, command).await?;
         }
         due.letter.iter().try_for_each(outbox::check_released)?;
+        if let Some(letter) = &mut due.letter {
+            let explained = self.explain_bounce(letter).await;
+            explained.map_err(|status| Status::unavailable(status.message()))?;
+        }
         Ok(Response::new(due))
     }
 }

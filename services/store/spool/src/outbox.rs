@@ -1,14 +1,15 @@
 //! `Outbox`: an account's view of the messages that it has submitted, and their release.
 
 mod progress;
+mod release;
 
 use postino_clock::now_ms;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::outbox_server::Outbox;
 use postino_proto::store::v1::{
     EndScheduleCommand, Letter, ListSendersRequest, ListSendersResponse, OutboxMessageRequest,
-    OutboxMessageResponse, RecipientState, ResolveAcceptCommand, TrackMessagesRequest,
-    TrackMessagesResponse,
+    OutboxMessageResponse, RecipientState, RemoveLettersCommand, RemovedLetter,
+    ResolveAcceptCommand, TrackMessagesRequest, TrackMessagesResponse,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
@@ -117,8 +118,8 @@ impl SpoolService {
         Ok(())
     }
 
-    /// Releases a scheduled message whose time has come. If this returns true, the message must be
-    /// read again, since a cancel may have come first.
+    /// Releases a scheduled message whose time has come, or bounces it if its sender may no longer send it.
+    /// If this returns true, the message must be read again, since a cancel may have come first.
     pub(crate) async fn release_if_due(
         &self,
         group: &Group,
@@ -129,10 +130,28 @@ impl SpoolService {
         if !states.any(|state| state.scheduled && state.next_attempt_ms <= latest_ms) {
             return Ok(false);
         }
-        let command = Kind::EndSchedule(EndScheduleCommand {
-            queue_id: letter.queue_id.clone(),
-            cancel: false,
-        });
+        let queue_id = letter.queue_id.clone();
+        let refusal = match &letter.envelope {
+            Some(envelope) => self.refusal(envelope).await,
+            None => Ok(None),
+        };
+        let command = match refusal.map_err(|status| Status::unavailable(status.message()))? {
+            None => Kind::EndSchedule(EndScheduleCommand {
+                queue_id,
+                cancel: false,
+            }),
+            Some(refusal) => {
+                tracing::info!(%queue_id, reason = refusal.reason, "a scheduled message is bounced");
+                let letters = vec![RemovedLetter {
+                    queue_id,
+                    recipients: Vec::new(),
+                }];
+                Kind::RemoveLetters(RemoveLettersCommand {
+                    letters,
+                    bounce: true,
+                })
+            }
+        };
         self.shards.propose(group, command, None).await?;
         Ok(true)
     }

@@ -37,8 +37,10 @@ impl Counts {
         let buckets = self.accounts.entry(request.account).or_default();
         let recipients = u64::from(request.recipients);
         if request.refund {
-            if let Some((_, count)) = buckets.back_mut() {
-                *count = count.saturating_sub(recipients);
+            let mut left = recipients;
+            for (_, count) in buckets.iter_mut().rev() {
+                let taken = left.min(*count);
+                (*count, left) = (*count - taken, left - taken);
             }
             return true;
         }

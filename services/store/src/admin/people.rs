@@ -9,5 +9,7 @@ pub(super) mod external;
 pub(super) mod forwards;
 mod help_desk;
 pub(super) mod names;
+mod outside;
 mod scim_addresses;
+pub(super) mod securing;
 pub(super) mod usage;

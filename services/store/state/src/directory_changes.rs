@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use postino_proto::directory::{OLDEST, SENDERS, SLOTS, slot};
-use postino_proto::store::v1::{DomainUsage, GroupEntry};
+use postino_proto::store::v1::{DomainUsage, GroupEntry, RecordKind};
 use postino_store_db::{Db, DbError, Family, Space};
 
 use crate::model::directory::{ACCOUNT, ADDRESS, AccountRow, DOMAIN, DomainRow};
@@ -68,6 +68,7 @@ impl DirectoryChanges {
     ) -> Result<(), DbError> {
         let (mut changed, mut all_changed) = (Vec::new(), false);
         let skip = space.key().as_slice().len();
+        let scripts = crate::model::records::name(RecordKind::Sieve.into(), "");
         for (key, value) in writes {
             match &key[skip..] {
                 // Each new address rewrites its domain's row, which changes no answer.
@@ -100,6 +101,8 @@ impl DirectoryChanges {
                     changed.extend(new.map(|row| slot(row.local_part.as_bytes())));
                     changed.extend([SENDERS, slot(id)]);
                 }
+                // A domain's scripts also say whether its accounts may forward to outside addresses.
+                [RECORD, name @ ..] if name.starts_with(&scripts) => all_changed = true,
                 [RECORD, _, _, _, _, key @ ..] => changed.push(slot(key)),
                 _ => {}
             }

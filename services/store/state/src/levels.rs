@@ -93,6 +93,9 @@ pub const GROWTH: u32 = 9;
 pub const PACKS: u32 = 9;
 /// The level at which a body can be recorded as lost, repaired and discarded.
 const LOST_BODIES: u32 = 10;
+/// The level that keeps the report of a secured account, and can forbid forwarding to outside addresses.
+#[doc(hidden)]
+pub const SECURING: u32 = 10;
 /// The level that brings recoverable mail and accounts, retention rules and legal holds.
 pub const RECOVERY: u32 = 9;
 /// The level that brings the spam filter's samples, and personal sender lists.
@@ -327,6 +330,9 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::ChangeAccountStatus(_) | Kind::SetAccountStatus(_) => RECOVERY,
         Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Retention => {
             RECOVERY
+        }
+        Kind::PutRecord(put) if put.kind() == postino_proto::store::v1::RecordKind::Secured => {
+            SECURING
         }
         Kind::PutRecord(_) => RECORDS,
         Kind::AddSamples(_) | Kind::ForgetSamples(_) => SPAM,

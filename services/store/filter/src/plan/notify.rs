@@ -34,7 +34,9 @@ impl Planner<'_, '_> {
         let planned: usize = plan.messages.iter().map(|it| it.recipients as usize).sum();
         let mut recipients = Vec::new();
         for to in notification.recipients() {
-            if self.is_over_limit(planned + recipients.len()) {
+            if let Some(why) = self.confinement.forbids(to, Some(notification.origin())) {
+                note += &format!(" (not sent to {to}: {why})");
+            } else if self.is_over_limit(planned + recipients.len()) {
                 note += &format!(" (not sent to {to}: {OVER_LIMIT})");
             } else if let Some(record) = self.free_record(to, plan) {
                 plan.checks.push(record);

@@ -34,7 +34,7 @@ handlers! {
     directory: crate::admin::DirectoryAdmin = admin accounts aliases bulk forwards names usage;
     directory: crate::admin::DirectoryAdmin = groups organisations shares account_collections;
     directory: crate::admin::DirectoryAdmin = deleted_mail removed_accounts retention;
-    directory: crate::admin::DirectoryAdmin = legal_holds discovery web acme;
+    directory: crate::admin::DirectoryAdmin = legal_holds discovery web acme security;
     identity: crate::admin::IdentityService = administrators sso;
     ldap: crate::admin::LdapAdmin = directories;
     filter: crate::admin::FilterService = sieve;

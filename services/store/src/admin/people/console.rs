@@ -9,4 +9,5 @@ mod naming;
 mod one_time;
 mod scim;
 mod scripts;
+mod securing;
 mod targets;

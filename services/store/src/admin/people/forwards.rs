@@ -67,6 +67,8 @@ impl Forwards for DirectoryAdmin {
             .await?
             .account
             .get();
+        self.check_outside(&group, &request.address, request.targets.clone())
+            .await?;
         let command = Kind::SetForward(SetForwardCommand { account, forward });
         self.shards.propose(&group, command, None).await?;
         in_force().await;

@@ -1,0 +1,45 @@
+//! Securing an account from the console.
+
+use postino_proto::admin::v1::securing_step::Kind;
+use postino_proto::admin::v1::security_server::Security;
+use postino_proto::admin::v1::{SecureAccountRequest, SecureAccountResponse, SecuringStep};
+use tonic::Status;
+
+use crate::admin::console::view::Side;
+use crate::admin::console::{Session, local};
+
+impl Session {
+    pub(in crate::admin) async fn secure_account(
+        &self,
+        request: SecureAccountRequest,
+    ) -> Result<SecureAccountResponse, Status> {
+        let _guard = self.check_successor(&request.address, None).await?;
+        let report = Security::secure_account(&self.context.directory, local(request));
+        let mut report = report.await?.into_inner();
+        self.hide_steps(&mut report.steps).await?;
+        Ok(report)
+    }
+
+    /// Hides the targets in hosted domains outside the scope. An administrator sees all shares.
+    pub(in crate::admin) async fn hide_steps(
+        &self,
+        steps: &mut [SecuringStep],
+    ) -> Result<(), Status> {
+        let view = self.view("").await?;
+        for step in steps.iter_mut().filter(|it| it.kind() != Kind::Share) {
+            for address in std::mem::take(&mut step.addresses) {
+                if view.side(&address) != Side::Other {
+                    step.addresses.push(address);
+                    continue;
+                }
+                step.action = step
+                    .action
+                    .replace(&address, "an address in another domain");
+                if step.kind() == Kind::Forwarding {
+                    step.restore.clear();
+                }
+            }
+        }
+        Ok(())
+    }
+}
