@@ -9,6 +9,7 @@ use crate::deleted_mail::{self, RecoverArgs};
 use crate::forward_outside::{self, OutsideAction};
 use crate::names::{self, ProfileArgs};
 use crate::next_step::{ACCOUNTS, ADDRESSES, DOMAINS};
+use crate::offboarding::{self, ConvertArgs, OffboardArgs};
 use crate::target::Target;
 use crate::vacation::{self, VacationAction};
 use crate::{AdminError, account_details, confirmation};
@@ -42,6 +43,10 @@ enum Action {
         /// The new address and login name, in a hosted domain.
         new: String,
     },
+    /// Offboard a leaver: end all access, share the mailbox with a colleague, and hand over the meetings.
+    Offboard(OffboardArgs),
+    /// Turn an account into a shared mailbox, a room or a user. It keeps its mail, and its logins end.
+    Convert(ConvertArgs),
     /// Set an account's display name.
     Name {
         /// The account's address.
@@ -203,6 +208,8 @@ impl AccountCommand {
                 let renamed = names::rename_account(&target, &old, &new).await;
                 return renamed.map_err(|error| error.or_see(ACCOUNTS, ADDRESSES));
             }
+            Action::Offboard(arguments) => offboarding::offboard(&target, arguments).await,
+            Action::Convert(arguments) => offboarding::convert(&target, arguments).await,
             Action::Show { address } => account_details::show(&target, &address).await,
             Action::Name { address, name } => names::set_name(&target, address, name).await,
             Action::Account(action) => return account::run(action, target).await,

@@ -43,6 +43,7 @@ pub mod hold;
 mod lost;
 mod names;
 mod node_health;
+mod offboarding;
 mod one_time;
 #[doc(hidden)]
 pub mod organisation;

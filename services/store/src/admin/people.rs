@@ -9,6 +9,7 @@ pub(super) mod external;
 pub(super) mod forwards;
 mod help_desk;
 pub(super) mod names;
+mod offboarding;
 mod outside;
 mod scim_addresses;
 pub(super) mod securing;

@@ -27,6 +27,7 @@ mod logins;
 mod messages;
 mod moves;
 mod names;
+mod offboarding;
 mod openapi;
 mod organisations;
 mod page;

@@ -6,7 +6,7 @@ use axum::routing::{delete, get, patch, post, put};
 use crate::{
     Console, account_details, account_source, accounts, administrators, aliases, audit, cluster,
     deleted_mail, directories, directory_syncs, domain_aliases, domain_limits, domains, flow,
-    global_scripts, groups, help_desk, holds, import, logins, messages, moves, names, openapi,
+    global_scripts, groups, help_desk, holds, import, logins, messages, moves, names, offboarding, openapi,
     organisations, queue, removed, reports, retention, scripts, shares, spam,
 };
 
@@ -110,6 +110,8 @@ routes! {
     patch "/api/admin/aliases/{address}" => aliases::change_alias;
     delete "/api/admin/aliases/{address}" => aliases::remove_alias;
     put "/api/admin/accounts/{address}/name" => names::set_name;
+    put "/api/admin/accounts/{address}/kind" => offboarding::convert_account;
+    post "/api/admin/accounts/{address}/offboard" => offboarding::offboard_account;
     post "/api/admin/accounts/{address}/rename" => names::rename_account;
     post "/api/admin/domains/{domain}/rename" => names::rename_domain;
     get "/api/admin/groups" => groups::list_groups;

@@ -187,7 +187,8 @@ impl Departures for Scheduler {
             return Ok(Response::new(DepartureReport::default()));
         }
         let report = reports.borrow().clone();
-        if !report.error.is_empty() {
+        // Two callers may wait for one purge, and must not start it twice.
+        if !departure.purge || !report.error.is_empty() {
             board.lock().runs.remove(&departure.id);
         }
         Ok(Response::new(report))

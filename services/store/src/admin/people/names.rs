@@ -6,7 +6,7 @@ use postino_client::Channel;
 use postino_proto::admin::v1::names_client::NamesClient;
 use postino_proto::admin::v1::names_server::Names;
 use postino_proto::admin::v1::{
-    AddAccountResponse, AddNamedAccountRequest, DomainRenameProgress, RenameAccountRequest,
+    AddAccountResponse, AddNamedAccountRequest, ConvertAccountRequest, ConvertAccountResponse, DomainRenameProgress, OffboardAccountRequest, OffboardAccountResponse, RenameAccountRequest,
     RenameAccountResponse, RenameDomainRequest, SetAccountNameRequest, SetAccountNameResponse,
 };
 use postino_proto::store::v1::command::Kind;
@@ -158,6 +158,23 @@ impl Names for DirectoryAdmin {
         self.control(&group, Kind::SetAccountName(command)).await?;
         in_force().await;
         Ok(Response::new(SetAccountNameResponse {}))
+    }
+
+    async fn convert_account(
+        &self,
+        request: Request<ConvertAccountRequest>,
+    ) -> Result<Response<ConvertAccountResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, names_at.convert_account);
+        self.convert(&group, &request).await?;
+        Ok(Response::new(ConvertAccountResponse {}))
+    }
+
+    async fn offboard_account(
+        &self,
+        request: Request<OffboardAccountRequest>,
+    ) -> Result<Response<OffboardAccountResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, names_at.offboard_account);
+        self.offboard(&group, &request).await.map(Response::new)
     }
 
     async fn rename_account(

@@ -14,6 +14,7 @@ import { Filters, filters } from "../Filters";
 import { Checkbox, Input, Select } from "../Input";
 import { text } from "../messages";
 import { passwordReset, showPassword } from "../oneTime";
+import { converting, offboarding } from "../offboarding";
 import { Page } from "../Page";
 import { renaming } from "../rename";
 import { State } from "../State";
