@@ -221,7 +221,8 @@ impl Run<'_> {
             };
             let outcomes = self.store.put_external(request).await?.outcomes;
             for (entry, outcome) in batch.into_iter().zip(outcomes) {
-                if outcome.principal != 0 || outcome.code == 0 {
+                // A user who has become a shared mailbox has neither an id nor a change.
+                if outcome.principal != 0 || (outcome.code == 0 && !outcome.changes.is_empty()) {
                     let principal = (outcome.principal, entry.address.clone());
                     let old = self.principals.insert(entry.external_id.clone(), principal);
                     let (_, old_address) = old.unwrap_or_default();

@@ -10,13 +10,14 @@ use postino_proto::admin::v1::{
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::settled_meeting::Action;
 use postino_proto::store::v1::{
-    AccountEntry, AccountState, Departure, DepartureReport, SetAccountKindCommand, SettledMeeting,
+    AccountEntry, AccountState, Departure, DepartureReport, ExternalSource, SetAccountKindCommand, SettledMeeting,
 };
 use postino_store_cluster::shards::broken;
+use postino_store_db::{DbError, Space};
 use postino_store_raft::Group;
 use postino_store_request::lookup::{self, in_force};
 use postino_store_request::{names, principals};
-use postino_store_state::model::{grants, groups, organisations, share_links};
+use postino_store_state::model::{Rows, external, grants, groups, organisations, share_links};
 use postino_types::ShardId;
 use tokio::time::Instant;
 use tonic::{Code, Request, Status};
@@ -35,6 +36,11 @@ struct Rights {
     /// The addresses of the accounts and groups that share with it.
     owners: Vec<String>,
     groups: Vec<String>,
+}
+
+/// Whether an account has a link to SCIM. If it is shared, SCIM shows it as a user who stays inactive.
+pub(super) fn is_provisioned(rows: &impl Rows, space: Space, id: u64) -> Result<bool, DbError> {
+    Ok(external::find(rows, space, id, ExternalSource::Scim)?.is_some())
 }
 
 fn step(kind: &str, text: String) -> OffboardingStep {

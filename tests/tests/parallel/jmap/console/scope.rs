@@ -164,6 +164,8 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
             "POST /accounts/{address}/rename",
             json!({"to": "taken@other.test"}),
         ),
+        ("POST /accounts/{address}/offboard", json!({"to": OLGA})),
+        ("PUT /accounts/{address}/kind", json!({"kind": "shared"})),
         ("POST /domains/{domain}/rename", json!({"to": "new.test"})),
         ("POST /groups", json!({"address": "new@example.org"})),
         ("PATCH /groups/{address}", json!({"add": [OLGA]})),

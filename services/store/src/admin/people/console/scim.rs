@@ -28,6 +28,7 @@ use prost::Message as _;
 use tonic::{Code, Status};
 
 use crate::admin::console::{PAGE, Session};
+use crate::admin::people::offboarding::is_provisioned;
 use crate::admin::people::scim_addresses;
 
 /// A page takes no more resources once it has this many bytes.
@@ -64,7 +65,10 @@ fn visible(
     id: u64,
 ) -> Result<Option<PrincipalEntry>, DbError> {
     let found = principals::find(rows, space, id)?;
-    Ok(found.filter(|it| !it.shared && scope.covers(domain_of(&it.address))))
+    if found.iter().any(|it| it.shared) && !is_provisioned(rows, space, id)? {
+        return Ok(None);
+    }
+    Ok(found.filter(|it| scope.covers(domain_of(&it.address))))
 }
 
 /// The ids of all users or groups, in order of their addresses.
@@ -93,7 +97,7 @@ fn all_ids(
             let id = decode::<AddressRow>(Bytes::copy_from_slice(row))?.account;
             if id != 0
                 && groups.contains(&id) == (kind == ExternalKind::Group)
-                && !shared.contains(&id)
+                && (!shared.contains(&id) || is_provisioned(rows, space, id)?)
             {
                 ids.push(id);
             }
@@ -245,6 +249,19 @@ impl Session {
             .get_external(request)
             .await;
         Ok(found.map_err(failed)?.entry)
+    }
+
+    /// Those of these users who have become shared mailboxes or rooms.
+    async fn converted(&self, ids: Vec<u64>) -> Result<Vec<u64>, Status> {
+        let read = self.context.shards.read(&self.group, move |rows, space| {
+            let mut found = Vec::new();
+            for id in ids {
+                let profile = model::names::profile(rows, space, id).map_err(broken)?;
+                found.extend(profile.shared.then_some(id));
+            }
+            Ok(found)
+        });
+        read.await
     }
 
     async fn visible_members(&self, group: u64) -> Result<Vec<ResourceId>, Status> {

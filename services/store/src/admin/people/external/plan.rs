@@ -82,6 +82,17 @@ impl<R: Rows> Planner<'_, R> {
         let mut plan = Plan::default();
         wanted.disabled &= self.view.scope.kind == ExternalKind::User;
         match self.find(&wanted)? {
+            // No source changes an account that has become shared, or gives its user a new one.
+            Some(stored) if stored.account.iter().any(|it| it.shared) => {
+                plan.outcome.principal = stored.entry.principal;
+                return Ok(plan);
+            }
+            None if self.view.is_converted(&wanted.external_id)? => {
+                return match self.view.scope.source {
+                    ExternalSource::Ldap => Ok(plan),
+                    _ => Err(Status::failed_precondition("the account is a shared mailbox now")),
+                };
+            }
             Some(stored) => {
                 plan.stored = stored;
                 self.update(&mut plan, &mut wanted)?;

@@ -16,6 +16,7 @@ use prost::Message;
 use tonic::Status;
 
 use super::{ExternalService, PAGE};
+use crate::admin::people::offboarding::is_provisioned;
 use crate::admin::people::scim_addresses;
 
 /// A page ends after this many bytes.
@@ -107,6 +108,23 @@ impl<R: Rows> View<'_, R> {
         found.transpose()
     }
 
+    /// Whether the source's user with this id has become a shared mailbox or a room.
+    pub(super) fn is_converted(&self, external_id: &str) -> Result<bool, Status> {
+        if self.scope.kind != ExternalKind::User {
+            return Ok(false);
+        }
+        let linked = external::principals(self.rows, self.space, self.scope.source, external_id);
+        for id in linked.map_err(broken)? {
+            let found = account_entry(self.rows, self.space, id).map_err(broken)?;
+            if let Some(account) = found.filter(|it| it.shared)
+                && self.scope.reaches(self.rows, self.space, &names::address(&account.address)?)?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     pub(super) fn principal(&self, id: u64) -> Result<Option<Stored>, Status> {
         let mut stored = Stored::default();
         let entry = &mut stored.entry;
@@ -114,13 +132,20 @@ impl<R: Rows> View<'_, R> {
             _ if id == 0 => return Ok(None),
             ExternalKind::User => {
                 let found = account_entry(self.rows, self.space, id).map_err(broken)?;
-                let found = found.filter(|it| !it.shared && it.state() != AccountState::Removing);
+                let found = found.filter(|it| it.state() != AccountState::Removing);
                 let Some(account) = found else {
                     return Ok(None);
                 };
+                // A SCIM provider goes on asking for a user who has become a shared mailbox.
+                if account.shared
+                    && (self.scope.source != ExternalSource::Scim
+                        || !is_provisioned(self.rows, self.space, id).map_err(broken)?)
+                {
+                    return Ok(None);
+                }
                 entry.address.clone_from(&account.address);
                 entry.display_name.clone_from(&account.name);
-                entry.disabled = account.disabled;
+                entry.disabled = account.disabled || account.shared;
                 stored.account = Some(account);
             }
             ExternalKind::Group => {

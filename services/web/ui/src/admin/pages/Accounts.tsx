@@ -128,6 +128,8 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
           label: disabled ? own.enable : own.disable,
           run: () => put("disabled", { disabled: !disabled }).catch(toastError),
         },
+        converting(account, onDone),
+        !account.room && offboarding(address, onDone),
         { label: text.remove, isDestructive: true, run: () => removeAccount(address, onRemoved) },
       ]}
     />

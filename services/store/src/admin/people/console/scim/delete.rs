@@ -5,7 +5,7 @@ use postino_proto::console::v1::find_resources_request::Key;
 use postino_proto::console::v1::{Empty, ResourceId};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
-    DeleteGroupCommand, ExternalEntry, ExternalKind, RemoveAliasCommand,
+    DeleteGroupCommand, ExternalEntry, ExternalKind, ExternalSource, LinkExternalCommand, RemoveAliasCommand,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_request::names::{self, Folded};
@@ -43,6 +43,15 @@ impl Session {
 
     async fn deprovision_user(&self, entry: &ExternalEntry) -> Result<(), Status> {
         self.check_account(&entry.address).await?;
+        if !self.converted(vec![entry.principal]).await?.is_empty() {
+            // The mailbox is a colleague's now, and stays.
+            let unlink = Kind::LinkExternal(LinkExternalCommand {
+                principal: entry.principal,
+                source: ExternalSource::Scim.into(),
+                link: None,
+            });
+            return self.context.directory.control(&self.group, unlink).await.map(drop);
+        }
         let _demotion = self.check_successor(&entry.address, None).await?;
         // The person loses access even if a legal hold blocks the removal.
         let disabled = ExternalEntry {
