@@ -3,6 +3,7 @@
 mod click;
 mod local;
 mod outside;
+mod people;
 mod room;
 
 use anyhow::{Context, Result};
@@ -88,6 +89,7 @@ async fn meetings_are_scheduled_with_colleagues_outsiders_and_rooms() -> Result<
             "routing.routes",
             format!(r#"["far.test={0}","plain.test={0}"]"#, far.address()),
         )
+        .set("web.console", true)
         .set("ingress.authentication.exempt", "192.0.2.0/24");
     let site = Site::start_with(builder).await?;
     for command in [
@@ -114,5 +116,5 @@ async fn meetings_are_scheduled_with_colleagues_outsiders_and_rooms() -> Result<
     room::a_delegate_deletes_a_private_booking(&site).await?;
     site.cluster.until_queue_is_empty(seconds(60)).await?;
     assert_eq!(far.accepted(), 4);
-    Ok(())
+    people::meetings_follow_the_person(&site, &far).await
 }
