@@ -84,9 +84,15 @@ pub(crate) async fn convert(target: &Target, arguments: ConvertArgs) -> Result<(
     };
     target.admin()?.convert_account(request).await?;
     let (kind, sentence) = match to {
-        Kind::Shared => ("shared", "a shared mailbox; give access with postino share add"),
+        Kind::Shared => (
+            "shared",
+            "a shared mailbox; give access with postino share add",
+        ),
         Kind::Room => ("room", "a room"),
-        Kind::User => ("user", "a user; allow logins with postino account passwd and postino account enable"),
+        Kind::User => (
+            "user",
+            "a user; allow logins with postino account passwd and postino account enable",
+        ),
     };
     let result = json!({ "address": address, "kind": kind });
     output::done(target.json, &format!("{address} is {sentence}"), &result);

@@ -55,6 +55,19 @@ test("an administrator gives a group a shared mailbox, and renames it", async ({
   await expect(row(page, desk)).toHaveCount(0);
 });
 
+test("an administrator offboards a leaver after a preview", async ({ page, server, alice, bob }) => {
+  const dialog = page.getByRole("dialog");
+  await openConsole(page, server, alice, `#/accounts?q=${bob.address}`);
+  await act(page, bob.address, "Offboard");
+  await dialog.getByLabel("Colleague").fill(alice.address);
+  await dialog.getByRole("button", { name: "Preview" }).click();
+  await expect(dialog).toContainText("make it a shared mailbox");
+  await dialog.getByRole("button", { name: "Offboard" }).click();
+  await expect(dialog).toContainText("These steps were taken", { timeout: 30_000 });
+  await page.keyboard.press("Escape");
+  await expect(row(page, bob.address)).toContainText("Shared mailbox");
+});
+
 test("a directory is added, tried and synchronised, and its password never returns", async ({
   page,
   server,

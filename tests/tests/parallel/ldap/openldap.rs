@@ -32,6 +32,7 @@ async fn a_domain_follows_its_directory() -> Result<()> {
     second_domain(&site, &slapd, &flags).await?;
     outage(&site, &mut slapd).await?;
     super::users::scenario(&site, &slapd).await?;
+    offboarding(&site, &slapd).await?;
     schedule(&site, &slapd, &flags).await?;
 
     site.done("directory remove example.org").await?;
@@ -237,6 +238,27 @@ async fn outage(site: &Site, slapd: &mut Slapd) -> Result<()> {
     site.send("alice").await?;
     slapd.start().await?;
     site.has_mail("alice", 2).await
+}
+
+/// A sync neither undoes it nor reports it.
+async fn offboarding(site: &Site, slapd: &Slapd) -> Result<()> {
+    let crew = group("crew", &["alice", "lea"], "mail: crew@example.org");
+    slapd.change(&[person("lea"), crew]).await?;
+    site.sync().await?;
+    site.login("lea", SECRET).await?;
+    site.done("account offboard lea@example.org --to alice@example.org")
+        .await?;
+    assert_eq!(site.sync().await?, json!({}));
+    let renamed = set("lea", "mail", &["lea.new@example.org"]);
+    slapd.change(&[renamed]).await?;
+    assert_eq!(site.sync().await?, json!({}));
+    assert!(
+        !site.json(SYNC).await?["problems"]
+            .to_string()
+            .contains("lea")
+    );
+    assert_eq!(site.members("crew").await?, ["alice"]);
+    site.no_login("lea", SECRET, WRONG).await
 }
 
 async fn schedule(site: &Site, slapd: &Slapd, flags: &str) -> Result<()> {

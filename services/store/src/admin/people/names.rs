@@ -6,7 +6,8 @@ use postino_client::Channel;
 use postino_proto::admin::v1::names_client::NamesClient;
 use postino_proto::admin::v1::names_server::Names;
 use postino_proto::admin::v1::{
-    AddAccountResponse, AddNamedAccountRequest, ConvertAccountRequest, ConvertAccountResponse, DomainRenameProgress, OffboardAccountRequest, OffboardAccountResponse, RenameAccountRequest,
+    AddAccountResponse, AddNamedAccountRequest, ConvertAccountRequest, ConvertAccountResponse,
+    DomainRenameProgress, OffboardAccountRequest, OffboardAccountResponse, RenameAccountRequest,
     RenameAccountResponse, RenameDomainRequest, SetAccountNameRequest, SetAccountNameResponse,
 };
 use postino_proto::store::v1::command::Kind;
@@ -174,7 +175,9 @@ impl Names for DirectoryAdmin {
         request: Request<OffboardAccountRequest>,
     ) -> Result<Response<OffboardAccountResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, names_at.offboard_account);
-        self.offboard(&group, &request).await.map(Response::new)
+        Box::pin(self.offboard(&group, &request))
+            .await
+            .map(Response::new)
     }
 
     async fn rename_account(

@@ -10,7 +10,8 @@ use postino_proto::admin::v1::{
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::settled_meeting::Action;
 use postino_proto::store::v1::{
-    AccountEntry, AccountState, Departure, DepartureReport, ExternalSource, SetAccountKindCommand, SettledMeeting,
+    AccountEntry, AccountState, Departure, DepartureReport, ExternalSource, SetAccountKindCommand,
+    SettledMeeting,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
@@ -56,15 +57,24 @@ fn meeting_step(meeting: &SettledMeeting, colleague: &str) -> OffboardingStep {
         title => (format!("the meeting \"{title}\""), &meeting.detail),
     };
     match meeting.action() {
-        Action::HandedOver => step("meeting_handed_over", format!("hand {name} over to {colleague}")),
+        Action::HandedOver => step(
+            "meeting_handed_over",
+            format!("hand {name} over to {colleague}"),
+        ),
         Action::Cancelled => step("meeting_cancelled", format!("cancel {name}")),
         Action::RoomFreed => step("room_freed", format!("free {detail} from {name}")),
-        Action::Failed | Action::Unspecified => step("meeting_failed", format!("cannot change {name}: {detail}")),
+        Action::Failed | Action::Unspecified => {
+            step("meeting_failed", format!("cannot change {name}: {detail}"))
+        }
     }
 }
 
 impl DirectoryAdmin {
-    pub(super) async fn convert(&self, group: &Group, request: &ConvertAccountRequest) -> Result<(), Status> {
+    pub(super) async fn convert(
+        &self,
+        group: &Group,
+        request: &ConvertAccountRequest,
+    ) -> Result<(), Status> {
         let entry = self.convertible(group, &request.address).await?;
         let shared = request.shared || request.room;
         if shared && !entry.shared {
@@ -74,6 +84,8 @@ impl DirectoryAdmin {
             }
             let mut run = Securing::begin(self, group, &entry.address, false).await?;
             run.end_logins().await?;
+            // Redirects that are suspended for a disabled user would run again.
+            run.stop_script().await?;
         }
         let command = SetAccountKindCommand {
             account: entry.account,
@@ -93,7 +105,9 @@ impl DirectoryAdmin {
         let colleague = self.convertible(group, &request.colleague).await?;
         self.check_pair(group, &leaver, &colleague).await?;
         let rights = self.rights_of(group, leaver.account).await?;
-        let mut steps = self.end_access(group, &leaver, &rights, request.dry_run).await?;
+        let mut steps = self
+            .end_access(group, &leaver, &rights, request.dry_run)
+            .await?;
         if !request.dry_run {
             let share = AddShareRequest {
                 owner: leaver.address.clone(),
@@ -108,7 +122,12 @@ impl DirectoryAdmin {
         let text = format!("give {} full rights and send-as", colleague.address);
         steps.push(step("share_added", text));
         let report = self.settle_meetings(&leaver, &colleague, request).await;
-        steps.extend(report.meetings.iter().map(|it| meeting_step(it, &colleague.address)));
+        steps.extend(
+            report
+                .meetings
+                .iter()
+                .map(|it| meeting_step(it, &colleague.address)),
+        );
         if report.omitted > 0 {
             let text = format!("do the same for {} more meetings", report.omitted);
             steps.push(step("meetings_omitted", text));
@@ -122,10 +141,15 @@ impl DirectoryAdmin {
             let left = |it: &String| step("group_left", format!("leave the group {it}"));
             steps.extend(rights.groups.iter().map(left));
         }
-        let has_failed = report.meetings.iter().any(|it| it.action() == Action::Failed);
+        let has_failed = report
+            .meetings
+            .iter()
+            .any(|it| it.action() == Action::Failed);
         let unfinished = match (report.done, report.error.is_empty()) {
             (_, false) => format!("the meetings were interrupted: {}", report.error),
-            (false, _) => "an access process is still working on the meetings, or none is running".to_owned(),
+            (false, _) => {
+                "an access process is still working on the meetings, or none is running".to_owned()
+            }
             _ if has_failed => "some meetings cannot be changed".to_owned(),
             _ => String::new(),
         };
@@ -145,7 +169,12 @@ impl DirectoryAdmin {
         }
     }
 
-    async fn check_pair(&self, group: &Group, leaver: &AccountEntry, colleague: &AccountEntry) -> Result<(), Status> {
+    async fn check_pair(
+        &self,
+        group: &Group,
+        leaver: &AccountEntry,
+        colleague: &AccountEntry,
+    ) -> Result<(), Status> {
         let own = names::address(&leaver.address)?.domain;
         let other = names::address(&colleague.address)?.domain;
         let may_share = self.shards.read(group, move |rows, space| {
@@ -154,7 +183,9 @@ impl DirectoryAdmin {
         let why = match may_share.await? {
             _ if leaver.account == colleague.account => "the colleague must be another account",
             _ if leaver.room => "a room cannot be offboarded",
-            _ if colleague.shared || colleague.disabled => "the colleague must be a user who can log in",
+            _ if colleague.shared || colleague.disabled => {
+                "the colleague must be a user who can log in"
+            }
             false => "the colleague is in another organisation",
             true => return Ok(()),
         };
@@ -195,15 +226,21 @@ impl DirectoryAdmin {
         rights: &Rights,
         dry_run: bool,
     ) -> Result<Vec<OffboardingStep>, Status> {
-        let mut steps = Vec::new();
+        let mut run = Securing::begin(self, group, &leaver.address, dry_run).await?;
+        run.end_logins().await?;
+        run.stop_forwarding().await?;
+        run.stop_script().await?;
+        let mut steps = Vec::from_iter(
+            run.steps
+                .into_iter()
+                .map(|it| step("access_ended", it.action)),
+        );
         if !leaver.shared {
-            let mut run = Securing::begin(self, group, &leaver.address, dry_run).await?;
-            run.end_logins().await?;
-            run.stop_forwarding().await?;
-            run.stop_script().await?;
-            steps.extend(run.steps.into_iter().map(|it| step("access_ended", it.action)));
             if rights.is_administrator {
-                steps.push(step("access_ended", "revoke the administrator grant".to_owned()));
+                steps.push(step(
+                    "access_ended",
+                    "revoke the administrator grant".to_owned(),
+                ));
             }
             if !dry_run {
                 self.set_kind(group, kind_of_leaver(leaver, false)).await?;
@@ -221,10 +258,13 @@ impl DirectoryAdmin {
                     // The directory has only a hint of each share.
                     Err(status) if status.code() == Code::NotFound => continue,
                     Err(status) => return Err(status),
- Ok(_) => {}
+                    Ok(_) => {}
                 }
             }
-            steps.push(step("share_removed", format!("remove its rights on {owner}")));
+            steps.push(step(
+                "share_removed",
+                format!("remove its rights on {owner}"),
+            ));
         }
         Ok(steps)
     }

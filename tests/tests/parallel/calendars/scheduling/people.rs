@@ -27,7 +27,11 @@ impl Company<'_> {
             ("Authorization", authorization.as_str()),
             ("Content-Type", "application/json"),
         ];
-        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let body = if body.is_null() {
+            String::new()
+        } else {
+            body.to_string()
+        };
         http(self.site.web, method, path, &headers, body.as_bytes()).await
     }
 
@@ -65,7 +69,10 @@ impl Company<'_> {
 }
 
 async fn invite(from: &Dav, uid: &str, start: &str, attendees: &[&str]) -> Result<()> {
-    let mut object = with(&meeting(uid, start, &from.user, attendees[0]), "RRULE:FREQ=WEEKLY");
+    let mut object = with(
+        &meeting(uid, start, &from.user, attendees[0]),
+        "RRULE:FREQ=WEEKLY",
+    );
     for attendee in &attendees[1..] {
         object = with(&object, &format!("ATTENDEE:mailto:{attendee}"));
     }
@@ -81,12 +88,18 @@ async fn flush(site: &Site, from: &Dav, to: &Dav, uid: &str) -> Result<()> {
 
 pub(super) async fn meetings_follow_the_person(site: &Site, far: &NextHop) -> Result<()> {
     site.run(&["admin", "grant", ALICE, "--global"]).await?;
-    let token = site.run(&["admin", "token", ALICE, "scim", "--json"]).await?;
+    let token = site
+        .run(&["admin", "token", ALICE, "scim", "--json"])
+        .await?;
     let token = text(&serde_json::from_str::<Value>(&token)?["token"])?;
     let company = Company { site, token };
     company.hire(HALL, "hall").await?;
-    company.run(&format!("account convert {HALL} --to room")).await?;
-    company.run(&format!("share add {HALL} {ALICE} --rights read")).await?;
+    company
+        .run(&format!("account convert {HALL} --to room"))
+        .await?;
+    company
+        .run(&format!("share add {HALL} {ALICE} --rights read"))
+        .await?;
     after_a_rename(&company).await.context("rename")?;
     after_a_removal(&company, far).await.context("removal")?;
     after_offboarding(&company).await.context("offboarding")?;
@@ -98,7 +111,9 @@ async fn after_a_rename(company: &Company<'_>) -> Result<()> {
     let (bob, (ann, _)) = (site.dav(BOB), company.hire(old, "ann").await?);
     invite(&ann, "review", "0101T10", &[BOB, HALL]).await?;
     invite(&bob, "party", "0105T18", &[old]).await?;
-    company.import(BOB, &meeting("legacy", "0106T09", BOB, old)).await?;
+    company
+        .import(BOB, &meeting("legacy", "0106T09", BOB, old))
+        .await?;
     shows(&ann, "party", old).await?;
     // A client that does not read the event again.
     let (_, cached) = shows(&ann, "review", "ACCEPTED").await?;
@@ -109,7 +124,11 @@ async fn after_a_rename(company: &Company<'_>) -> Result<()> {
     shows(&anna, "review", &format!("ORGANIZER:mailto:{new}")).await?;
     edit(&bob, "review", "NEEDS-ACTION", "TENTATIVE").await?;
     shows(&anna, "review", "TENTATIVE").await?;
-    anna.put(&path(&anna, "review"), &cached.replace("0101T10", "0101T11")).await?;
+    anna.put(
+        &path(&anna, "review"),
+        &cached.replace("0101T10", "0101T11"),
+    )
+    .await?;
     shows(&bob, "review", "0101T11").await?;
     company.hall_has(&["0101T11"]).await?;
     edit(&bob, "party", "0105T18", "0105T19").await?;
@@ -119,16 +138,26 @@ async fn after_a_rename(company: &Company<'_>) -> Result<()> {
     edit(&anna, "party", "NEEDS-ACTION", "ACCEPTED").await?;
     shows(&bob, "party", "ACCEPTED").await?;
     flush(site, &bob, &newcomer, "welcome").await?;
-    assert_eq!(newcomer.list(&newcomer.calendar("default/")).await?.len(), 1);
+    assert_eq!(
+        newcomer.list(&newcomer.calendar("default/")).await?.len(),
+        1
+    );
 
     // The new account knows the UIDs, and claims both roles.
     let moved = with(&meeting("review", "0101T15", old, BOB), "SEQUENCE:9");
     let declined = meeting("party", "0105T19", BOB, old).replace("NEEDS-ACTION", "DECLINED");
     newcomer.put(&path(&newcomer, "review"), &moved).await?;
-    newcomer.put(&path(&newcomer, "party"), &with(&declined, "SEQUENCE:9")).await?;
+    newcomer
+        .put(&path(&newcomer, "party"), &with(&declined, "SEQUENCE:9"))
+        .await?;
     flush(site, &newcomer, &bob, "thanks").await?;
     shows(&bob, "review", "0101T11").await?;
-    assert!(!shows(&bob, "party", "ACCEPTED").await?.1.contains("DECLINED"));
+    assert!(
+        !shows(&bob, "party", "ACCEPTED")
+            .await?
+            .1
+            .contains("DECLINED")
+    );
 
     anna.delete(&path(&anna, "review")).await?;
     shows(&bob, "review", "STATUS:CANCELLED").await?;
@@ -140,7 +169,9 @@ async fn after_a_removal(company: &Company<'_>, far: &NextHop) -> Result<()> {
     let (bob, (kim, user)) = (site.dav(BOB), company.hire(address, "kim").await?);
     invite(&kim, "standup", "0102T09", &[BOB, HALL, CARLA]).await?;
     invite(&bob, "lunch", "0102T12", &[address]).await?;
-    company.import(BOB, &meeting("dinner", "0102T19", BOB, address)).await?;
+    company
+        .import(BOB, &meeting("dinner", "0102T19", BOB, address))
+        .await?;
     shows(&kim, "standup", "ACCEPTED").await?;
     shows(&kim, "lunch", address).await?;
     company.run(&format!("account remove {address}")).await?;
@@ -149,14 +180,20 @@ async fn after_a_removal(company: &Company<'_>, far: &NextHop) -> Result<()> {
     shows(&kim, "standup", "TENTATIVE").await?;
     company.hall_has(&["standup"]).await?;
 
-    assert_eq!(company.call("DELETE", &user, Value::Null).await?.status, 204);
+    assert_eq!(
+        company.call("DELETE", &user, Value::Null).await?.status,
+        204
+    );
     let (newcomer, _) = company.hire(address, "other kim").await?;
     edit(&bob, "lunch", "0102T12", "0102T13").await?;
     edit(&bob, "dinner", "0102T19", "0102T20").await?;
     edit(&bob, "standup", "TENTATIVE", "DECLINED").await?;
     shows(&bob, "lunch", "SCHEDULE-STATUS=3.7").await?;
     flush(site, &bob, &newcomer, "hello").await?;
-    assert_eq!(newcomer.list(&newcomer.calendar("default/")).await?.len(), 1);
+    assert_eq!(
+        newcomer.list(&newcomer.calendar("default/")).await?.len(),
+        1
+    );
     let moved = with(&meeting("standup", "0102T15", address, BOB), "SEQUENCE:9");
     newcomer.put(&path(&newcomer, "standup"), &moved).await?;
     flush(site, &newcomer, &bob, "coffee").await?;
@@ -166,8 +203,15 @@ async fn after_a_removal(company: &Company<'_>, far: &NextHop) -> Result<()> {
     shows(&bob, "standup", "STATUS:CANCELLED").await?;
     company.hall_has(&[]).await?;
     far.until_accepted(sent + 2).await?;
-    assert!(!shows(&bob, "coffee", address).await?.1.contains("CANCELLED"));
-    company.run(&format!("account remove {address} --purge")).await?;
+    assert!(
+        !shows(&bob, "coffee", address)
+            .await?
+            .1
+            .contains("CANCELLED")
+    );
+    company
+        .run(&format!("account remove {address} --purge"))
+        .await?;
     shows(&bob, "coffee", "STATUS:CANCELLED").await.map(drop)
 }
 
@@ -176,12 +220,19 @@ async fn after_offboarding(company: &Company<'_>) -> Result<()> {
     let (alice, bob) = (site.dav(ALICE), site.dav(BOB));
     let (lea, user) = company.hire(address, "lea").await?;
     invite(&lea, "board", "0103T09", &[ALICE, HALL]).await?;
-    let private = with(&meeting("doctor", "0103T14", address, ALICE), "CLASS:PRIVATE");
+    let private = with(
+        &meeting("doctor", "0103T14", address, ALICE),
+        "CLASS:PRIVATE",
+    );
     lea.put(&path(&lea, "doctor"), &private).await?;
     // Removing a calendar sends nothing, so its booking stays.
     let spare = lea.calendar("spare/");
     assert_eq!(lea.send("MKCALENDAR", &spare, &[], "").await?.status, 201);
-    lea.put(&format!("{spare}a.ics"), &meeting("orphan", "0104T09", address, HALL)).await?;
+    lea.put(
+        &format!("{spare}a.ics"),
+        &meeting("orphan", "0104T09", address, HALL),
+    )
+    .await?;
     company.hall_has(&["board", "orphan"]).await?;
     lea.delete(&spare).await?;
     edit(&alice, "board", "NEEDS-ACTION", "TENTATIVE").await?;
@@ -200,20 +251,35 @@ async fn after_offboarding(company: &Company<'_>) -> Result<()> {
         let reply = company.call("POST", &route, json!({"to": to})).await?;
         assert_eq!(reply.status, status, "{to}: {}", reply.text());
     }
-    let plan = company.call("POST", &route, json!({"to": BOB, "dryRun": true})).await?.json();
+    let plan = company
+        .call("POST", &route, json!({"to": BOB, "dryRun": true}))
+        .await?
+        .json();
     shows(&lea, "board", "TENTATIVE").await?;
     company.hall_has(&["board", "orphan"]).await?;
     let offboard = format!("account offboard {address} --to {BOB} --json");
     let done: Value = serde_json::from_str(&company.run(&offboard).await?)?;
     assert_eq!(done["steps"], plan["steps"]);
     let steps = done["steps"].to_string();
-    for text in ["administrator", "share_removed", "group_left", "meeting_handed_over", "meeting_cancelled", "room_freed"] {
+    for text in [
+        "administrator",
+        "share_removed",
+        "group_left",
+        "meeting_handed_over",
+        "meeting_cancelled",
+        "room_freed",
+    ] {
         assert!(steps.contains(text), "{text} in {steps}");
     }
     assert!(!steps.contains("doctor"), "{steps}");
 
     let organizer = format!("ORGANIZER:mailto:{BOB}");
-    assert!(shows(&alice, "board", &organizer).await?.1.contains("TENTATIVE"));
+    assert!(
+        shows(&alice, "board", &organizer)
+            .await?
+            .1
+            .contains("TENTATIVE")
+    );
     shows(&alice, "doctor", "STATUS:CANCELLED").await?;
     edit(&bob, "board", "0103T09", "0103T10").await?;
     shows(&alice, "board", "0103T10").await?;
@@ -226,10 +292,21 @@ async fn after_offboarding(company: &Company<'_>) -> Result<()> {
     // The provider cannot bring the user back, and its deletion keeps the mailbox.
     let enable = json!({"Operations": [{"op": "replace", "value": {"active": true}}]});
     let reply = company.call("PATCH", &user, enable).await?;
-    assert_eq!((reply.status, &reply.json()["active"]), (200, &json!(false)));
-    assert_eq!(company.call("DELETE", &user, Value::Null).await?.status, 204);
+    assert_eq!(
+        (reply.status, &reply.json()["active"]),
+        (200, &json!(false))
+    );
+    assert_eq!(
+        company.call("DELETE", &user, Value::Null).await?.status,
+        204
+    );
     assert_eq!(company.call("GET", &user, Value::Null).await?.status, 404);
-    assert_eq!(lea.send("GET", &path(&lea, "doctor"), &[], "").await?.status, 401);
+    assert_eq!(
+        lea.send("GET", &path(&lea, "doctor"), &[], "")
+            .await?
+            .status,
+        401
+    );
     assert_eq!(bob.list(&lea.calendar("default/")).await?.len(), 1);
     let again: Value = serde_json::from_str(&company.run(&offboard).await?)?;
     assert_eq!(again["steps"].as_array().map(Vec::len), Some(1), "{again}");
@@ -237,13 +314,20 @@ async fn after_offboarding(company: &Company<'_>) -> Result<()> {
     let (max, _) = company.hire("max@example.org", "max").await?;
     invite(&max, "retro", "0104T11", &[HALL]).await?;
     shows(&max, "retro", "ACCEPTED").await?;
-    company.run(&format!("account offboard {} --to {BOB} --cancel-meetings", max.user)).await?;
+    company
+        .run(&format!(
+            "account offboard {} --to {BOB} --cancel-meetings",
+            max.user
+        ))
+        .await?;
     company.hall_has(&["board"]).await
 }
 
 async fn after_a_domain_rename(company: &Company<'_>) -> Result<()> {
     let site = company.site;
-    company.import(BOB, &meeting("archive", "0106T14", BOB, ALICE)).await?;
+    company
+        .import(BOB, &meeting("archive", "0106T14", BOB, ALICE))
+        .await?;
     company.run("domain rename example.org example.net").await?;
     company.run("domain alias remove example.org").await?;
     let (newcomer, _) = company.hire(ALICE, "other alice").await?;
@@ -253,6 +337,9 @@ async fn after_a_domain_rename(company: &Company<'_>) -> Result<()> {
     shows(&alice, "board", "0103T11").await?;
     shows(&alice, "archive", "0106T15").await?;
     flush(site, &bob, &newcomer, "greeting").await?;
-    assert_eq!(newcomer.list(&newcomer.calendar("default/")).await?.len(), 1);
+    assert_eq!(
+        newcomer.list(&newcomer.calendar("default/")).await?.len(),
+        1
+    );
     Ok(())
 }

@@ -9,6 +9,7 @@ use postino_proto::console::v1::{Empty, NewNamedAccount};
 use postino_types::Secret;
 use tonic::Status;
 
+use crate::admin::console::view::Side;
 use crate::admin::console::{Session, local};
 use crate::admin::gate::Entry;
 
@@ -19,7 +20,18 @@ impl Session {
     ) -> Result<OffboardAccountResponse, Status> {
         let _guard = self.check_successor(&request.address, None).await?;
         let response = Names::offboard_account(&self.context.directory, local(request)).await?;
-        Ok(response.into_inner())
+        let (mut response, view) = (response.into_inner(), self.view("").await?);
+        for step in &mut response.steps {
+            let words = step.text.split(' ').map(|word| {
+                let address = word.trim_end_matches(',');
+                match address.contains('@') && view.side(address) == Side::Other {
+                    true => "an address in another domain",
+                    false => word,
+                }
+            });
+            step.text = Vec::from_iter(words).join(" ");
+        }
+        Ok(response)
     }
 
     pub(in crate::admin) async fn add_named_account(

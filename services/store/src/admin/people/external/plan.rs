@@ -90,7 +90,9 @@ impl<R: Rows> Planner<'_, R> {
             None if self.view.is_converted(&wanted.external_id)? => {
                 return match self.view.scope.source {
                     ExternalSource::Ldap => Ok(plan),
-                    _ => Err(Status::failed_precondition("the account is a shared mailbox now")),
+                    _ => Err(Status::failed_precondition(
+                        "the account is a shared mailbox now",
+                    )),
                 };
             }
             Some(stored) => {

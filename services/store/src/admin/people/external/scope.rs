@@ -117,7 +117,9 @@ impl<R: Rows> View<'_, R> {
         for id in linked.map_err(broken)? {
             let found = account_entry(self.rows, self.space, id).map_err(broken)?;
             if let Some(account) = found.filter(|it| it.shared)
-                && self.scope.reaches(self.rows, self.space, &names::address(&account.address)?)?
+                && self
+                    .scope
+                    .reaches(self.rows, self.space, &names::address(&account.address)?)?
             {
                 return Ok(true);
             }

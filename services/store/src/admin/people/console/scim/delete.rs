@@ -5,7 +5,8 @@ use postino_proto::console::v1::find_resources_request::Key;
 use postino_proto::console::v1::{Empty, ResourceId};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
-    DeleteGroupCommand, ExternalEntry, ExternalKind, ExternalSource, LinkExternalCommand, RemoveAliasCommand,
+    DeleteGroupCommand, ExternalEntry, ExternalKind, ExternalSource, LinkExternalCommand,
+    RemoveAliasCommand,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_request::names::{self, Folded};
@@ -50,7 +51,12 @@ impl Session {
                 source: ExternalSource::Scim.into(),
                 link: None,
             });
-            return self.context.directory.control(&self.group, unlink).await.map(drop);
+            return self
+                .context
+                .directory
+                .control(&self.group, unlink)
+                .await
+                .map(drop);
         }
         let _demotion = self.check_successor(&entry.address, None).await?;
         // The person loses access even if a legal hold blocks the removal.

@@ -94,7 +94,9 @@ impl Session {
         if !self.converted(vec![old.principal]).await?.is_empty() {
             return match old.external_id.is_empty() || entry.external_id == old.external_id {
                 true => Ok(old.principal),
-                false => Err(Status::already_exists("the address is in use by a shared mailbox")),
+                false => Err(Status::already_exists(
+                    "the address is in use by a shared mailbox",
+                )),
             };
         }
         let mut address = self.check_resource(request, &entry).await?;
@@ -280,7 +282,10 @@ impl Session {
             false => self.visible_ids(request.remove_members.clone()).await?,
         };
         removed.retain(|it| !(replaces && added.remove(&it.id)));
-        for id in self.converted(Vec::from_iter(added.iter().copied())).await? {
+        for id in self
+            .converted(Vec::from_iter(added.iter().copied()))
+            .await?
+        {
             added.remove(&id);
         }
         let member = |principal| GroupMember {
