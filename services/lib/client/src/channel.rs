@@ -93,6 +93,7 @@ pub struct Channels {
     shared: Opaque<Inner>,
     cluster: OwnCluster,
     actor: Option<u64>,
+    is_store: bool,
 }
 
 struct Inner {
@@ -158,6 +159,7 @@ impl Channels {
             }),
             cluster: OwnCluster::default(),
             actor: None,
+            is_store: false,
         }
     }
 
@@ -167,6 +169,17 @@ impl Channels {
             shared: self.shared.clone(),
             cluster: OwnCluster::default(),
             actor: None,
+            is_store: self.is_store,
+        }
+    }
+
+    /// The same connections for the calls that a store makes itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_store(&self) -> Self {
+        Self {
+            is_store: true,
+            ..self.clone()
         }
     }
 
@@ -264,7 +277,7 @@ impl Channels {
     }
 
     fn marked(&self, line: Line) -> Channel {
-        InterceptedService::new(line, Marks(self.cluster.clone(), self.actor))
+        InterceptedService::new(line, Marks(self.cluster.clone(), self.actor, self.is_store))
     }
 
     /// A connection that is nobody else's, with settings of its own. Waits until it is up.

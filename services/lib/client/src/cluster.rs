@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use postino_proto::sharing::ACTOR;
+use postino_proto::sharing::{ACTOR, BY_STORE};
 use postino_proto::{Fault, FaultKind};
 use postino_telemetry::propagate::Inject;
 use tonic::metadata::{Ascii, MetadataValue};
@@ -41,9 +41,9 @@ impl OwnCluster {
 }
 
 /// What each call carries: the span it is made in, and the cluster that it is meant for, if that is
-/// known. A delegate's call also carries their account id.
+/// known. A delegate's call also carries their account id, and a store's own call says so.
 #[derive(Debug, Clone)]
-pub struct Marks(pub(crate) OwnCluster, pub(crate) Option<u64>);
+pub struct Marks(pub(crate) OwnCluster, pub(crate) Option<u64>, pub(crate) bool);
 
 impl Interceptor for Marks {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
@@ -52,6 +52,9 @@ impl Interceptor for Marks {
         }
         if let Some(actor) = self.1 {
             request.metadata_mut().insert(ACTOR, actor.into());
+        }
+        if self.2 {
+            request.metadata_mut().insert(BY_STORE, 1_u64.into());
         }
         Inject.call(request)
     }
@@ -64,7 +67,7 @@ mod tests {
     #[test]
     fn calls_name_the_first_cluster_that_a_client_was_told_of() {
         let own = OwnCluster::default();
-        let mut marks = Marks(own.clone(), None);
+        let mut marks = Marks(own.clone(), None, false);
         let mut named = || {
             let marked = marks.call(Request::new(())).expect("marked");
             let id = marked.metadata().get(CLUSTER);

@@ -299,7 +299,7 @@ impl Shards {
             endpoints: vec![self.inner.cluster.endpoint().to_owned()],
             ..StoreClientConfig::default()
         };
-        StoreClient::new(config, self.inner.channels.clone())
+        StoreClient::new(config, self.inner.channels.of_store())
     }
 
     /// A channel to the node at `endpoint`. Fails at once while that node is skipped after a timeout, with a

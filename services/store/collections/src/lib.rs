@@ -17,6 +17,7 @@ use postino_store_cluster::shards::Shards;
 use postino_store_request::acls::Acls;
 use postino_store_request::add_routes;
 use postino_store_request::router::Router;
+use postino_store_request::user_changes::UserAudit;
 use postino_store_request::work::Work;
 
 pub use scheduling::{RecipientLimits, Scheduler};
@@ -26,16 +27,19 @@ pub use scheduling::{RecipientLimits, Scheduler};
 pub struct CollectionService {
     shards: Shards,
     acls: Acls,
+    audit: UserAudit,
     scheduler: Scheduler,
 }
 
 impl CollectionService {
     /// `everywhere` reaches the directory.
     pub fn new(shards: Shards, everywhere: StoreClient, work: Work, scheduler: Scheduler) -> Self {
+        let audit = UserAudit::new(scheduler.config(), shards.clone(), everywhere.clone());
         let acls = Acls::new(shards.clone(), everywhere, work);
         Self {
             shards,
             acls,
+            audit,
             scheduler,
         }
     }

@@ -33,6 +33,10 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
+    pub(crate) fn config(&self) -> Arc<StoreConfig> {
+        Arc::clone(&self.config)
+    }
+
     /// `everywhere` reaches all shards. There are no sending limits before [`Self::limit`].
     pub fn new(
         config: Arc<StoreConfig>,

@@ -15,6 +15,7 @@ use postino_proto::store::v1::{
 use postino_store_cluster::shards::{broken, is_unsubmitted, unexpected};
 use postino_store_raft::Group;
 use postino_store_request::accounts;
+use postino_store_request::user_changes::is_by_user;
 use postino_store_state::model::collections::Home;
 use tonic::{Request, Response, Status};
 
@@ -88,6 +89,7 @@ impl Collections for CollectionService {
         &self,
         request: Request<SetCollectionAclRequest>,
     ) -> Reply<SetAclResponse> {
+        let is_by_user = is_by_user(&request);
         let request = request.into_inner();
         let (group, account) = accounts::of(&self.shards, request.account)?;
         // In the command, 0 would stand for the whole account.
@@ -101,9 +103,12 @@ impl Collections for CollectionService {
             replace: request.replace,
             ..SetAclCommand::default()
         };
+        // A delegate's first principal is their account, or else the group that gives them the right.
+        let user = request.principals.first().copied().unwrap_or(account);
+        let by = self.audit.admit(is_by_user.then_some(user), account).await?;
         let delegate = Some(request.principals).filter(|it| !it.is_empty());
         self.acls
-            .set(group, command, delegate)
+            .set_audited(group, command, delegate, by)
             .await
             .map(Response::new)
     }

@@ -8,6 +8,7 @@
 
 mod account;
 mod admin;
+mod audit;
 mod confinement;
 mod content;
 mod delivery;
@@ -43,10 +44,12 @@ use postino_store_cluster::shards::{Shards, broken, internal, unexpected};
 use postino_store_request::accounts::{self, standing};
 use postino_store_request::add_routes;
 use postino_store_request::router::Router;
+use postino_store_request::user_changes::{UserAudit, is_by_user};
 use postino_store_state::levels;
 use postino_store_state::model::sieve;
 use postino_telemetry::metric::Exposition;
 use tonic::{Request, Response, Status};
+use tracing::Instrument;
 
 pub use held::{FIRST_HELD_COPY, HeldCopies};
 use library::Library;
@@ -66,12 +69,14 @@ pub struct FilterService {
     everywhere: StoreClient,
     sieve: Arc<Library>,
     recorded: submission::Recorded,
+    audit: UserAudit,
 }
 
 impl FilterService {
     /// Starts with empty caches.
     pub fn new(config: Arc<StoreConfig>, shards: Shards, everywhere: StoreClient) -> Self {
         Self {
+            audit: UserAudit::new(Arc::clone(&config), shards.clone(), everywhere.clone()),
             config,
             shards,
             everywhere,
@@ -89,6 +94,12 @@ impl FilterService {
     #[doc(hidden)]
     pub fn store(&self) -> &StoreClient {
         &self.everywhere
+    }
+
+    /// Records users' changes of their scripts and shares.
+    #[doc(hidden)]
+    pub fn audit(&self) -> &UserAudit {
+        &self.audit
     }
 
     /// Writes the counts of script runs.
@@ -135,12 +146,15 @@ impl Scripts for FilterService {
         &self,
         request: Request<ChangeScriptsRequest>,
     ) -> Result<Response<ChangeScriptsResponse>, Status> {
+        let is_by_user = is_by_user(&request);
         let ChangeScriptsRequest {
             account,
             changes,
             if_version,
         } = request.into_inner();
+        let place = account.unwrap_or_default();
         let (group, account) = accounts::of(&self.shards, account)?;
+        let by = self.audit.admit(is_by_user.then_some(account), account).await?;
         if changes.iter().any(|change| change.change.is_none()) {
             return Err(Status::invalid_argument("a change is empty or unknown"));
         }
@@ -156,13 +170,25 @@ impl Scripts for FilterService {
         };
         let command = Kind::ChangeScripts(ChangeScriptsCommand {
             account,
-            changes,
+            changes: changes.clone(),
             if_version,
         });
-        match self.shards.propose(&group, command, None).await?.answer {
-            Answer::Scripts(response) => Ok(Response::new(response)),
-            answer => unexpected(&answer),
-        }
+        // The record must follow, also if the caller goes away.
+        let service = self.clone();
+        let change = tokio::spawn(
+            async move {
+                let response = match service.shards.propose(&group, command, None).await?.answer {
+                    Answer::Scripts(response) => response,
+                    answer => return unexpected(&answer),
+                };
+                if let (Some(by), Some(set)) = (by, &response.set) {
+                    service.record_changes(by, place, changes, set).await;
+                }
+                Ok(Response::new(response))
+            }
+            .in_current_span(),
+        );
+        change.await.map_err(internal)?
     }
 }
 

@@ -10,10 +10,11 @@ use postino_proto::store::v1::{
     GetSendGrantsResponse, SetAclCommand, SetAclRequest, SetAclResponse, SetSendGrantCommand,
     SetSendGrantResponse,
 };
-use postino_store_cluster::shards::broken;
+use postino_store_cluster::shards::{broken, internal};
 use postino_store_request::accounts;
 use postino_store_request::acls::Acls;
 use postino_store_request::shares;
+use postino_store_request::user_changes::is_by_user;
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
@@ -54,7 +55,7 @@ impl Sharing for MailboxService {
         &self,
         request: Request<SetAclRequest>,
     ) -> Result<Response<SetAclResponse>, Status> {
-        let service = self.serving(&request)?;
+        let (service, is_by_user) = (self.serving(&request)?, is_by_user(&request));
         let request = request.into_inner();
         let (group, account) = accounts::of(&self.shards, request.account)?;
         let command = SetAclCommand {
@@ -66,8 +67,10 @@ impl Sharing for MailboxService {
             collection: 0,
         };
         let delegate = service.principals_in(account).await?;
+        let user = is_by_user.then_some(service.actor.unwrap_or(account));
+        let by = self.filter.audit().admit(user, account).await?;
         self.acls()
-            .set(group, command, delegate)
+            .set_audited(group, command, delegate, by)
             .await
             .map(Response::new)
     }
@@ -90,13 +93,23 @@ impl Sharing for MailboxService {
         &self,
         request: Request<SetSendGrantCommand>,
     ) -> Result<Response<SetSendGrantResponse>, Status> {
+        let is_by_user = is_by_user(&request);
         let (actor, command) = (self.serving(&request)?.actor, request.into_inner());
         if actor.is_some_and(|actor| actor != command.owner) {
             return Err(Status::failed_precondition(FORBIDDEN));
         }
-        self.acls()
-            .change_links(Kind::SetSendGrant(command))
-            .await?;
+        let user = is_by_user.then_some(command.owner);
+        let by = self.filter.audit().admit(user, command.owner).await?;
+        // The record must follow, also if the caller goes away.
+        let acls = self.acls();
+        let change = tokio::spawn(async move {
+            acls.change_links(Kind::SetSendGrant(command)).await?;
+            if let Some(by) = by {
+                by.record_send_grant(command).await;
+            }
+            Ok::<(), Status>(())
+        });
+        change.await.map_err(internal)??;
         Ok(Response::new(SetSendGrantResponse {}))
     }
 }

@@ -20,6 +20,7 @@ use tonic::Status;
 use tracing::Instrument;
 
 use crate::lookup::{addition_in_force, in_force};
+use crate::user_changes::UserChange;
 use crate::work::Work;
 
 /// The command to propose for a delegate with these principals; `kind` itself for the owner.
@@ -175,6 +176,37 @@ impl Acls {
         let change = async move {
             let _work = work;
             acls.change(&group, command, delegate, across).await
+        };
+        let changed = tokio::spawn(change.in_current_span()).await;
+        changed.map_err(|_| Fault::new(FaultKind::Unknown, "the change was interrupted"))?
+    }
+
+    /// As [`set`](Self::set), and records a user's change, also if the caller goes away.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn set_audited(
+        &self,
+        group: Group,
+        command: SetAclCommand,
+        delegate: Option<Vec<u64>>,
+        by: Option<UserChange>,
+    ) -> Result<SetAclResponse, Status> {
+        let Some(by) = by else {
+            return self.set(group, command, delegate).await;
+        };
+        let acls = self.clone();
+        let change = async move {
+            let shard = group.shard();
+            let outcome = acls.set(group, command.clone(), delegate).await;
+            // After an unknown outcome the rights may be in force.
+            let is_changed = match &outcome {
+                Ok(response) => response.mod_seq != response.previous_mod_seq,
+                Err(status) => Fault::of(status).is_some_and(|it| it.kind == FaultKind::Unknown),
+            };
+            if is_changed {
+                by.record_acl(shard, command).await;
+            }
+            outcome
         };
         let changed = tokio::spawn(change.in_current_span()).await;
         changed.map_err(|_| Fault::new(FaultKind::Unknown, "the change was interrupted"))?

@@ -25,6 +25,8 @@ pub mod samples;
 pub mod senders;
 pub mod shares;
 pub mod uploads;
+#[doc(hidden)]
+pub mod user_changes;
 pub mod work;
 
 use tonic::Status;

@@ -11,6 +11,7 @@ use postino_proto::console::v1::{Action, ActionPage, ListActionsRequest};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::names;
+use postino_store_request::user_changes::METHOD_PREFIX;
 use postino_store_state::model::{Flow, Rows, decode, directory};
 use tonic::Status;
 
@@ -95,6 +96,18 @@ fn own_arguments(
     concerns_own.then_some(arguments)
 }
 
+/// The same for a user's change of filters or shares.
+fn users_arguments(view: &View, mut arguments: Vec<AuditArgument>) -> Option<Vec<AuditArgument>> {
+    let account = arguments.iter().find(|it| it.name == "address")?;
+    if view.side(&account.value) != Side::Own {
+        return None;
+    }
+    for argument in arguments.iter_mut().filter(|it| it.name != "change") {
+        keep(argument, |address| view.side(address) != Side::Other);
+    }
+    Some(arguments)
+}
+
 /// Filters a list of addresses. The domain of one that was cut off is not known.
 fn keep(addresses: &mut AuditArgument, is_shown: impl Fn(&str) -> bool) {
     let all = addresses.value.split(' ');
@@ -117,7 +130,9 @@ fn visible(
     let is_own = |domain: &String| view.side_of_domain(domain) == Side::Own;
     let is_peer = !act.domains.is_empty() && act.domains.iter().all(is_own);
     let mut arguments = act.arguments;
-    if !is_peer {
+    if act.method.starts_with(METHOD_PREFIX) {
+        arguments = users_arguments(view, arguments)?;
+    } else if !is_peer {
         let is_done = action.outcome.as_ref().is_some_and(|it| it.code == 0);
         let call = Call::recorded_as(&act.method).filter(|_| is_done)?;
         arguments = own_arguments(view, call, arguments, address_of)?;
