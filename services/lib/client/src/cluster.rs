@@ -43,7 +43,11 @@ impl OwnCluster {
 /// What each call carries: the span it is made in, and the cluster that it is meant for, if that is
 /// known. A delegate's call also carries their account id, and a store's own call says so.
 #[derive(Debug, Clone)]
-pub struct Marks(pub(crate) OwnCluster, pub(crate) Option<u64>, pub(crate) bool);
+pub struct Marks(
+    pub(crate) OwnCluster,
+    pub(crate) Option<u64>,
+    pub(crate) bool,
+);
 
 impl Interceptor for Marks {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {

@@ -105,7 +105,10 @@ impl Collections for CollectionService {
         };
         // A delegate's first principal is their account, or else the group that gives them the right.
         let user = request.principals.first().copied().unwrap_or(account);
-        let by = self.audit.admit(is_by_user.then_some(user), account).await?;
+        let by = self
+            .audit
+            .admit(is_by_user.then_some(user), account)
+            .await?;
         let delegate = Some(request.principals).filter(|it| !it.is_empty());
         self.acls
             .set_audited(group, command, delegate, by)

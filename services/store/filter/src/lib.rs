@@ -154,7 +154,10 @@ impl Scripts for FilterService {
         } = request.into_inner();
         let place = account.unwrap_or_default();
         let (group, account) = accounts::of(&self.shards, account)?;
-        let by = self.audit.admit(is_by_user.then_some(account), account).await?;
+        let by = self
+            .audit
+            .admit(is_by_user.then_some(account), account)
+            .await?;
         if changes.iter().any(|change| change.change.is_none()) {
             return Err(Status::invalid_argument("a change is empty or unknown"));
         }

@@ -38,6 +38,7 @@ mod retention;
 mod routes;
 mod scim;
 mod scripts;
+mod security;
 mod shares;
 mod spam;
 

@@ -7,7 +7,7 @@ use crate::{
     Console, account_details, account_source, accounts, administrators, aliases, audit, cluster,
     deleted_mail, directories, directory_syncs, domain_aliases, domain_limits, domains, flow,
     global_scripts, groups, help_desk, holds, import, logins, messages, moves, names, offboarding,
-    openapi, organisations, queue, removed, reports, retention, scripts, shares, spam,
+    openapi, organisations, queue, removed, reports, retention, scripts, security, shares, spam,
 };
 
 macro_rules! routes {
@@ -75,6 +75,9 @@ routes! {
     put "/api/admin/accounts/{address}/disabled" => accounts::set_disabled;
     get "/api/admin/accounts/{address}/details" => account_details::describe_account;
     put "/api/admin/accounts/{address}/forwarding" => account_details::set_forwarding;
+    post "/api/admin/accounts/{address}/secure" => security::secure_account;
+    get "/api/admin/forwarding" => security::list_forwarding;
+    put "/api/admin/domains/{domain}/outside-forwarding" => security::set_outside_forwarding;
     delete "/api/admin/accounts/{address}/totp" => logins::reset_totp;
     post "/api/admin/accounts/{address}/app-passwords" => logins::add_app_password;
     delete "/api/admin/accounts/{address}/app-passwords/{name}" => logins::revoke_app_password;

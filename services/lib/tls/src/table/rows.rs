@@ -335,6 +335,8 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.console.v1.Provisioning/MoveAccount", &[ACCESS]),
     ("/postino.console.v1.Provisioning/CancelAccountMove", &[ACCESS]),
     ("/postino.console.v1.Provisioning/ListAccountMoves", &[ACCESS]),
+    ("/postino.console.v1.Provisioning/ListForwarding", &[ACCESS]),
+    ("/postino.console.v1.Provisioning/SetOutsideForwarding", &[ACCESS]),
     ("/postino.console.v1.Provisioning/CreateAdminToken", &[ACCESS]),
     ("/postino.console.v1.Scim/FindResources", &[ACCESS]),
     ("/postino.console.v1.Scim/PutResource", &[ACCESS]),

@@ -82,7 +82,11 @@ impl UserAudit {
     /// Admits a change of `account` by `user`; `None` stands for an operator. Refuses a disabled user, whose
     /// connections may stay open for some seconds.
     #[postino_boxed::boxed]
-    pub async fn admit(&self, user: Option<u64>, account: u64) -> Result<Option<UserChange>, Status> {
+    pub async fn admit(
+        &self,
+        user: Option<u64>,
+        account: u64,
+    ) -> Result<Option<UserChange>, Status> {
         let Some(user) = user else {
             return Ok(None);
         };
@@ -164,7 +168,9 @@ impl UserChange {
         };
         let own = act(method, &change, &targets);
         let arguments = own.arguments.iter();
-        let arguments: Vec<String> = arguments.map(|it| format!("{}={}", it.name, it.value)).collect();
+        let arguments: Vec<String> = arguments
+            .map(|it| format!("{}={}", it.name, it.value))
+            .collect();
         tracing::info!(
             target: "audit",
             act = format!("{id:016x}"),

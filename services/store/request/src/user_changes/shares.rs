@@ -28,7 +28,11 @@ impl UserChange {
                 id => self.audit.address_of(id).await,
             });
         }
-        let others = if command.replace { ", and none for others" } else { "" };
+        let others = if command.replace {
+            ", and none for others"
+        } else {
+            ""
+        };
         let object = self.audit.shards.look_small(shard, move |rows, space| {
             Ok(match (command.collection, command.mailbox) {
                 (0, 0) if command.name.is_empty() => "the whole account".to_owned(),

@@ -43,6 +43,7 @@ account logins: GET /accounts/{address}/logins
 account unthrottle: DELETE /accounts/{address}/throttle
 account vacation show: GET /accounts/{address}/vacation
 account vacation set: PUT /accounts/{address}/vacation
+account vacation on: PUT /accounts/{address}/vacation
 account vacation off: PUT /accounts/{address}/vacation
 account quota: PUT /accounts/{address}/quota
 account app-password add: POST /accounts/{address}/app-passwords
@@ -51,6 +52,10 @@ account app-password revoke: DELETE /accounts/{address}/app-passwords/{name}
 account forward set: PUT /accounts/{address}/forwarding
 account forward show: GET /accounts/{address}/details
 account forward clear: PUT /accounts/{address}/forwarding
+account forward list: GET /forwarding
+account forward forbid: PUT /domains/{domain}/outside-forwarding
+account forward allow: PUT /domains/{domain}/outside-forwarding
+account secure: POST /accounts/{address}/secure
 account import: POST /accounts/import
 account move: PUT /moves/{address}, DELETE /moves/{address}
 account moves: GET /moves

@@ -101,6 +101,7 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "GET /scripts/{name}",
         "DELETE /scripts/{name}",
         "GET /moves",
+        "GET /forwarding",
         "DELETE /moves/{address}",
         "GET /accounts/{address}/deleted-mail",
         "DELETE /accounts/{address}/deleted-mail",
@@ -139,6 +140,11 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
             json!({"target": "other.test"}),
         ),
         ("PUT /domains/{domain}/limits", json!({"accounts": 1})),
+        ("POST /accounts/{address}/secure", json!({})),
+        (
+            "PUT /domains/{domain}/outside-forwarding",
+            json!({"forbidden": true}),
+        ),
         ("PUT /scripts/{name}", source.clone()),
         ("PUT /domains/{domain}/scripts/{stage}", source),
         (
@@ -363,6 +369,7 @@ async fn a_domain_administrator_has_only_their_part_of_shared_things() -> Result
             json!({}),
         ),
         ("DELETE /accounts/root@other.test/totp", Value::Null),
+        ("POST /accounts/root@other.test/secure", json!({})),
         (
             "POST /accounts/root@other.test/app-passwords",
             json!({"name": "n"}),
