@@ -31,6 +31,7 @@ mod reports;
 mod restore_identity;
 mod restored_ids;
 mod routes;
+mod securing;
 mod share_commands;
 mod sieve;
 mod spam;
