@@ -97,7 +97,7 @@ async fn backups(cluster: &Cluster) -> Result<()> {
     run(cluster, "account rename rob% rob2%").await?;
     for name in ["rob", "rob2"] {
         let found = run(cluster, &restore(name)).await?;
-        assert_eq!(found["account"], full("rob2%"), "{found}");
+        assert_eq!(found["address"], full("rob2%"), "{found}");
         assert_eq!(found["created"], false);
     }
 
