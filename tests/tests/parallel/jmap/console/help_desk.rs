@@ -37,6 +37,9 @@ impl Limited {
         let grant = json!({"global": true, "role": "read-only"});
         let request = format!("PUT /administrators/{READER}");
         alice.call(&request, grant).await?;
+        // The route that removes a script looks for it first.
+        let script = json!({"source": "keep;"});
+        alice.call("PUT /scripts/n", script).await?;
         let token = postino.done(&["admin", "token", READER, "test"]).await?;
         Ok(Self {
             desk: Api::log_in(alice.server, DESK).await?,
