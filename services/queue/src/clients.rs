@@ -17,8 +17,8 @@ use postino_proto::routing::v1::{
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBegin,
     DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetLetterRequest, Letter, ListDueRequest,
-    ListDueResponse, MessageProgress, Peer, ReadLetterBodyRequest, RecordKind, ReleaseLeaseRequest,
-    RenewLeaseRequest, SettleRequest, TrackMessagesRequest,
+    ListDueResponse, MessageProgress, PastHolders, Peer, ReadLetterBodyRequest, RecordKind,
+    ReleaseLeaseRequest, RenewLeaseRequest, SettleRequest, TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, QueueId, Reply};
 use prost::Message as _;
@@ -141,6 +141,12 @@ impl Store for StoreClient {
         request: TrackMessagesRequest,
     ) -> Result<Vec<MessageProgress>, CallError> {
         Ok(self.track_messages(request).await?.messages)
+    }
+
+    async fn past_holder(&self, address: &str, time_ms: u64) -> Result<Option<u64>, CallError> {
+        let key = PastHolders::key(address);
+        let record = self.cached_record(RecordKind::Cluster, &key).await?;
+        Ok(PastHolders::of(record).at(time_ms).map(|it| it.principal))
     }
 
     async fn dkim_keys(&self, domain: &str) -> Result<DkimKeys, CallError> {

@@ -93,6 +93,23 @@ impl From<CallError> for NotNow {
 }
 
 impl Notifier {
+    /// Whether the sender's address led to an account at `accepted_ms` and now leads only to others. A DSN
+    /// returns the message, which a later holder of the address must not read.
+    async fn has_changed_hands(
+        &self,
+        sender: &EmailAddress,
+        recipients: &[Recipient],
+        accepted_ms: u64,
+    ) -> Result<bool, CallError> {
+        if recipients.iter().all(|it| it.local.is_none()) {
+            return Ok(false);
+        }
+        let address = sender.without_tag().as_ref().unwrap_or(sender).folded();
+        let holder = self.store.past_holder(&address, accepted_ms).await?;
+        let mut mailboxes = recipients.iter().filter_map(|it| it.local);
+        Ok(holder.is_some_and(|holder| !mailboxes.any(|it| it.account == holder)))
+    }
+
     /// The notification about some recipients of a letter; `None` if none is to be sent: never for
     /// a letter with the null reverse-path (RFC 5321 section 4.5.5), and not to a sender that does
     /// not exist.
@@ -133,6 +150,14 @@ impl Notifier {
                 return Ok(None);
             }
         };
+        if self
+            .has_changed_hands(&to, &recipients, envelope.accepted_ms)
+            .await?
+        {
+            tracing::info!(queue_id = %id, "no DSN is sent: the sender's address has a new holder");
+            self.metrics.notified(Notified::Undeliverable);
+            return Ok(None);
+        }
         let author = self.author(&to, &recipients, reported).await?;
         let span = notification_span(letter, &to, recipients.len());
         let making = async {

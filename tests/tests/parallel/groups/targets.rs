@@ -147,10 +147,17 @@ async fn limits(cluster: &Cluster) -> Result<()> {
     limits("--storage none").await?;
     answers(cluster, "u3%", 250).await?;
 
+    run(cluster, "queue suspend --domain remote.test").await?;
+    let known = &mut counts(cluster).await?;
     send(cluster, ALICE, "a@remote.test").await?;
     send(cluster, BOB, "b@remote.test u3%").await?;
     let error = send(cluster, &full("u3%"), "c@remote.test").await.err();
     let error = format!("{:#}", error.context("the third remote recipient passed")?);
     assert!(error.contains("limit of your domain"), "{error}");
-    Ok(())
+
+    // The bounce of a leaver's message does not reach the next holder of the address.
+    run(cluster, "account remove bob% --yes").await?;
+    hire(cluster, "bob").await?;
+    run(cluster, "queue remove --domain remote.test --bounce --yes").await?;
+    gain(cluster, known, "alice u3").await
 }

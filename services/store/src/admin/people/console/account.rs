@@ -10,6 +10,7 @@ use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Family, Space};
 use postino_store_request::names::{Folded, address};
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
+use postino_store_state::model::targets::gone_addresses;
 use postino_store_state::model::{Flow, Rows, decode, groups};
 use postino_types::EmailAddress;
 use tokio::time::timeout;
@@ -65,7 +66,7 @@ fn add_addresses(
         rows.visit(Family::Directory, &range, &mut |_, value| {
             let row: AddressRow = decode(Bytes::copy_from_slice(value))?;
             if row.targets.iter().any(is_own) {
-                match row.targets.len() {
+                match row.targets.len() + gone_addresses(rows, space, &row)?.len() {
                     1 => details.aliases.push(row.address),
                     _ => details.lists.push(row.address),
                 }
