@@ -60,12 +60,16 @@ export interface components {
         };
         AccountLogins: {
             appPasswords: components["schemas"]["AppPassword"][];
+            /** @description A directory or provider manages the password. Left out if false. */
+            external?: boolean;
             /**
              * Format: int64
              * @description Of any protocol, or the last use of a session or token; up to an hour behind. Null if none is
              *     recorded.
              */
             lastLoginAt?: number | null;
+            /** @description The user has yet to replace a one-time password. Left out if false. */
+            oneTimePassword?: boolean;
             totp: boolean;
         };
         AccountMove: {
@@ -86,6 +90,15 @@ export interface components {
             step: components["schemas"]["MoveStep"];
             /** Format: int32 */
             to: number;
+        };
+        AccountSource: {
+            ldap: boolean;
+            /** @description It has a password of its own, which applies instead of the directory's. */
+            localPassword: boolean;
+            /** @description It is held, was restored or has lost its LDAP entry, so an adoption needs consent. */
+            needsConsent: boolean;
+            scim: boolean;
+            sso: boolean;
         };
         /** @enum {string} */
         AccountState: "creating" | "active" | "removing";
@@ -112,12 +125,19 @@ export interface components {
             address: string;
             domains: string[];
             global: boolean;
+            /** @description `help-desk` or `read-only`. Left out for a full administrator. */
+            role?: string | null;
+        };
+        Adoption: {
+            allowed: boolean;
         };
         Alias: {
             /** @description `@DOMAIN` is a catch-all. */
             address: string;
             /** @description Those of `targets` that are hosted and reach no mailbox. Absent if there are none. */
             deadTargets?: string[];
+            /** @description Former targets whose account, group or alias was removed. They get no mail. Absent if there are none. */
+            goneTargets?: string[];
             /**
              * Format: int32
              * @description Targets in hosted domains that the caller does not administer.
@@ -207,6 +227,16 @@ export interface components {
              */
             refused: number;
         };
+        Crossing: {
+            /** @description The alias, the group or the owner. */
+            from: string;
+            /** @description `alias`, `member` or `share`. */
+            kind: string;
+            /** @description A share that no global administrator has allowed. It gives no rights. */
+            suspended: boolean;
+            /** @description The target, the member or the grantee. */
+            to: string;
+        };
         Day: {
             /** Format: int64 */
             at: number;
@@ -292,7 +322,7 @@ export interface components {
             mailAttribute?: string;
             /**
              * Format: int32
-             * @description A sync stops if it would disable more than 5 accounts and more than this share. Null: 10.
+             * @description A sync stops if more than 5 users have vanished, and more than this share. Null: 10.
              * @default null
              */
             maxDisabledPercent?: number | null;
@@ -358,6 +388,34 @@ export interface components {
             /** Format: int64 */
             aliases: number;
             keys: components["schemas"]["DkimKey"][];
+            limits?: components["schemas"]["LimitedDomain"] | null;
+        };
+        /** @description 0 is no limit. */
+        DomainLimits: {
+            /**
+             * Format: int64
+             * @description Including shared mailboxes and rooms.
+             * @default 0
+             */
+            accounts?: number;
+            /**
+             * Format: int32
+             * @description Remote recipients of all accounts within 24 hours.
+             * @default 0
+             */
+            dailyRecipients?: number;
+            /**
+             * Format: int64
+             * @description The largest quota of one account.
+             * @default 0
+             */
+            maxQuotaBytes?: number;
+            /**
+             * Format: int64
+             * @description Of all accounts together.
+             * @default 0
+             */
+            storageBytes?: number;
         };
         /** @description The scripts that run before and after the script of each account. Empty: none. */
         DomainScripts: {
@@ -439,6 +497,8 @@ export interface components {
         Forwarding: {
             /** @description Those of `targets` that are hosted and reach no mailbox. */
             deadTargets: string[];
+            /** @description Former targets whose account, group or alias was removed. They get no mail. Absent if there are none. */
+            goneTargets?: string[];
             /**
              * Format: int32
              * @description Targets in hosted domains that the caller does not administer.
@@ -458,6 +518,11 @@ export interface components {
             domains?: string[];
             /** @default false */
             global?: boolean;
+            /**
+             * @description `full` (the default), `help-desk` or `read-only`.
+             * @default null
+             */
+            role?: string | null;
         };
         Group: {
             address: string;
@@ -562,6 +627,19 @@ export interface components {
         };
         /** @enum {string} */
         KeyState: "pending" | "active" | "replaced";
+        LiftedThrottle: {
+            /** @description The IP addresses that were exempted. */
+            clients: string[];
+        };
+        LimitedDomain: components["schemas"]["DomainLimits"] & {
+            /** @description New mail is deferred. */
+            storageFull: boolean;
+            /**
+             * Format: int64
+             * @description The last sum of its accounts' usage.
+             */
+            usedStorageBytes: number;
+        };
         Me: components["schemas"]["Administrator"] & {
             /** @description The server's host name. */
             hostname: string;
@@ -648,6 +726,8 @@ export interface components {
         };
         /** @description The fields are those of Share. An absent or false one changes nothing. */
         NewShare: {
+            addressBook?: string | null;
+            calendar?: string | null;
             grantee: string;
             mailbox?: string | null;
             rights?: string | null;
@@ -673,6 +753,11 @@ export interface components {
              */
             lifetime?: number;
             name: string;
+        };
+        NewUser: {
+            address: string;
+            /** @description The display name. */
+            name?: string;
         };
         Node: {
             alive: boolean;
@@ -701,6 +786,20 @@ export interface components {
         NodeHealth: "up" | "down" | "hungDisk" | "readErrors" | "oldVolume" | "unreachable" | "slowDisk" | "stalled" | "clientsCutOff" | "linkDown" | "unknown";
         /** @enum {string} */
         NodeState: "joining" | "active" | "draining" | "removed";
+        Organisation: {
+            /** @description With domain aliases. */
+            domains: string[];
+            name: string;
+        };
+        OrganisationDomains: {
+            /** @description Hosted domains. Their domain aliases join with them. */
+            domains: string[];
+        };
+        Organisations: {
+            items: components["schemas"]["Organisation"][];
+            /** @description The domains in no organisation, if they have different administrators. */
+            unseparated: string[];
+        };
         /** @description The settings of the ingress process that started last. */
         OtherChecks: {
             blockLists: string[];
@@ -783,6 +882,8 @@ export interface components {
                 address: string;
                 domains: string[];
                 global: boolean;
+                /** @description `help-desk` or `read-only`. Left out for a full administrator. */
+                role?: string | null;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
@@ -794,6 +895,8 @@ export interface components {
                 address: string;
                 /** @description Those of `targets` that are hosted and reach no mailbox. Absent if there are none. */
                 deadTargets?: string[];
+                /** @description Former targets whose account, group or alias was removed. They get no mail. Absent if there are none. */
+                goneTargets?: string[];
                 /**
                  * Format: int32
                  * @description Targets in hosted domains that the caller does not administer.
@@ -816,6 +919,21 @@ export interface components {
                 result: components["schemas"]["BackupResult"];
                 /** Format: int64 */
                 startedAt: number;
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
+        Page_Crossing: {
+            items: {
+                /** @description The alias, the group or the owner. */
+                from: string;
+                /** @description `alias`, `member` or `share`. */
+                kind: string;
+                /** @description A share that no global administrator has allowed. It gives no rights. */
+                suspended: boolean;
+                /** @description The target, the member or the grantee. */
+                to: string;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
@@ -955,9 +1073,13 @@ export interface components {
         /** @description A part of a list. It may be short or empty although more follows. */
         Page_Share: {
             items: {
+                /** @description The name of an address book. */
+                addressBook?: string | null;
+                /** @description The name of a calendar. */
+                calendar?: string | null;
                 /** @description An account, a group, or `anyone`: the accounts of the owner's domain. */
                 grantee: string;
-                /** @description Null: the whole account. */
+                /** @description Null, as the next two are: the whole account. */
                 mailbox?: string | null;
                 /** @description An account; or a group, which has only grants to send. */
                 owner: string;
@@ -965,6 +1087,8 @@ export interface components {
                 rights?: string | null;
                 sendAs: boolean;
                 sendOnBehalf: boolean;
+                /** @description The grantee is in another organisation, and no global administrator has allowed the share. */
+                suspended: boolean;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
@@ -979,6 +1103,10 @@ export interface components {
         };
         PasswordChange: {
             password: string;
+            revokeAppPasswords?: boolean;
+        };
+        PasswordReset: {
+            /** @default false */
             revokeAppPasswords?: boolean;
         };
         /** @enum {string} */
@@ -1039,6 +1167,44 @@ export interface components {
             /** Format: int64 */
             nextAttemptAt?: number | null;
             state: components["schemas"]["RecipientState"];
+        };
+        /** @description Attempts of one client with one protocol and outcome. */
+        RecentLogin: {
+            /**
+             * Format: int64
+             * @description The time of the latest.
+             */
+            at: number;
+            /** @description The client's IP address. */
+            client: string;
+            /**
+             * Format: int32
+             * @description Accepted logins within a minute may count as one.
+             */
+            count: number;
+            /** @description `accepted`, `wrong-password`, `wrong-code`, `throttled` or `disabled`. */
+            outcome: string;
+            /** @description `imap`, `pop3`, `smtp`, `managesieve`, `jmap`, `dav`, `web` or `sso`. */
+            protocol: string;
+            /**
+             * Format: int64
+             * @description Milliseconds that this client must wait with this account.
+             */
+            wait: number;
+        };
+        RecentLogins: {
+            /**
+             * Format: int64
+             * @description Milliseconds that clients must wait which have not logged in to the account before.
+             */
+            accountWait: number;
+            /**
+             * Format: int64
+             * @description Milliseconds that the next TOTP code must wait.
+             */
+            codeWait: number;
+            /** @description Newest first: at most 10 entries for logins, and 10 for failures. */
+            logins: components["schemas"]["RecentLogin"][];
         };
         /** @enum {string} */
         RecipientState: "waiting" | "deferred" | "held" | "suspended";
@@ -1243,9 +1409,13 @@ export interface components {
             term: number;
         };
         Share: {
+            /** @description The name of an address book. */
+            addressBook?: string | null;
+            /** @description The name of a calendar. */
+            calendar?: string | null;
             /** @description An account, a group, or `anyone`: the accounts of the owner's domain. */
             grantee: string;
-            /** @description Null: the whole account. */
+            /** @description Null, as the next two are: the whole account. */
             mailbox?: string | null;
             /** @description An account; or a group, which has only grants to send. */
             owner: string;
@@ -1253,6 +1423,8 @@ export interface components {
             rights?: string | null;
             sendAs: boolean;
             sendOnBehalf: boolean;
+            /** @description The grantee is in another organisation, and no global administrator has allowed the share. */
+            suspended: boolean;
         };
         Source: {
             /** Format: int64 */
@@ -1315,7 +1487,7 @@ export interface components {
             problemCount: number;
             /** @description The first 200 skipped entries, each with its reason. */
             problems: string[];
-            /** @description `maxDisabledPercent` stopped it before any change. */
+            /** @description `maxDisabledPercent` stopped it. Only locks and password changes were applied. */
             stopped: boolean;
             /** Format: int64 */
             users: number;
@@ -1367,6 +1539,22 @@ export interface components {
              * @description When the model last changed.
              */
             trainedAt?: number | null;
+        };
+        Vacation: {
+            enabled: boolean;
+            /**
+             * Format: int64
+             * @description Replies are sent from this time on.
+             */
+            from?: number | null;
+            /** @description Empty: derived from the message's subject. */
+            subject?: string;
+            text?: string;
+            /**
+             * Format: int64
+             * @description Replies are sent until before this time.
+             */
+            until?: number | null;
         };
         Zone: {
             hostname: string;
