@@ -56,8 +56,10 @@ function Gate({ application: Application, explain }: { application: ComponentTyp
 
 /** The title may have a subject or an address. */
 function hideWhileExpired(): (() => void) | undefined {
-  document.documentElement.classList.toggle("is-expired", isExpired.value);
-  if (!isExpired.value) return undefined;
+  // `isExpired` is also set before the first login.
+  const isHidden = isExpired.value && Boolean(me.value);
+  document.documentElement.classList.toggle("is-expired", isHidden);
+  if (!isHidden) return undefined;
   const { title } = document;
   document.title = "Postino";
   return () => {
