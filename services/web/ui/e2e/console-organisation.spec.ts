@@ -68,6 +68,36 @@ test("an administrator offboards a leaver after a preview", async ({ page, serve
   await expect(row(page, bob.address)).toContainText("Shared mailbox");
 });
 
+test("the console advises an organisation, which suspends a share until it is ended", async ({
+  page,
+  server,
+  alice,
+  bob,
+}) => {
+  const [domain, desk] = ["customer.test", "desk@customer.test"];
+  await server.command(["domain", "add", domain]);
+  await server.command(["account", "add", desk, "--shared"]);
+  await server.command(["admin", "grant", bob.address, "--domain", domain]);
+  await server.command(["share", "add", desk, bob.address, "--calendar", "default", "--rights", "read"]);
+  await openConsole(page, server, alice, "#/domains");
+  await page.getByRole("link", { name: "Separate them into organisations." }).click();
+  await button(page, "Add organisation").click();
+  await fill(page, { Name: "acme", Domains: domain }, "Add");
+  await expect(row(page, "acme")).toContainText(domain);
+  await expect(row(page, desk)).toContainText("Suspended");
+  await inspect(page, "organisations");
+
+  await go(page, "Shares");
+  await expect(row(page, desk)).toContainText("SuspendedCalendar default");
+  await go(page, "Organisations");
+  await act(page, `${desk}: ${bob.address}`, "End");
+  await fill(page, {}, "End");
+  await expect(row(page, desk)).toHaveCount(0);
+  await act(page, "acme", "Remove");
+  await fill(page, {}, "Remove");
+  await expect(row(page, "acme")).toHaveCount(0);
+});
+
 test("a directory is added, tried and synchronised, and its password never returns", async ({
   page,
   server,

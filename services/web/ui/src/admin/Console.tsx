@@ -2,6 +2,7 @@ import {
   AtSign,
   Menu as Bars,
   Braces,
+  Building2,
   ChartColumn,
   CircleUser,
   Contact,
@@ -89,6 +90,7 @@ const own = messages(
 
 const Groups = lazy(async () => (await import("./pages/Groups")).Groups);
 const Group = lazy(async () => (await import("./pages/Group")).Group);
+const Organisations = lazy(async () => (await import("./pages/Organisations")).Organisations);
 const Directories = lazy(async () => (await import("./pages/Directories")).Directories);
 const Directory = lazy(async () => (await import("./pages/Directory")).Directory);
 
@@ -98,6 +100,7 @@ const PAGES = [
   ["queue", ListOrdered, Queue],
   ["spam", MailWarning, Spam],
   ["domains", Globe, Domains],
+  ["organisations", Building2, Organisations],
   ["accounts", Users, Accounts],
   ["aliases", AtSign, Aliases],
   ["groups", Contact, Groups],
@@ -111,7 +114,7 @@ const PAGES = [
   ["administrators", ShieldCheck, Administrators],
   ["api", Braces, Api],
 ] as const satisfies [string, LucideIcon, ComponentType][];
-const GLOBAL_PAGES: string[] = ["directories", "cluster", "backups", "holds"];
+const GLOBAL_PAGES: string[] = ["organisations", "directories", "cluster", "backups", "holds"];
 
 function AccountMenu(): JSX.Element {
   function switchTheme(): void {

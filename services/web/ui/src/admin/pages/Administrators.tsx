@@ -13,6 +13,7 @@ import { Page } from "../Page";
 import { removal } from "../remove";
 import { PagedTable } from "../Table";
 import type { Account, Administrator, Page as Rows } from "../types";
+import { OrganisationAdvice } from "../Unseparated";
 
 const own = messages(
   {
@@ -90,6 +91,7 @@ export function Administrators(): JSX.Element {
   );
   return (
     <Page title={text.administrators} actions={button} source={list}>
+      {isGlobal() && <OrganisationAdvice key={JSON.stringify(list.data)} />}
       <PagedTable
         label={text.administrators}
         list={list}

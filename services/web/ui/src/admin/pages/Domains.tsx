@@ -16,6 +16,7 @@ import { removal } from "../remove";
 import { renaming } from "../rename";
 import { PagedTable } from "../Table";
 import type { Domain } from "../types";
+import { OrganisationAdvice } from "../Unseparated";
 
 const own = messages(
   {
@@ -50,6 +51,7 @@ export function Domains(): JSX.Element {
   );
   return (
     <Page title={text.domains} actions={button} source={list}>
+      {isGlobal() && <OrganisationAdvice />}
       <Filters fields={{ q: text.domain }} />
       <PagedTable
         label={text.domains}

@@ -6,6 +6,7 @@ import { messages } from "../../shared/i18n";
 import { Menu } from "../../shared/Menu";
 import { common } from "../../shared/messages";
 import { ask } from "../../shared/overlays";
+import { Badge } from "../../shared/Status";
 import { may, url, usePaged } from "../api";
 import { Filters, filters } from "../Filters";
 import { Checkbox, Input, Select } from "../Input";
@@ -24,6 +25,8 @@ const own = messages(
     granteeHint: "An account, a group, or “anyone” for the mailbox’s domain.",
     folderHint: "Such as INBOX or Projects/2026. Leave it empty for all folders.",
     all: "All folders",
+    calendar: (name: string) => `Calendar ${name}`,
+    addressBook: (name: string) => `Address book ${name}`,
     access: "Access",
     read: "Read",
     write: "Read and change",
@@ -41,6 +44,8 @@ const own = messages(
     granteeHint: "Un account, un gruppo, oppure “anyone” per il dominio della casella.",
     folderHint: "Ad esempio INBOX o Progetti/2026. Lascia vuoto per tutte le cartelle.",
     all: "Tutte le cartelle",
+    calendar: (name) => `Calendario ${name}`,
+    addressBook: (name) => `Rubrica ${name}`,
     access: "Accesso",
     read: "Lettura",
     write: "Lettura e modifica",
@@ -59,11 +64,17 @@ const NOTHING: Grant = { rights: null, sendAs: false, sendOnBehalf: false };
 const levels = (): Record<string, string> => ({ read: own.read, write: own.write, full: own.full, "": text.none });
 const levelOf = ({ rights }: Grant): string => levels()[rights ?? ""] ?? rights ?? "";
 
+/** The folder, calendar or address book of a share. Null: the whole account. */
+function partOf({ mailbox, calendar, addressBook }: Share): string | null {
+  return mailbox ?? (calendar ? own.calendar(calendar) : addressBook ? own.addressBook(addressBook) : null);
+}
+
 /** Removes the parts of a share that `kept` lacks. */
 async function revoke(old: Share, kept: Grant): Promise<void> {
   const ends = (part: keyof Grant) => (old[part] && !kept[part] ? "true" : undefined);
-  const parts = old.mailbox
-    ? { mailbox: ends("rights") && old.mailbox }
+  const named = (name?: string | null) => (ends("rights") && name) ?? undefined;
+  const parts = partOf(old)
+    ? { mailbox: named(old.mailbox), calendar: named(old.calendar), addressBook: named(old.addressBook) }
     : { accountRights: ends("rights"), sendAs: ends("sendAs"), sendOnBehalf: ends("sendOnBehalf") };
   // Without a part, the request would remove all that the grantee has.
   if (Object.values(parts).some(Boolean)) await request("DELETE", url(["shares", old.owner, old.grantee], parts));
@@ -88,7 +99,7 @@ function grantFields(old?: Share): JSX.Element {
         value={rights}
         options={{ ...levels(), ...(old && { [rights]: levelOf(old) }) }}
       />
-      {!old?.mailbox && sendFields(old)}
+      {!(old && partOf(old)) && sendFields(old)}
     </>
   );
 }
@@ -127,8 +138,8 @@ function add({ owner, isGroup }: Partial<Owner>, onDone: () => void): void {
 }
 
 function Actions({ share, onDone }: { share: Share; onDone: () => void }): JSX.Element {
-  const { owner, grantee, mailbox } = share;
-  const name = mailbox ? `${owner}/${mailbox}` : owner;
+  const { owner, grantee, mailbox, calendar, addressBook } = share;
+  const name = partOf(share) ? `${owner}/${partOf(share)}` : owner;
   const edit = (): void =>
     ask({
       title: `${name}: ${grantee}`,
@@ -137,7 +148,7 @@ function Actions({ share, onDone }: { share: Share; onDone: () => void }): JSX.E
       onSubmit: async (value) => {
         const grant = grantOf(value);
         if (Object.values(grant).some(Boolean))
-          await request("POST", url(["shares", owner]), { grantee, mailbox, ...grant });
+          await request("POST", url(["shares", owner]), { grantee, mailbox, calendar, addressBook, ...grant });
         await revoke(share, grant).finally(onDone);
       },
     });
@@ -153,19 +164,26 @@ function Actions({ share, onDone }: { share: Share; onDone: () => void }): JSX.E
     <Menu
       label={text.actionsFor(`${name}: ${grantee}`)}
       items={[
-        { label: text.edit, run: edit },
+        !share.suspended && { label: text.edit, run: edit },
         { label: text.remove, isDestructive: true, run: remove },
       ]}
     />
   );
 }
 
-const idOf = ({ owner, grantee, mailbox }: Share): string => JSON.stringify([owner, grantee, mailbox]);
+const idOf = (it: Share): string => JSON.stringify([it.owner, it.grantee, it.mailbox, it.calendar, it.addressBook]);
 
 function columns(onDone: () => void): Column<Share>[] {
   return [
-    { title: own.grantee, cell: (row) => row.grantee },
-    { title: text.folder, cell: (row) => row.mailbox ?? (row.rights && <span class="muted">{own.all}</span>) },
+    {
+      title: own.grantee,
+      cell: (row) => (
+        <>
+          {row.grantee} {row.suspended && <Badge tone="warning">{text.suspended}</Badge>}
+        </>
+      ),
+    },
+    { title: text.folder, cell: (row) => partOf(row) ?? (row.rights && <span class="muted">{own.all}</span>) },
     { title: own.access, cell: levelOf },
     {
       title: own.sending,
