@@ -113,6 +113,14 @@ async fn wrong_filter(site: &Site, slapd: &Slapd, flags: &str) -> Result<()> {
     for user in ["u0", "u1", "u2"] {
         sees_desk(site, user, true).await?;
     }
+    site.done("alias add orders@example.org shop@example.org")
+        .await?;
+    for command in [
+        "account add leaver@example.org --external",
+        "group member add shop@example.org leaver@example.org",
+    ] {
+        site.done(command).await?;
+    }
     let filter = "--group-filter=(|(cn=staff)(cn=team)(cn=plain))";
     site.done(&format!("{add} {filter}")).await?;
     assert_eq!(site.sync().await?, json!({"remove-group": 3}));
@@ -122,6 +130,8 @@ async fn wrong_filter(site: &Site, slapd: &Slapd, flags: &str) -> Result<()> {
         sees_desk(site, user, false).await?;
     }
     is_refused(site, "u0", "board", "5.1.1").await?;
+    site.done("account offboard leaver@example.org --to u0@example.org")
+        .await?;
 
     slapd
         .change(&[set("board", "member", &["cn=u0,o=test"])])
@@ -132,6 +142,11 @@ async fn wrong_filter(site: &Site, slapd: &Slapd, flags: &str) -> Result<()> {
     assert_eq!(site.members("shop").await?, ["f2", "u0"]);
     assert_eq!(senders(site, "shop").await?, json!(["anyone"]));
     assert_eq!(senders(site, "board").await?, json!(["members"]));
+    let aliases = site.json("alias list").await?;
+    let mut aliases = aliases.as_array().into_iter().flatten();
+    let orders = aliases.find(|it| it["address"] == "orders@example.org");
+    assert_eq!(orders.map(|it| &it["targets"]), Some(&json!([at("shop")])));
+    site.done("account remove leaver@example.org").await?;
     for (user, expected) in [("u0", true), ("u2", true), ("u1", false)] {
         sees_desk(site, user, expected).await?;
     }

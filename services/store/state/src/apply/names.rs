@@ -58,6 +58,7 @@ pub(super) fn set_kind(commit: &mut Commit<'_>, command: &SetAccountKindCommand)
     }
     if command.leave_groups {
         super::groups::leave_all(commit, id)?;
+        super::groups::removed::leave_all(commit, id)?;
     }
     // Writing the entry makes other processes drop their cached lookups.
     let key = directory::account(commit.space(), id);

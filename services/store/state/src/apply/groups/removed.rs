@@ -81,7 +81,21 @@ fn purge(commit: &mut Commit<'_>, id: u64, row: &RemovedGroupRow) -> Outcome<()>
     take(commit, id, row)?;
     super::leave_all(commit, id)?;
     external::forget(commit, id)?;
+    targets::holder_erased(commit, id)?;
     share_links::forget(commit, id)
+}
+
+/// Takes an account out of the removed groups, so that no restore makes it a member again.
+pub(in crate::apply) fn leave_all(commit: &mut Commit<'_>, account: u64) -> Outcome<()> {
+    let space = commit.space();
+    let cursor = [&[0][..], &account.to_be_bytes()[..]].concat();
+    for (id, _) in rows::page(&commit.rows, space, 0, usize::MAX)? {
+        let key = rows::member(space, id, &cursor);
+        if commit.rows.get(Family::Directory, key.clone())?.is_some() {
+            commit.rows.delete(Family::Directory, key);
+        }
+    }
+    Ok(())
 }
 
 pub(in crate::apply) fn restore(
