@@ -35,7 +35,7 @@ test("an account's page shows and changes its logins and forwarding", async ({ p
   await server.command(["account", "remove", gone.address]);
   await page.getByRole("button", { name: "New app password" }).click();
   await fill(page, { Name: MARKUP }, "Add");
-  await expect(region("Forwarding")).toContainText(`${gone.address} No mailbox`);
+  await expect(region("Forwarding")).toContainText(`${gone.address} Removed`);
   const password = await page.getByRole("status").locator("code").innerText();
   await server.jmap({ ...bob, password }, "Mailbox/get");
   await inspect(page, "account");
@@ -51,8 +51,8 @@ test("an account's page shows and changes its logins and forwarding", async ({ p
   await go(page, "Aliases");
   await page.getByRole("searchbox").fill(bob.address);
   await page.keyboard.press("Enter");
-  await expect(row(page, `team.${bob.address}`)).toContainText(`${gone.address} No mailbox`);
-  await expect(row(page, `boss.${bob.address}`)).not.toContainText("No mailbox");
+  await expect(row(page, `team.${bob.address}`)).toContainText(`${gone.address} Removed`);
+  await expect(row(page, `boss.${bob.address}`)).not.toContainText(/No mailbox|Removed/);
   await inspect(page, "aliases");
 });
 
@@ -66,6 +66,16 @@ test("a domain administrator's edit keeps the members in other domains", async (
   await fill(page, { Targets: "Kept@remote.test, new@remote.test" }, "Save");
   await expect(row(page, "all@branch.test")).toContainText(/^all@branch.testkept@remote.test\s*new@remote.test/);
   expect(await server.command(["alias", "list"])).toContain(bob.address);
+});
+
+test("a global administrator sets the limits of a domain", async ({ page, server, alice }) => {
+  await server.command(["domain", "add", "limited.test"]);
+  await openConsole(page, server, alice, "#/domains/limited.test");
+  await page.getByRole("button", { name: "Change limits" }).click();
+  await inspect(page, "domain-limits");
+  await fill(page, { Accounts: "5", "Total storage in GiB": "2" }, "Save");
+  await expect(page.getByRole("main")).toContainText(/0 of 5.*0 B of 2 GiB/);
+  expect(await server.command(["domain", "show", "limited.test"])).toMatch(/0 of 5 accounts, .* of 2 GiB storage/);
 });
 
 test("a domain becomes an alias, and stops being one", async ({ page, server, alice }) => {

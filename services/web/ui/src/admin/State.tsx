@@ -21,6 +21,7 @@ const STATES = {
   done: ["success", "Done", "Riuscito"],
   down: ["danger", "Down", "Non risponde"],
   failed: ["danger", "Failed", "Non riuscito"],
+  gone: ["danger", "Removed", "Rimosso"],
   healthy: ["success", "Healthy", "Integro"],
   held: ["info", "Held", "Trattenuto"],
   hungDisk: ["danger", "Hung disk", "Disco bloccato"],

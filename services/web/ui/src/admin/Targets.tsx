@@ -7,8 +7,8 @@ import type { Alias } from "./types";
 
 type Props = Omit<Alias, "address">;
 
-/** The targets of an alias, of forwarding or of redirects, with the dead ones marked. */
-export function Targets({ targets, hiddenTargets, deadTargets }: Props): JSX.Element {
+/** The targets of an alias, of forwarding or of redirects, with the dead and the gone ones marked. */
+export function Targets({ targets, hiddenTargets, deadTargets, goneTargets }: Props): JSX.Element {
   const dead = new Set(deadTargets);
   return (
     <>
@@ -16,6 +16,11 @@ export function Targets({ targets, hiddenTargets, deadTargets }: Props): JSX.Ele
         {targets.map((target) => (
           <li key={target}>
             {target} {dead.has(target) && <State name="dead" />}
+          </li>
+        ))}
+        {goneTargets?.map((target) => (
+          <li key={`gone ${target}`}>
+            {target} <State name="gone" />
           </li>
         ))}
       </ul>

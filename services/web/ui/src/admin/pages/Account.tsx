@@ -83,7 +83,7 @@ function editForwarding({ address, forwarding }: AccountDetails, onDone: () => v
 
 function Forwarding({ account, onDone }: { account: AccountDetails; onDone: () => void }): JSX.Element {
   const { forwarding, redirects } = account;
-  const forwards = forwarding.targets.length + forwarding.hiddenTargets > 0;
+  const forwards = forwarding.targets.length + forwarding.hiddenTargets + (forwarding.goneTargets?.length ?? 0) > 0;
   const redirected =
     redirects && (redirects.targets.length + redirects.hiddenTargets > 0 || redirects.computed) ? (
       <>

@@ -64,9 +64,10 @@ function edit(alias: Alias | undefined, onDone: () => void): void {
       const address = alias?.address ?? value("address").trim();
       if (!alias) await refuseExisting(address);
       const [path, targets] = [url(["aliases", address]), items(value("targets"))];
-      // PUT would drop the targets that this administrator cannot see.
-      if (alias?.hiddenTargets) await request("PATCH", path, { add: targets, remove: without(alias.targets, targets) });
-      else await request("PUT", path, { targets });
+      // PUT would drop the targets that this administrator cannot see, and those that a restore brings back.
+      if (alias?.hiddenTargets || alias?.goneTargets) {
+        await request("PATCH", path, { add: targets, remove: without(alias.targets, targets) });
+      } else await request("PUT", path, { targets });
       onDone();
     },
   });

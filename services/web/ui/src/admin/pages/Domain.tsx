@@ -19,6 +19,7 @@ import { removal } from "../remove";
 import { State } from "../State";
 import { Table } from "../Table";
 import type { DomainDetails as Details, Zone } from "../types";
+import { DomainLimits } from "./DomainLimits";
 import { Retention } from "./Retention";
 
 const own = messages(
@@ -207,6 +208,7 @@ export function Domain({ name }: { name: string }): JSX.Element {
                 },
               ]}
             />
+            <DomainLimits details={details} onDone={domain.reload} />
             {(!details.aliasOf || details.accounts > 0) && <Retention domain={name} />}
           </>
         )}
