@@ -129,7 +129,6 @@ test("accounts are imported after a preview", async ({ page, server, alice }) =>
 
 test("the help desk sees failures, sets a vacation reply and resets a password", async ({
   page,
-  browser,
   server,
   alice,
   bob,
@@ -151,18 +150,17 @@ test("the help desk sees failures, sets a vacation reply and resets a password",
   const password = await page.getByRole("dialog").locator("code").innerText();
   await inspect(page, "one-time-password");
 
-  const user = await browser.newPage();
-  await user.goto(new URL("/", page.url()).href);
-  await user.getByLabel("Email address").fill(bob.address);
-  await user.getByLabel("Password", { exact: true }).fill(password);
-  await user.keyboard.press("Enter");
-  await user.getByLabel("New password", { exact: true }).fill("walnut ferry compass");
-  await user.getByLabel("Repeat the new password").fill("walnut ferry");
-  await user.keyboard.press("Enter");
-  await expect(user.getByRole("alert")).toHaveText("The two new passwords differ.");
-  await user.getByLabel("Repeat the new password").fill("walnut ferry compass");
-  await user.keyboard.press("Enter");
-  await expect(user.getByRole("link", { name: "Inbox" })).toBeVisible();
-  await user.close();
+  await page.context().clearCookies();
+  await page.goto("/");
+  await page.getByLabel("Email address").fill(bob.address);
+  await page.getByLabel("Password", { exact: true }).fill(password);
+  await page.keyboard.press("Enter");
+  await page.getByLabel("New password", { exact: true }).fill("walnut ferry compass");
+  await page.getByLabel("Repeat the new password").fill("walnut ferry");
+  await page.keyboard.press("Enter");
+  await expect(page.getByRole("alert")).toHaveText("The two new passwords differ.");
+  await page.getByLabel("Repeat the new password").fill("walnut ferry compass");
+  await page.keyboard.press("Enter");
+  await expect(page.getByRole("link", { name: "Inbox" })).toBeVisible();
   await server.jmap({ ...bob, password: "walnut ferry compass" }, "Mailbox/get");
 });
