@@ -228,6 +228,8 @@ async fn restore(site: &Site, alice: &User, bob: &User) -> Result<()> {
     alice.make([delete(BOOK, "b"), put(BOOK, "a", 1)]).await?;
     let (recoverable, kept) = alice.deleted().await?;
     assert_eq!((recoverable.len(), kept), (1, 2));
+    site.run(&["organisation", "add", "acme", "example.org"])
+        .await?;
     let [backup, key] = ["backup", "key"].map(|name| site.cluster.path().join(name));
     site.run(&["backup", "create", &backup.to_string_lossy()])
         .await?;
@@ -245,6 +247,7 @@ async fn restore(site: &Site, alice: &User, bob: &User) -> Result<()> {
         .set("recovery.period", "0s");
     let site = Site::start_with(builder).await?;
     let (alice, bob) = (User::at(&site, ALICE).await?, User::at(&site, BOB).await?);
+    assert!(site.run(&["organisation", "list"]).await?.contains("acme"));
     assert!(alice.everything().await? == saved);
     for (user, lost) in [&alice, &bob].into_iter().zip(lost) {
         assert!(user.make([put(CALENDAR, "new", 1)]).await?.id > lost.id);

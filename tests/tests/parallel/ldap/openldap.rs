@@ -33,6 +33,7 @@ async fn a_domain_follows_its_directory() -> Result<()> {
     outage(&site, &mut slapd).await?;
     super::users::scenario(&site, &slapd).await?;
     offboarding(&site, &slapd).await?;
+    organisations(&site, &slapd).await?;
     schedule(&site, &slapd, &flags).await?;
 
     site.done("directory remove example.org").await?;
@@ -238,6 +239,25 @@ async fn outage(site: &Site, slapd: &mut Slapd) -> Result<()> {
     site.send("alice").await?;
     slapd.start().await?;
     site.has_mail("alice", 2).await
+}
+
+/// A directory has aliases in the other domains of its organisation, and loses them with the boundary.
+async fn organisations(site: &Site, slapd: &Slapd) -> Result<()> {
+    const CLAIMED: &str = "billing@branch.test";
+    let has_alias = async || {
+        site.sync().await?;
+        anyhow::Ok(site.done("alias list").await?.contains(CLAIMED))
+    };
+    site.done("domain add branch.test").await?;
+    let claim = format!("mail: ida@example.org\nmailLocalAddress: {CLAIMED}");
+    slapd.change(&[user("ida", &claim)]).await?;
+    assert!(!has_alias().await?);
+    site.done("organisation add acme example.org example.net branch.test")
+        .await?;
+    assert!(has_alias().await?);
+    site.done("organisation remove acme branch.test").await?;
+    assert!(!has_alias().await?);
+    site.done("organisation remove acme").await.map(drop)
 }
 
 /// A sync neither undoes it nor reports it.

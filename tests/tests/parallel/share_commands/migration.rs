@@ -19,8 +19,16 @@ pub(super) async fn brings_dovecots_acls(cluster: &Cluster) -> Result<()> {
         "SETACL Work bob lrst",
         "SETACL INBOX $team lr",
         "SETACL INBOX gone lr",
+        "SETACL INBOX desk@rival.test lr",
     ] {
         old.ok(line).await?;
+    }
+    for line in [
+        "domain add rival.test",
+        "account add desk@rival.test --shared",
+        "organisation add rival rival.test",
+    ] {
+        result(cluster, line).await?;
     }
     std::fs::write(cluster.path().join("logins"), format!("{ALICE},old\n"))?;
     let port = dovecot.imap.port();
@@ -34,7 +42,8 @@ pub(super) async fn brings_dovecots_acls(cluster: &Cluster) -> Result<()> {
     assert_eq!(shares(cluster, ALICE).await?, "");
     let report = command(cluster, &migrate).await?.success()?;
     assert!(
-        report.contains("not shared with gone@example.org"),
+        report.contains("not shared with gone@example.org")
+            && report.contains("desk@rival.test is in another organisation"),
         "{report}"
     );
     assert_eq!(
@@ -47,6 +56,7 @@ pub(super) async fn brings_dovecots_acls(cluster: &Cluster) -> Result<()> {
         "CREATE Work/Private",
         "DELETEACL Work/Private bob",
         "DELETEACL INBOX $team",
+        "DELETEACL INBOX desk@rival.test",
     ] {
         old.ok(line).await?;
     }

@@ -161,9 +161,18 @@ async fn only_mail_crosses_between_organisations() -> Result<()> {
     bench.run(&format!("alias add {SALES} {BOB}")).await?;
 
     let bob = without_organisations(&bench, &olga).await?;
+    // An open session loses a share at once.
+    let mut open = bench.imap_of(BOB).await?;
+    let listed = open.ok("LIST \"\" */INBOX").await?;
+    let line = &listed.find(ANN).context("Ann's INBOX")?.text;
+    let name = line.split_once("\"/\" ").context("a name")?.1.trim();
+    open.ok(&format!("EXAMINE {name}")).await?;
+    open.ok("SEARCH ALL").await?;
     bench
         .run("organisation add Acme other.test branch.test")
         .await?;
+    let searched = open.command("SEARCH ALL").await;
+    assert!(!searched.is_ok_and(|it| it.tagged.starts_with("OK")));
     users_stay_within(&bench, &bob).await?;
     only_a_global_administrator_crosses(&bench, &olga).await?;
     renames(&bench).await
