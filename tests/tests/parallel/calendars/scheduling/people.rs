@@ -1,12 +1,13 @@
 //! Meetings of people who are renamed, removed or offboarded. Users come from SCIM.
 
 use anyhow::ensure;
-use postino_tests::PASSWORD;
 use postino_tests::jmap::{Reply, http, text};
 use serde_json::{Value, json};
 
 use super::*;
 
+/// SCIM ignores a weak password.
+const SECRET: &str = "Walnut-7-harbour-quilt";
 const HALL: &str = "hall@example.org";
 const BOOKINGS: &str = "/dav/calendars/hall@example.org/default/";
 
@@ -37,11 +38,11 @@ impl Company<'_> {
 
     /// A new user's client, and their path in SCIM.
     async fn hire(&self, address: &str, id: &str) -> Result<(Dav, String)> {
-        let user = json!({"userName": address, "externalId": id, "password": PASSWORD});
+        let user = json!({"userName": address, "externalId": id, "password": SECRET});
         let reply = self.call("POST", "/scim/v2/Users", user).await?;
         ensure!(reply.status == 201, "{}", reply.text());
         let path = format!("/scim/v2/Users/{}", text(&reply.json()["id"])?);
-        Ok((self.site.dav(address), path))
+        Ok((Dav::new(self.site.web, address, SECRET), path))
     }
 
     /// Imports a meeting, which then has no record of its parties.
@@ -119,7 +120,10 @@ async fn after_a_rename(company: &Company<'_>) -> Result<()> {
     let (_, cached) = shows(&ann, "review", "ACCEPTED").await?;
     company.run(&format!("account rename {old} {new}")).await?;
     company.run(&format!("alias remove {old}")).await?;
-    let (anna, (newcomer, _)) = (site.dav(new), company.hire(old, "newcomer").await?);
+    let (anna, (newcomer, _)) = (
+        Dav::new(site.web, new, SECRET),
+        company.hire(old, "newcomer").await?,
+    );
 
     shows(&anna, "review", &format!("ORGANIZER:mailto:{new}")).await?;
     edit(&bob, "review", "NEEDS-ACTION", "TENTATIVE").await?;
