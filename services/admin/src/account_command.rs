@@ -75,7 +75,7 @@ enum Action {
     /// Allow or refuse that LDAP, SCIM or single sign-on links an account to the user with its address.
     Adoption(AdoptionArgs),
     /// Remove a linked account's local password, so that the directory's password applies again.
-    RemovePassword {
+    ClearPassword {
         /// The account's address.
         address: String,
     },
@@ -214,7 +214,7 @@ impl AccountCommand {
             Action::Name { address, name } => names::set_name(&target, address, name).await,
             Action::Account(action) => return account::run(action, target).await,
             Action::Adoption(arguments) => account_source::set_adoption(&target, arguments).await,
-            Action::RemovePassword { address } => {
+            Action::ClearPassword { address } => {
                 account_source::remove_password(&target, address).await
             }
             Action::Secure { address, dry_run } => {

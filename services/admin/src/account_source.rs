@@ -1,4 +1,4 @@
-//! An account and the system that manages it: `postino account adoption` and `remove-password`.
+//! An account and the system that manages it: `postino account adoption` and `clear-password`.
 
 use clap::Args;
 use postino_client::AdminClient;
@@ -56,7 +56,7 @@ pub(crate) async fn warn_of_local_password(admin: &AdminClient, address: &str) {
     if source.is_ok_and(|source| source.ldap) {
         output::warnings(&[format!(
             "{address} is an LDAP user, whose directory password no longer works here; to undo this, \
-             run postino account remove-password {address}"
+             run postino account clear-password {address}"
         )]);
     }
 }

@@ -86,7 +86,7 @@ async fn local_password(site: &Site) -> Result<()> {
     ];
     let (program, arguments) = (binary()?, arguments.each_ref().map(String::as_str));
     let output = run_with(&program.to_string_lossy(), &arguments, PASSWORD.as_bytes()).await?;
-    let undo = "account remove-password rita@example.org";
+    let undo = "account clear-password rita@example.org";
     ensure!(output.stderr.contains(undo), "{}", output.stderr);
     site.login("rita", PASSWORD).await?;
     site.done(undo).await?;
@@ -104,7 +104,7 @@ async fn adoption(site: &Site, slapd: &Slapd) -> Result<()> {
     ] {
         site.done(command).await?;
     }
-    site.refused("account remove-password held@example.org", "not linked")
+    site.refused("account clear-password held@example.org", "not linked")
         .await?;
     let phone = app_password(site, "held").await?;
     site.login("held", &phone).await?;

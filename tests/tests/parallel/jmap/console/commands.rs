@@ -36,7 +36,7 @@ account recover: POST /accounts/{address}/deleted-mail/recover, GET /accounts/{a
 account disable: PUT /accounts/{address}/disabled
 account enable: PUT /accounts/{address}/disabled
 account passwd: PUT /accounts/{address}/password
-account remove-password: DELETE /accounts/{address}/password
+account clear-password: DELETE /accounts/{address}/password
 account adoption: PUT /accounts/{address}/adoption, GET /accounts/{address}/source
 account reset-totp: DELETE /accounts/{address}/totp
 account logins: GET /accounts/{address}/logins
