@@ -32,6 +32,7 @@ impl Office {
         let builder = Cluster::builder()
             .tls()
             .set("web.console", true)
+            .set("listen.managesieve", "127.0.0.1:0")
             .set("access.login_recheck", "1s")
             .set("access.imap.login_failure_delay", "0s")
             .set("auth.argon2.memory", "64KiB")

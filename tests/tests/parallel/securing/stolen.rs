@@ -47,8 +47,8 @@ async fn lock_out(office: &Office) -> Result<String> {
     Ok(cookie)
 }
 
-/// The thief redirects, replies, shares and sends. Returns an open connection.
-async fn abuse(office: &Office) -> Result<Imap> {
+/// The thief redirects, replies, shares and sends.
+async fn abuse(office: &Office) -> Result<()> {
     let script = r#"require "copy"; redirect :copy "other@far.test";"#;
     office.activate(EVE, script).await?;
     let (mut imap, jmap) = (office.imap(EVE).await?, office.jmap(EVE).await?);
@@ -62,13 +62,15 @@ async fn abuse(office: &Office) -> Result<Imap> {
     assert!(made["created"]["b"].is_object(), "{made}");
     office.far.set(Mode::Defer);
     office.send(EVE).await?;
+    let is_delivered = async || office.messages(EVE).await.ok().filter(|it| *it == 1);
+    until("the delivery", seconds(30), is_delivered).await?;
     let away = json!({"update": {"singleton": {"isEnabled": true, "textBody": "Pay here"}}});
     jmap.call("VacationResponse/set", away).await?;
     office.schedule(EVE, EVE, 3600).await?;
     submit(office, SECRET, &["a@far.test", "b@far.test"]).await?;
     let refusal = submit(office, SECRET, &["c@far.test"]).await.err();
     assert!(format!("{refusal:?}").contains("450"), "{refusal:?}");
-    Ok(imap)
+    Ok(())
 }
 
 /// A domain administrator sees the user's changes. An operator's are not recorded as the user's.
@@ -102,7 +104,7 @@ async fn check_audit(office: &Office) -> Result<()> {
 
 pub(super) async fn is_secured(office: &Office) -> Result<()> {
     office.add(EVE).await?;
-    let mut imap = abuse(office).await?;
+    abuse(office).await?;
     office
         .done(&format!("share add {EVE} {BOB} --send-as"))
         .await?;
@@ -113,6 +115,7 @@ pub(super) async fn is_secured(office: &Office) -> Result<()> {
         .json(&format!("account app-password add {EVE} thief"))
         .await?;
     let (app_password, cookie) = (text(&made["password"])?, lock_out(office).await?);
+    let mut imap = Imap::login(office.site.cluster.imap()?, EVE, &app_password).await?;
     let shares = office.json(&format!("share list {EVE}")).await?;
     assert_eq!(column(&shares, "grantee").len(), 3, "{shares}");
 
@@ -138,7 +141,7 @@ pub(super) async fn is_secured(office: &Office) -> Result<()> {
     for id in &ids {
         let shown = office.json(&format!("queue show {id}")).await?;
         let mut states = shown["recipients"].as_array().context("recipients")?.iter();
-        assert!(states.all(|it| it["held"] == true), "{shown}");
+        assert!(states.all(|it| it["status"] == "held"), "{shown}");
     }
     check_audit(office).await?;
 
