@@ -369,16 +369,13 @@ async fn schedule(
     }
     let own = outgoing.parties.narrow(owner.clone()).own();
     let (organizer, content, parties) = (own.clone(), new.clone(), outgoing.parties.clone());
+    let ledger = outgoing.ledger.clone();
     let (old, readdressed, (removed, invited)) = compute(move || {
         let given = content.as_ref().and_then(|it| it.calendar.as_ref());
         let Some((old, given)) = stored.as_ref().zip(given) else {
             return Ok((stored, None, Default::default()));
         };
-        let readdressed = (!parties.moved.is_empty()).then(|| {
-            let mut new = given.clone();
-            parties.update(old, &mut new);
-            new
-        });
+        let readdressed = parties.update(old, given, &ledger);
         let new = readdressed.as_ref().unwrap_or(given);
         let people = (
             postino_itip::uninvited(&organizer, old, new),

@@ -31,6 +31,8 @@ pub(crate) struct Parties {
     pub(crate) moved: BTreeMap<String, String>,
     /// The addresses of removed parties. They get no message, and no message from them counts.
     pub(crate) gone: BTreeSet<String>,
+    /// The organiser's address in the stored object, if it is among the moved ones.
+    former: Option<String>,
 }
 
 impl Parties {
@@ -74,6 +76,7 @@ impl Parties {
             parties.gone.remove(&address);
             parties.ids.insert(address, id);
         }
+        parties.former = identity::organizer(calendar).filter(|it| parties.moved.contains_key(it));
         identity::readdress(calendar, &parties.moved);
         Ok(parties)
     }
@@ -107,13 +110,28 @@ impl Parties {
         }
     }
 
-    /// Gives a client's object the current addresses, unless it was read with them. `stored` has them.
-    pub(crate) fn update(&self, stored: &Component, new: &mut Component) {
-        let organizer = identity::organizer(stored);
-        let has_moved = self.moved.values().any(|it| Some(it) == organizer.as_ref());
-        if !has_moved || identity::organizer(new) != organizer {
-            identity::readdress(new, &self.moved);
+    /// A client's object with the current addresses, unless it has them. `stored` has them.
+    pub(crate) fn update(
+        &self,
+        stored: &Component,
+        given: &Component,
+        ledger: &Ledger,
+    ) -> Option<Component> {
+        let mut moved = self.moved.clone();
+        match (identity::organizer(stored), identity::organizer(given)) {
+            // The client has read the object since the organiser's address was lost.
+            (current, named) if self.former.is_some() && current == named => return None,
+            // It has not, and another change has replaced that address. This is no new organiser.
+            (Some(current), Some(named)) if current != named && ledger.was_organizer(&named) => {
+                moved.insert(named, current);
+            }
+            _ => {}
         }
+        (!moved.is_empty()).then(|| {
+            let mut new = given.clone();
+            identity::readdress(&mut new, &moved);
+            new
+        })
     }
 
     /// Records the parties of the object that is about to be stored. An attendee's copy needs only its owner
@@ -141,6 +159,9 @@ impl Parties {
             ids.extend(id.map(|id| (address, id)));
         }
         ledger.set_parties(&ids);
+        if let Some(former) = &self.former {
+            ledger.add_former_organizer(former);
+        }
         Ok(())
     }
 }

@@ -17,6 +17,8 @@ pub(crate) const REMOVED: &str = "removed";
 pub(crate) const WITHDRAWN: &str = "withdrawn";
 /// Precedes an address. The stamp is the id of the account or group that it stands for.
 const PARTY: &str = "party ";
+/// Precedes an address that the organiser had in this meeting.
+const FORMER: &str = "former ";
 /// Instead of parties: the stamp is when the addresses were right, in Unix milliseconds.
 const WRITTEN: &str = "written";
 /// The last message that the copy's owner sent.
@@ -98,7 +100,19 @@ impl Ledger {
         }
     }
 
-    /// Replaces them by the time of the object's last change.
+    /// Whether the organiser had this address in the meeting before.
+    #[doc(hidden)]
+    pub fn was_organizer(&self, address: &str) -> bool {
+        self.get(&format!("{FORMER}{address}"), None).is_some()
+    }
+
+    /// Notes such an address.
+    #[doc(hidden)]
+    pub fn add_former_organizer(&mut self, address: &str) {
+        self.set(&format!("{FORMER}{address}"), None, Version::default());
+    }
+
+    /// Replaces the parties by the time of the object's last change.
     #[doc(hidden)]
     pub fn forget_parties(&mut self, modified_ms: u64) {
         if !self.0.is_empty() {
