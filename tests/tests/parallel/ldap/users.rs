@@ -215,12 +215,20 @@ pub(super) async fn reconnect(site: &Site, slapd: &Slapd, flags: &str) -> Result
     slapd.change(&[delete("rita")]).await?;
     site.done(&format!("directory add example.org {flags} --interval=0s"))
         .await?;
+    // Only a held account that had no entry gets a warning.
+    site.done("account add kept@example.org --external").await?;
+    site.done("hold add kept@example.org --reason=case").await?;
+    slapd.change(&[person("kept", "")]).await?;
+    let planned = site.json(&format!("{SYNC} --dry-run")).await?;
+    ensure!(problems(&planned, "kept").contains("is held"), "{planned}");
+    assert_eq!(problems(&planned, "held"), "");
     for _ in 0..2 {
         let report = site.json(SYNC).await?;
         ensure!(problems(&report, "rita").contains("no entry"), "{report}");
         assert_eq!(problems(&report, "held") + &problems(&report, "mia"), "");
     }
     site.login("mia", &phone).await?;
+    site.login("kept", SECRET).await?;
 
     slapd.change(&[person("rita", "")]).await?;
     let report = site.json(SYNC).await?;

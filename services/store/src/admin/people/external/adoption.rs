@@ -3,9 +3,10 @@
 //! An address does not prove that the source's user is the person whose mail the account holds.
 
 use postino_proto::admin::v1::LdapDirectory;
-use postino_proto::store::v1::{Adoption, ExternalSource, RecordKind};
+use postino_proto::store::v1::{Adoption, ExternalEntry, ExternalKind, ExternalSource, RecordKind};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{DbError, Space};
+use postino_store_request::names::address;
 use postino_store_state::model::{Rows, account_status, external, grants, names, records};
 use prost::Message as _;
 use tonic::Status;
@@ -88,6 +89,13 @@ impl Standing {
         }
     }
 
+    /// What a dry run says if only the first sync adopts the account without consent.
+    pub(super) fn warning(&self, claimant: &Claimant<'_>) -> Option<String> {
+        let is_waived = claimant.is_first_sync && self.adoption != Adoption::Allowed;
+        let why = "the account is held or was restored; the first sync gives it to this entry";
+        (is_waived && self.is_protected() && !self.knows(claimant)).then(|| why.to_owned())
+    }
+
     /// Whether no source manages the account, and some would need consent to adopt it.
     pub(in crate::admin::people) fn awaits_consent(&self) -> bool {
         let is_guarded = self.is_protected() || !self.former_ldap_id.is_empty();
@@ -104,6 +112,25 @@ impl Standing {
 }
 
 impl<R: Rows> View<'_, R> {
+    /// An entry that had an account before `directory remove` may list its address among the aliases, since
+    /// the values of the mail attribute have no order. That alias then becomes the entry's address.
+    pub(super) fn find_former_account(&self, wanted: &mut ExternalEntry) -> Result<(), Status> {
+        if (self.scope.source, self.scope.kind) != (ExternalSource::Ldap, ExternalKind::User) {
+            return Ok(());
+        }
+        for alias in &mut wanted.aliases {
+            let Some(stored) = address(alias).map_or(Ok(None), |name| self.at(&name))? else {
+                continue;
+            };
+            let profile = names::profile(self.rows, self.space, stored.entry.principal);
+            if profile.map_err(broken)?.former_ldap_id == wanted.external_id {
+                *alias = std::mem::replace(&mut wanted.address, stored.entry.address);
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// Whether the source is an LDAP directory that has never been synchronised.
     pub(super) fn is_first_sync(&self) -> Result<bool, Status> {
         if self.scope.source != ExternalSource::Ldap {
@@ -116,10 +143,10 @@ impl<R: Rows> View<'_, R> {
     }
 }
 
-pub(super) fn refusal(address: &str) -> Status {
+pub(super) fn refusal(account: &str) -> Status {
     Status::already_exists(format!(
         "the address is in use by an account that may be another person's; if it is this user's, run \
-         postino account adoption {address} --allow"
+         postino account adoption {account} --allow"
     ))
 }
 

@@ -81,6 +81,7 @@ impl<R: Rows> Planner<'_, R> {
         self.check(&wanted)?;
         let mut plan = Plan::default();
         wanted.disabled &= self.view.scope.kind == ExternalKind::User;
+        self.view.find_former_account(&mut wanted)?;
         match self.find(&wanted)? {
             // No source changes an account that has become shared, or gives its user a new one.
             Some(stored) if stored.account.iter().any(|it| it.shared) => {
@@ -235,6 +236,9 @@ impl<R: Rows> Planner<'_, R> {
                     false => Err(adoption::refusal(&old.address)),
                 };
             }
+            if self.request.dry_run {
+                plan.outcome.warnings.extend(standing.warning(&claimant));
+            }
             plan.ending = standing.ending(&claimant);
         }
         plan.outcome.push_changes(Change::Adopted);
@@ -255,7 +259,7 @@ impl<R: Rows> Planner<'_, R> {
                 Err(status) => warnings.push(format!("alias {alias}: {}", status.message())),
             }
         }
-        plan.outcome.warnings = warnings;
+        plan.outcome.warnings.extend(warnings);
         if wanted.aliases != plan.stored.entry.aliases {
             plan.outcome.push_changes(Change::Aliases);
         }
