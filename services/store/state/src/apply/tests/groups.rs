@@ -267,6 +267,7 @@ fn a_group_loses_and_gains_its_address_without_aliases() {
 #[test]
 fn the_rows_of_removed_groups_are_golden() {
     use groups::removed;
+    let hex = |bytes: &[u8]| data_encoding::HEXLOWER.encode(bytes);
     let space = Bench::empty(ShardId::CONTROL).space;
     for (key, golden) in [
         (removed::key(space, 1), "b60000000000000001"),
