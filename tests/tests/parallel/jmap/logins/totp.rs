@@ -8,8 +8,8 @@ use postino_tests::totp::code;
 use postino_tests::{BOB, PASSWORD, Postino};
 use serde_json::json;
 
-use super::{JMAP, SESSION, User, login, problem};
-use crate::jmap::client::{basic, start, text};
+use super::{JMAP, JSON, SESSION, User, login, problem};
+use crate::jmap::client::{basic, http, start, text};
 
 /// Turns TOTP on, and returns the secret and the recovery codes.
 pub(super) async fn enrol(user: &User) -> Result<(String, Vec<String>)> {
@@ -134,16 +134,31 @@ async fn wrong_codes_are_throttled_and_an_operator_resets_totp() -> Result<()> {
     let postino = start().await?;
     let web = postino.address("web");
     let bob = User::log_in(web, BOB, PASSWORD).await?;
-    let (secret, _) = enrol(&bob).await?;
+    let (secret, recovery) = enrol(&bob).await?;
     let replies = try_join_all((0..8).map(|_| login(web, BOB, PASSWORD, "12345"))).await?;
     let counted = replies.iter().filter(|reply| reply.status == 401);
     assert_eq!(counted.count(), 5, "{replies:?}");
     let right = login(web, BOB, PASSWORD, &code(&secret, 1)?).await?;
     assert_eq!(problem(&right), "429 throttled");
+    let listed = postino.done(&["account", "logins", BOB]).await?;
+    assert!(listed.contains("TOTP codes are throttled"), "{listed}");
+
+    // A one-time password does not replace the second factor.
+    let once = postino
+        .done(&["account", "passwd", BOB, "--one-time"])
+        .await?;
+    let chosen = "walnut ferry compass";
+    let replace = async |code: &str| {
+        let body =
+            json!({"address": BOB, "password": once.trim(), "newPassword": chosen, "code": code});
+        http(web, "POST", SESSION, &[JSON], body.to_string().as_bytes()).await
+    };
+    assert_eq!(problem(&replace("").await?), "401 code-required");
+    let bob = User::of(web, &replace(&recovery[0]).await?)?;
 
     postino.done(&["account", "reset-totp", BOB]).await?;
     assert_eq!(bob.status(JMAP).await?, 401);
-    assert_eq!(login(web, BOB, PASSWORD, "").await?.json()["totp"], false);
+    assert_eq!(login(web, BOB, chosen, "").await?.json()["totp"], false);
     assert!(
         postino
             .done(&["audit", "list"])

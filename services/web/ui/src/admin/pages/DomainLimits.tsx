@@ -6,7 +6,7 @@ import { messages } from "../../shared/i18n";
 import { common } from "../../shared/messages";
 import { ask } from "../../shared/overlays";
 import { Notice } from "../../shared/Status";
-import { isGlobal, url } from "../api";
+import { isGlobal, may, url } from "../api";
 import { Facts } from "../Figures";
 import { Input } from "../Input";
 import { text } from "../messages";
@@ -82,7 +82,7 @@ export function DomainLimits({ details, onDone }: { details: DomainDetails; onDo
     <>
       <div class="page-head">
         <h2>{own.title}</h2>
-        {isGlobal() && <Button onClick={() => change(details, onDone)}>{own.change}</Button>}
+        {isGlobal() && may() && <Button onClick={() => change(details, onDone)}>{own.change}</Button>}
       </div>
       {limits?.storageFull && <Notice tone="danger">{own.full}</Notice>}
       {limits ? (
