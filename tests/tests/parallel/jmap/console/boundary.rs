@@ -185,6 +185,12 @@ async fn without_organisations(bench: &Bench, olga: &Api) -> Result<String> {
         advised["unseparated"],
         json!(["branch.test", "example.org", "other.test"])
     );
+    let listed = bench.postino.command(&["organisation", "list"]).await?;
+    assert!(
+        listed.stderr.contains("have different administrators"),
+        "{}",
+        listed.stderr
+    );
     assert_eq!(bench.knows(ANN, SAM).await?, [false; 2]);
     assert!(bench.sends(BOB, SALES, STAFF).await?);
 
