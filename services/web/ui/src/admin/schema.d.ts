@@ -58,6 +58,8 @@ export interface components {
             /** @description Rows without a password get a random one. */
             generatePasswords?: boolean;
         };
+        /** @enum {string} */
+        AccountKind: "user" | "shared" | "room";
         AccountLogins: {
             appPasswords: components["schemas"]["AppPassword"][];
             /** @description A directory or provider manages the password. Left out if false. */
@@ -187,6 +189,9 @@ export interface components {
             moves: components["schemas"]["Move"][];
             nodes: components["schemas"]["Node"][];
             shards: components["schemas"]["Shard"][];
+        };
+        Conversion: {
+            kind: components["schemas"]["AccountKind"];
         };
         /** @description The messages that users moved on one day. */
         Corrections: {
@@ -507,6 +512,17 @@ export interface components {
             keepsCopy: boolean;
             targets: string[];
         };
+        ForwardingTarget: {
+            /** @description The account. */
+            address: string;
+            /** @description forward, redirect or notify. */
+            by: string;
+            /** @description It is not hosted, belongs to another organisation, or is computed by a script. */
+            outside: boolean;
+            /** @description Why it gets no mail now. */
+            suspended?: string | null;
+            target: string;
+        };
         GlobalScript: {
             name: string;
             /** @description In bytes. */
@@ -786,6 +802,25 @@ export interface components {
         NodeHealth: "up" | "down" | "hungDisk" | "readErrors" | "oldVolume" | "unreachable" | "slowDisk" | "stalled" | "clientsCutOff" | "linkDown" | "unknown";
         /** @enum {string} */
         NodeState: "joining" | "active" | "draining" | "removed";
+        Offboard: {
+            /** @description Cancels the meetings instead of handing them over. */
+            cancelMeetings?: boolean;
+            /** @description Only lists the steps. */
+            dryRun?: boolean;
+            /** @description The colleague who gets the mailbox and the meetings. */
+            to: string;
+        };
+        Offboarding: {
+            steps: components["schemas"]["OffboardingStep"][];
+            /** @description Why the request must be repeated; empty if all is done. */
+            unfinished: string;
+        };
+        OffboardingStep: {
+            /** @description Such as "meeting_cancelled". */
+            kind: string;
+            /** @description In English. */
+            text: string;
+        };
         Organisation: {
             /** @description With domain aliases. */
             domains: string[];
@@ -807,6 +842,9 @@ export interface components {
             /** Format: int32 */
             milters: number;
             rspamd: boolean;
+        };
+        OutsideForwarding: {
+            forbidden: boolean;
         };
         /** @description A part of a list. It may be short or empty although more follows. */
         Page_Account: {
@@ -972,6 +1010,22 @@ export interface components {
                 /** Format: int64 */
                 messages: number;
                 role: string;
+            }[];
+            /** @description `after` for the next page; null on the last one. */
+            next?: string | null;
+        };
+        /** @description A part of a list. It may be short or empty although more follows. */
+        Page_ForwardingTarget: {
+            items: {
+                /** @description The account. */
+                address: string;
+                /** @description forward, redirect or notify. */
+                by: string;
+                /** @description It is not hosted, belongs to another organisation, or is computed by a script. */
+                outside: boolean;
+                /** @description Why it gets no mail now. */
+                suspended?: string | null;
+                target: string;
             }[];
             /** @description `after` for the next page; null on the last one. */
             next?: string | null;
@@ -1366,6 +1420,25 @@ export interface components {
         };
         ScriptSource: {
             source: string;
+        };
+        Securing: {
+            /** @description Lists the steps, and changes nothing. */
+            dryRun?: boolean;
+        };
+        SecuringReport: {
+            /** @description What to check or do. */
+            advice: string[];
+            /** @description Why steps are missing. Unless this is empty, repeat the request. */
+            failures: string[];
+            /** @description In the order in which they can be undone. */
+            steps: components["schemas"]["SecuringStep"][];
+        };
+        SecuringStep: {
+            action: string;
+            /** @description login, queue, forwarding, script, vacation, share or limit. */
+            kind: string;
+            /** @description The shell command that undoes it. */
+            restore?: string | null;
         };
         /** @description Either queue ids, or a domain, a sender or both. */
         Selection: {
