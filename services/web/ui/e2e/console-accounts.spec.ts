@@ -56,6 +56,25 @@ test("an account's page shows and changes its logins and forwarding", async ({ p
   await inspect(page, "aliases");
 });
 
+test("an account is secured from its page, after a dry run", async ({ page, server, alice, bob }) => {
+  await Promise.all([
+    server.command(["sieve", "put", bob.address, "-", "--name", MARKUP, "--activate"], 'redirect "leak@remote.test";'),
+    server.command(["share", "add", bob.address, alice.address, "--mailbox", "INBOX", "--rights", "lr"]),
+  ]);
+  await openConsole(page, server, alice, `#/accounts/${bob.address}`);
+  await page.getByRole("button", { name: `Actions for ${bob.address}` }).click();
+  await page.getByRole("menuitem", { name: "Secure the account" }).click();
+  const dialog = page.getByRole("dialog");
+  await expect(dialog).toContainText(`deactivate the script "${MARKUP}", which sends to leak@remote.test`);
+  await server.jmap(bob, "Mailbox/get");
+  await dialog.getByRole("button", { name: "Secure the account" }).click();
+  await expect(dialog).toContainText(`postino share add ${bob.address} ${alice.address} --mailbox=INBOX --rights=lr`);
+  await inspect(page, "secured");
+  await page.keyboard.press("Escape");
+  await expect(page.getByRole("main")).toContainText("Disabled");
+  await expect(page.getByRole("main")).not.toContainText(/leak@remote.test|INBOX/);
+});
+
 test("a domain administrator's edit keeps the members in other domains", async ({ page, server, alice, bob }) => {
   await server.command(["domain", "add", "branch.test"]);
   await server.command(["alias", "add", "all@branch.test", "old@remote.test", "kept@remote.test", bob.address]);

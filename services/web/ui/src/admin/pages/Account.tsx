@@ -157,7 +157,7 @@ export function Account({ address }: { address: string }): JSX.Element {
             </div>
             {!account.shared && <AccountSource account={account} />}
             <Forwarding account={account} onDone={details.reload} />
-            <Vacation address={address} />
+            <Vacation key={`vacation ${account.disabled}`} address={address} />
             <h2>{own.addresses}</h2>
             <section class="card account-facts" aria-label={own.addresses}>
               <Facts
@@ -168,7 +168,7 @@ export function Account({ address }: { address: string }): JSX.Element {
               />
               {account.truncated && <p class="muted">{own.truncated}</p>}
             </section>
-            <OwnerShares owner={address} />
+            <OwnerShares key={`shares ${account.disabled}`} owner={address} />
             {account.logins && !account.shared && (
               <AccountLogins address={address} logins={account.logins} onDone={details.reload} />
             )}

@@ -18,6 +18,7 @@ import { passwordReset, showPassword } from "../oneTime";
 import { Page } from "../Page";
 import { renaming } from "../rename";
 import { State } from "../State";
+import { securing } from "../secure";
 import { PagedTable } from "../Table";
 import type { Account, Schemas } from "../types";
 import { DirectoryWarning } from "./AccountSource";
@@ -130,6 +131,7 @@ export function Actions({ account, onDone, onRemoved = onDone }: Props): JSX.Ele
         },
         converting(account, onDone),
         !account.room && offboarding(address, onDone),
+        securing(address, onDone),
         { label: text.remove, isDestructive: true, run: () => removeAccount(address, onRemoved) },
       ]}
     />
