@@ -90,6 +90,34 @@ fn extension_options_are_golden() {
 }
 
 #[test]
+fn the_records_of_securing_are_golden() {
+    use postino_proto::admin::v1::{DomainScripts, SecureAccountResponse, SecuringStep};
+    use postino_proto::mail::v1::AuthorGrant;
+    let step = SecuringStep {
+        kind: 6,
+        action: "a".into(),
+        restore: "r".into(),
+        addresses: vec!["x".into()],
+    };
+    let report = SecureAccountResponse {
+        steps: vec![step],
+        ..SecureAccountResponse::default()
+    };
+    check(report, "0a0b08061201611a0172220178");
+    let scripts = DomainScripts {
+        outside_forbidden: true,
+        ..DomainScripts::default()
+    };
+    check(scripts, "c01b01");
+    let grant = AuthorGrant {
+        owner: 7,
+        needs_send_as: true,
+        ..AuthorGrant::default()
+    };
+    check(grant, "0807c01b01");
+}
+
+#[test]
 fn trace_contexts_are_golden() {
     let trace = TraceContext {
         traceparent: "p".into(),
