@@ -133,7 +133,7 @@ impl DirectoryAdmin {
             steps.push(step("meetings_omitted", text));
         }
         // The groups come last, since one may take cancellations only from its members.
-        if report.done && !rights.groups.is_empty() {
+        if report.done {
             if !request.dry_run {
                 in_force().await;
                 self.set_kind(group, kind_of_leaver(&leaver, true)).await?;
