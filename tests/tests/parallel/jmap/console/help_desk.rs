@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{Api, Bench};
 use crate::jmap::client::{Jmap, Reply, basic, http, text};
 
-const DESK: &str = "desk@example.org";
+pub(super) const DESK: &str = "desk@example.org";
 const READER: &str = "reader@example.org";
 const NINA: &str = "nina@example.org";
 const CHOSEN: &str = "walnut ferry compass";

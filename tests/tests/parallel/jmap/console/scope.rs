@@ -325,7 +325,8 @@ async fn no_route_serves_a_caller_outside_the_grant() -> Result<()> {
     assert_eq!(by_filter.await?["messages"], 0);
     assert_eq!(alice.get("/queue").await?["recipients"], 1);
     let attempts = alice.column("/audit?q=Admin/SetPassword", "administrator");
-    assert_eq!(attempts.await?, [OLGA]);
+    // Her two routes, and the help desk's reset of an administrator.
+    assert_eq!(attempts.await?, [OLGA, super::help_desk::DESK, OLGA]);
 
     // The store itself refuses a call without a token, also without `grpc.tls`.
     let store = format!("http://{}", bench.postino.address("admin"));
