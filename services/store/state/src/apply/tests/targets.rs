@@ -203,16 +203,19 @@ fn a_successor_inherits_nothing_and_a_restore_brings_all_back() {
         assert_eq!(control.targets("pay@n"), "-kim+pay@m");
         assert_eq!(control.targets("@e"), "x@far -kim@n");
         assert_eq!(control.row("hr@n").unwrap().forward, None);
+        let id = control.row("kim@n").unwrap().account;
         match successor {
             Kind::PutGroup(_) => control
                 .0
-                .done(Kind::DeleteGroup(DeleteGroupCommand { group: 3 })),
+                .done(Kind::DeleteGroup(DeleteGroupCommand { group: id })),
             Kind::SetAlias(_) => control.0.done(unalias("kim@n")),
             _ => {
                 control
                     .0
-                    .done(Kind::ActivateAccount(ActivateAccountCommand { account: 3 }));
-                control.change(3, StatusChange::Remove);
+                    .done(Kind::ActivateAccount(ActivateAccountCommand {
+                        account: id,
+                    }));
+                control.change(id, StatusChange::Remove);
             }
         }
         control.change(1, StatusChange::Restore);
