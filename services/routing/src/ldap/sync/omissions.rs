@@ -38,7 +38,11 @@ impl Run<'_> {
     /// The directory cannot disable these accounts, so their app passwords would work forever.
     pub(super) fn report_orphans(&mut self, snapshot: &Snapshot) {
         let own = self.own(snapshot);
-        let known: HashSet<&str> = own.iter().map(|(address, _)| address.as_str()).collect();
+        let mut known: HashSet<&str> = HashSet::new();
+        for (address, object) in &own {
+            known.insert(address);
+            known.extend(object.mail_values.iter().map(String::as_str));
+        }
         for address in std::mem::take(&mut self.orphans) {
             if !known.contains(address.to_lowercase().as_str()) {
                 let why =

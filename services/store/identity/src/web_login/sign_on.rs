@@ -58,6 +58,21 @@ fn check_may_link(stored: &Stored) -> Result<(), Status> {
     check_may_log_in(stored)
 }
 
+/// The account that gets a link.
+#[derive(Clone, Copy)]
+enum Target {
+    /// The one at the user's address, if there is one.
+    Unlinked,
+    /// It has a link of another issuer, so only its address speaks for the user.
+    Relinked(u64),
+    /// An operator has allowed the link, or the account has the user's former subject.
+    Known(u64),
+}
+
+fn allowance(account: u64) -> String {
+    format!("allowed {account}")
+}
+
 impl IdentityService {
     /// The account that is linked to the user's issuer and subject. Only the first login goes by the
     /// address, so a later holder of that address does not get the mail.
@@ -74,7 +89,7 @@ impl IdentityService {
         if let Some(entry) = get(Key::ExternalId(id.clone())).await?.entry {
             return Ok(entry.principal);
         }
-        let mut relinked = 0;
+        let mut target = Target::Unlinked;
         match get(Key::Address(address.clone())).await?.entry {
             None if user.create_account => {}
             None => return Err(Status::not_found(format!("there is no account {address}"))),
@@ -90,10 +105,15 @@ impl IdentityService {
                 let why = format!("{address} is linked to another user; see postino sso unlink");
                 return Err(Status::not_found(why));
             }
-            // The domain has changed its provider, an operator has allowed the link, or it has a former subject.
-            Some(entry) => relinked = entry.principal,
+            Some(entry)
+                if entry.external_id == former_id
+                    || entry.external_id == allowance(entry.principal) =>
+            {
+                target = Target::Known(entry.principal);
+            }
+            Some(entry) => target = Target::Relinked(entry.principal),
         }
-        let account = self.link(user, id, relinked).await?;
+        let account = self.link(user, id, target).await?;
         tracing::info!(
             account,
             issuer = user.issuer,
@@ -140,18 +160,22 @@ impl IdentityService {
             address: address.to_owned(),
             ..ProviderUser::default()
         };
-        self.link(&user, format!("allowed {account}"), account)
+        self.link(&user, allowance(account), Target::Known(account))
             .await
             .map(drop)
     }
 
-    /// `principal` is 0, or an account that an operator has allowed or that had a link before.
     async fn link(
         &self,
         user: &ProviderUser,
         external_id: String,
-        principal: u64,
+        target: Target,
     ) -> Result<u64, Status> {
+        let (principal, consented) = match target {
+            Target::Unlinked => (0, false),
+            Target::Relinked(account) => (account, false),
+            Target::Known(account) => (account, true),
+        };
         let request = PutExternalRequest {
             scope: Some(scope(&user.address)?),
             entries: vec![ExternalEntry {
@@ -163,7 +187,7 @@ impl IdentityService {
             }],
             create: user.create_account,
             adopt: true,
-            consented: principal != 0,
+            consented,
             ..PutExternalRequest::default()
         };
         let outcome = self.everywhere.put_external(request).await?.outcomes.pop();

@@ -36,7 +36,9 @@ pub(super) fn link(commit: &mut Commit<'_>, command: LinkExternalCommand) -> Out
         let why = "there is no such account or group";
         return Err(refuse(RefusalKind::NotFound, why));
     }
-    if old.is_none() {
+    let is_new_user =
+        |old: &ExternalLink| source == ExternalSource::Oidc && old.external_id != link.external_id;
+    if old.as_ref().is_none_or(is_new_user) {
         note(commit, id, |profile| {
             profile.set_adoption(Adoption::Unspecified);
             if source != ExternalSource::Oidc {

@@ -22,7 +22,7 @@ pub(in crate::admin::people) struct Standing {
     /// Empty unless the account has lost its LDAP link.
     pub(super) former_ldap_id: String,
     is_held: bool,
-    is_administrator: bool,
+    pub(super) is_administrator: bool,
     adoption: Adoption,
 }
 

@@ -34,7 +34,9 @@ impl ExternalService {
             for id in ids {
                 let standing = Standing::read(rows, space, id).map_err(broken)?;
                 let had_entry = !standing.former_ldap_id.is_empty();
-                if !standing.is_managed() && (had_entry || (check_passwords && !standing.sso)) {
+                // An administrator without a password is a service account.
+                let may_need_one = check_passwords && !standing.sso && !standing.is_administrator;
+                if !standing.is_managed() && (had_entry || may_need_one) {
                     unmanaged.extend(account_entry(rows, space, id).map_err(broken)?);
                 }
             }

@@ -179,6 +179,8 @@ impl<R: Rows> Planner<'_, R> {
         plan.outcome.principal = old.principal;
         if !old.linked {
             self.adopt(plan, wanted)?;
+        } else if source == ExternalSource::Oidc && wanted.external_id != old.external_id {
+            self.check_new_issuer(&old, wanted)?;
         }
         if plan.stays_unlinked {
             *wanted = ExternalEntry {
@@ -243,6 +245,20 @@ impl<R: Rows> Planner<'_, R> {
         }
         plan.outcome.push_changes(Change::Adopted);
         Ok(())
+    }
+
+    /// A new provider finds accounts by their addresses again. That ends no logins, but may need consent.
+    fn check_new_issuer(&self, old: &ExternalEntry, wanted: &ExternalEntry) -> Result<(), Status> {
+        let standing = Standing::read(self.view.rows, self.view.space, old.principal);
+        let claimant = Claimant {
+            source: ExternalSource::Oidc,
+            external_id: &wanted.external_id,
+            is_first_sync: false,
+        };
+        match !self.request.consented && standing.map_err(broken)?.needs_consent(&claimant) {
+            true => Err(adoption::refusal(&old.address)),
+            false => Ok(()),
+        }
     }
 
     /// Keeps the aliases that the principal can have.

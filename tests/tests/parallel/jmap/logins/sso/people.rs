@@ -3,6 +3,7 @@
 use anyhow::Result;
 use postino_tests::imap::Imap;
 use postino_tests::smtp::Smtp;
+use postino_tests::wait::{seconds, until};
 use serde_json::{Value, json};
 
 use super::provider::Provider;
@@ -39,6 +40,7 @@ pub(super) async fn check(site: &Site) -> Result<()> {
         Box::pin(office.a_leaver()),
         Box::pin(office.a_user_who_returns()),
         Box::pin(office.a_moving_alias()),
+        Box::pin(office.held_accounts()),
     )?;
     office.a_renamed_domain().await?;
     for domain in ["old.test", "new.test"] {
@@ -133,6 +135,40 @@ impl Office<'_> {
             "{kept}"
         );
         assert_eq!(self.sign_on(KIM).await?, "no-account");
+        Ok(())
+    }
+
+    /// Neither SCIM nor a login adopts one without consent.
+    async fn held_accounts(&self) -> Result<()> {
+        let (site, ada, bea) = (self.site, "ada@old.test", "bea@old.test");
+        for address in [ada, bea] {
+            site.run(&format!("account add {address} --external"))
+                .await?;
+            site.run(&format!("hold add {address} --reason case"))
+                .await?;
+        }
+        let added = site
+            .run(&format!("account app-password add {ada} phone --json"))
+            .await?;
+        let phone = text(&serde_json::from_str::<Value>(&added)?["password"])?;
+        assert!(self.has_password(ada, &phone).await?);
+        assert_eq!(self.sign_on(ada).await?, "no-account");
+        site.run(&format!("account adoption {ada} --allow")).await?;
+        assert_eq!(self.sign_on(ada).await?, ada);
+        until("the app password ends", seconds(60), async || {
+            (!self.has_password(ada, &phone).await.ok()?).then_some(())
+        })
+        .await?;
+
+        let found = self.get(&format!(r#"?filter=userName eq "{bea}""#)).await?;
+        let path = format!("/{}", text(&found["Resources"][0]["id"])?);
+        let hire = json!({"externalId": "hire", "active": true});
+        self.patch(&path, hire.clone(), 409).await?;
+        let disabled = self.patch(&path, json!({"active": false}), 200).await?;
+        assert_eq!(disabled["active"], false);
+        self.patch(&path, hire.clone(), 409).await?;
+        site.run(&format!("account adoption {bea} --allow")).await?;
+        assert_eq!(self.patch(&path, hire, 200).await?["externalId"], "hire");
         Ok(())
     }
 
