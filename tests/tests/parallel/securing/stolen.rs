@@ -181,5 +181,18 @@ pub(super) async fn is_secured(office: &Office) -> Result<()> {
         &["a@far.test", "b@far.test", "c@far.test"],
     )
     .await?;
+
+    // No command names an address that the account has left.
+    office.done(SECURE).await?;
+    office
+        .done(&format!("account rename {EVE} eva@example.org"))
+        .await?;
+    let renamed = office
+        .done("account secure eva@example.org --dry-run")
+        .await?;
+    assert!(
+        renamed.contains("other@far.test") && !renamed.contains(EVE),
+        "{renamed}"
+    );
     Ok(())
 }

@@ -78,8 +78,11 @@ impl<'a> Securing<'a> {
             restore,
             addresses,
         };
-        if !self.steps.contains(&step) {
-            self.steps.push(step);
+        // Batches of held messages have equal texts.
+        let is_same = |it: &SecuringStep| kind != Kind::Queue && it.action == step.action;
+        match self.steps.iter().position(is_same) {
+            Some(place) => self.steps[place] = step,
+            None => self.steps.push(step),
         }
     }
 
@@ -117,6 +120,13 @@ impl<'a> Securing<'a> {
             let record = records.get(RecordKind::Secured, key).await?;
             let report = SecureAccountResponse::decode(record.unwrap_or_default().value);
             self.steps = report.map_err(internal)?.steps;
+            // A command from before a rename would act on the next holder of the old address.
+            let address = shell::quoted(&self.entry.address);
+            for step in &mut self.steps {
+                if !step.restore.split(' ').any(|word| word == address) {
+                    step.restore.clear();
+                }
+            }
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Commands for an operator to paste. They contain names that the thief may have chosen.
 
-fn quoted(word: &str) -> String {
+pub(super) fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@._-+/=:".contains(c);
     match !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
         true => word.to_owned(),
