@@ -26,6 +26,8 @@ const TABLE: &str = "
 account add: POST /accounts
 account name: PUT /accounts/{address}/name
 account rename: POST /accounts/{address}/rename
+account convert: PUT /accounts/{address}/kind
+account offboard: POST /accounts/{address}/offboard
 account list: GET /accounts
 account show: GET /accounts/{address}, GET /accounts/{address}/details
 account remove: DELETE /accounts/{address}
