@@ -110,14 +110,14 @@ pub(super) async fn meetings_follow_the_person(site: &Site, far: &NextHop) -> Re
 async fn after_a_rename(company: &Company<'_>) -> Result<()> {
     let (site, old, new) = (company.site, "ann@example.org", "anna@example.org");
     let (bob, (ann, _)) = (site.dav(BOB), company.hire(old, "ann").await?);
-    invite(&ann, "review", "0101T10", &[BOB, HALL]).await?;
+    invite(&ann, "budget", "0101T10", &[BOB, HALL]).await?;
     invite(&bob, "party", "0105T18", &[old]).await?;
     company
         .import(BOB, &meeting("legacy", "0106T09", BOB, old))
         .await?;
     shows(&ann, "party", old).await?;
     // A client that does not read the event again.
-    let (_, cached) = shows(&ann, "review", "ACCEPTED").await?;
+    let (_, cached) = shows(&ann, "budget", "ACCEPTED").await?;
     company.run(&format!("account rename {old} {new}")).await?;
     company.run(&format!("alias remove {old}")).await?;
     let (anna, (newcomer, _)) = (
@@ -125,15 +125,15 @@ async fn after_a_rename(company: &Company<'_>) -> Result<()> {
         company.hire(old, "newcomer").await?,
     );
 
-    shows(&anna, "review", &format!("ORGANIZER:mailto:{new}")).await?;
-    edit(&bob, "review", "NEEDS-ACTION", "TENTATIVE").await?;
-    shows(&anna, "review", "TENTATIVE").await?;
+    shows(&anna, "budget", &format!("ORGANIZER:mailto:{new}")).await?;
+    edit(&bob, "budget", "NEEDS-ACTION", "TENTATIVE").await?;
+    shows(&anna, "budget", "TENTATIVE").await?;
     anna.put(
-        &path(&anna, "review"),
+        &path(&anna, "budget"),
         &cached.replace("0101T10", "0101T11"),
     )
     .await?;
-    shows(&bob, "review", "0101T11").await?;
+    shows(&bob, "budget", "0101T11").await?;
     company.hall_has(&["0101T11"]).await?;
     edit(&bob, "party", "0105T18", "0105T19").await?;
     edit(&bob, "legacy", "0106T09", "0106T10").await?;
@@ -148,14 +148,14 @@ async fn after_a_rename(company: &Company<'_>) -> Result<()> {
     );
 
     // The new account knows the UIDs, and claims both roles.
-    let moved = with(&meeting("review", "0101T15", old, BOB), "SEQUENCE:9");
+    let moved = with(&meeting("budget", "0101T15", old, BOB), "SEQUENCE:9");
     let declined = meeting("party", "0105T19", BOB, old).replace("NEEDS-ACTION", "DECLINED");
-    newcomer.put(&path(&newcomer, "review"), &moved).await?;
+    newcomer.put(&path(&newcomer, "budget"), &moved).await?;
     newcomer
         .put(&path(&newcomer, "party"), &with(&declined, "SEQUENCE:9"))
         .await?;
     flush(site, &newcomer, &bob, "thanks").await?;
-    shows(&bob, "review", "0101T11").await?;
+    shows(&bob, "budget", "0101T11").await?;
     assert!(
         !shows(&bob, "party", "ACCEPTED")
             .await?
@@ -163,8 +163,8 @@ async fn after_a_rename(company: &Company<'_>) -> Result<()> {
             .contains("DECLINED")
     );
 
-    anna.delete(&path(&anna, "review")).await?;
-    shows(&bob, "review", "STATUS:CANCELLED").await?;
+    anna.delete(&path(&anna, "budget")).await?;
+    shows(&bob, "budget", "STATUS:CANCELLED").await?;
     company.hall_has(&[]).await
 }
 
@@ -172,12 +172,12 @@ async fn after_a_removal(company: &Company<'_>, far: &NextHop) -> Result<()> {
     let (site, address, sent) = (company.site, "kim@example.org", far.accepted());
     let (bob, (kim, user)) = (site.dav(BOB), company.hire(address, "kim").await?);
     invite(&kim, "standup", "0102T09", &[BOB, HALL, CARLA]).await?;
-    invite(&bob, "lunch", "0102T12", &[address]).await?;
+    invite(&bob, "picnic", "0102T12", &[address]).await?;
     company
         .import(BOB, &meeting("dinner", "0102T19", BOB, address))
         .await?;
     shows(&kim, "standup", "ACCEPTED").await?;
-    shows(&kim, "lunch", address).await?;
+    shows(&kim, "picnic", address).await?;
     company.run(&format!("account remove {address}")).await?;
     company.run(&format!("account restore {address}")).await?;
     edit(&bob, "standup", "NEEDS-ACTION", "TENTATIVE").await?;
@@ -189,10 +189,10 @@ async fn after_a_removal(company: &Company<'_>, far: &NextHop) -> Result<()> {
         204
     );
     let (newcomer, _) = company.hire(address, "other kim").await?;
-    edit(&bob, "lunch", "0102T12", "0102T13").await?;
+    edit(&bob, "picnic", "0102T12", "0102T13").await?;
     edit(&bob, "dinner", "0102T19", "0102T20").await?;
     edit(&bob, "standup", "TENTATIVE", "DECLINED").await?;
-    shows(&bob, "lunch", "SCHEDULE-STATUS=3.7").await?;
+    shows(&bob, "picnic", "SCHEDULE-STATUS=3.7").await?;
     flush(site, &bob, &newcomer, "hello").await?;
     assert_eq!(
         newcomer.list(&newcomer.calendar("default/")).await?.len(),
