@@ -279,6 +279,8 @@ async fn only_a_global_administrator_crosses(bench: &Bench, olga: &Api) -> Resul
             format!("POST /accounts/{ANN}/rename"),
             json!({"to": "ann@example.org"}),
         ),
+        // The new address is an alias of the account.
+        (format!("POST /accounts/{BOB}/rename"), json!({"to": SALES})),
         ("DELETE /organisations/acme".to_owned(), Value::Null),
     ] {
         assert_eq!(olga.send(&request, &body).await?.status, 403, "{request}");

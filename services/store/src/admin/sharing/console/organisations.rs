@@ -15,6 +15,12 @@ use tonic::Status;
 
 use crate::admin::console::{Session, local};
 
+fn crossing(address: &str) -> Status {
+    Status::permission_denied(format!(
+        "{address} is in another organisation; this needs a global administrator"
+    ))
+}
+
 impl Session {
     /// Refuses a domain administrator the hosted addresses outside the organisation of `own`.
     pub(in crate::admin) async fn check_within(
@@ -38,9 +44,7 @@ impl Session {
                 if hosted.map_err(broken)?.is_some()
                     && !organisations::may_share(rows, space, &own, &domain).map_err(broken)?
                 {
-                    return Err(Status::permission_denied(format!(
-                        "{other} is in another organisation; this needs a global administrator"
-                    )));
+                    return Err(crossing(other));
                 }
             }
             Ok(())
@@ -117,8 +121,19 @@ impl Session {
         &self,
         request: RenameAccountRequest,
     ) -> Result<Empty, Status> {
-        self.check_within(&request.address, vec![request.new_address.clone()])
-            .await?;
+        if !self.is_global() {
+            // Not `check_within`: the new address may be an alias that leads to the account itself.
+            let from = names::address(&request.address)?.domain;
+            let to = names::address(&request.new_address)?.domain;
+            let crosses = self.context.shards.read(&self.group, move |rows, space| {
+                let hosted = rows.get(Family::Directory, directory::domain(space, &to));
+                Ok(hosted.map_err(broken)?.is_some()
+                    && !organisations::may_share(rows, space, &from, &to).map_err(broken)?)
+            });
+            if crosses.await? {
+                return Err(crossing(&request.new_address));
+            }
+        }
         Names::rename_account(&self.context.directory, local(request)).await?;
         Ok(Empty {})
     }
