@@ -21,6 +21,8 @@ use crate::{Error, Home, MAX_ATTENDEES, Owner, compute};
 
 /// Aliases that are followed from one address.
 const MAX_ALIASES: usize = 8;
+/// An id that no account has.
+const NOBODY: u64 = u64::MAX >> 1;
 
 /// The local people, rooms and groups of one meeting. Addresses are folded.
 #[derive(Debug, Clone, Default)]
@@ -159,6 +161,7 @@ impl Parties {
             ids.extend(id.map(|id| (address, id)));
         }
         ledger.set_parties(&ids);
+        ledger.set_gone(self.gone.iter().filter(|it| ids.contains_key(*it)));
         if let Some(former) = &self.former {
             ledger.add_former_organizer(former);
         }
@@ -209,6 +212,8 @@ async fn as_of(
         let is_main = main.as_ref() == Some(&address);
         let has_organized = organizer.as_ref() == Some(&address) && ledger.is_organizers();
         let id = match holder_at(store, &address, time_ms).await? {
+            // The address may have had its next holder by then.
+            _ if !is_main && ledger.is_gone(&address) => Some(NOBODY),
             // The calendar was restored or imported into a new account.
             Some(id) if is_main && store.cached_principal(id).await?.is_none() => {
                 Some(owner.account.account)

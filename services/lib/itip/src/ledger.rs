@@ -19,6 +19,8 @@ pub(crate) const WITHDRAWN: &str = "withdrawn";
 const PARTY: &str = "party ";
 /// Precedes an address that the organiser had in this meeting.
 const FORMER: &str = "former ";
+/// Precedes the address of a party who had been removed at the last change.
+const GONE: &str = "gone ";
 /// Instead of parties: the stamp is when the addresses were right, in Unix milliseconds.
 const WRITTEN: &str = "written";
 /// The last message that the copy's owner sent.
@@ -98,6 +100,21 @@ impl Ledger {
                 Version::new(0, id.cast_signed()),
             );
         }
+    }
+
+    /// Notes which parties have been removed. This outlasts [`Self::forget_parties`].
+    #[doc(hidden)]
+    pub fn set_gone<'a>(&mut self, addresses: impl Iterator<Item = &'a String>) {
+        self.0.retain(|(it, _), _| !it.starts_with(GONE));
+        for address in addresses {
+            self.set(&format!("{GONE}{address}"), None, Version::default());
+        }
+    }
+
+    /// Whether an address is one of them.
+    #[doc(hidden)]
+    pub fn is_gone(&self, address: &str) -> bool {
+        self.get(&format!("{GONE}{address}"), None).is_some()
     }
 
     /// Whether the organiser had this address in the meeting before.
