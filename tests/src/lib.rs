@@ -19,6 +19,7 @@ pub mod jmap;
 pub mod letter;
 pub mod load;
 pub mod mta;
+pub mod namespaces;
 pub mod next_hop;
 pub mod otlp;
 pub mod pebble;

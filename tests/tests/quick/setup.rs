@@ -2,12 +2,14 @@
 
 use anyhow::{Context, Result, ensure};
 use postino_tests::dns::Dns;
+use postino_tests::namespaces::isolated;
 use postino_tests::process::binary;
 use postino_tests::program::{run, run_with};
 use postino_tests::{Postino, imap};
 use serde_json::Value;
 
 const DOMAIN: &str = "new.test";
+/// `setup` connects to port 25 of this address, so each test has a network namespace of its own.
 const ADDRESS: &str = "192.0.2.7";
 
 /// A mail server that nobody reaches.
@@ -46,6 +48,11 @@ fn records(said: &Value) -> Vec<&str> {
 
 #[tokio::test]
 async fn the_records_that_it_prints_are_those_that_it_wants() -> Result<()> {
+    let name = "setup::the_records_that_it_prints_are_those_that_it_wants";
+    isolated(name, printed_records()).await
+}
+
+async fn printed_records() -> Result<()> {
     let name = ["--hostname", "mail.new.test"];
     let postino = Postino::builder().arguments(name).start().await?;
     postino.until_risen().await?;
@@ -97,6 +104,11 @@ async fn the_records_that_it_prints_are_those_that_it_wants() -> Result<()> {
 
 #[tokio::test]
 async fn what_is_there_already_is_shown_and_a_password_may_be_given() -> Result<()> {
+    let name = "setup::what_is_there_already_is_shown_and_a_password_may_be_given";
+    isolated(name, existing_records()).await
+}
+
+async fn existing_records() -> Result<()> {
     let postino = Postino::start().await?;
     let dns = Dns::start(&[
         "new.test. NS ns.new.test.",
@@ -140,6 +152,11 @@ async fn what_is_there_already_is_shown_and_a_password_may_be_given() -> Result<
 
 #[tokio::test]
 async fn it_can_look_where_nothing_runs_and_at_more_hosts_than_one() -> Result<()> {
+    let name = "setup::it_can_look_where_nothing_runs_and_at_more_hosts_than_one";
+    isolated(name, several_hosts()).await
+}
+
+async fn several_hosts() -> Result<()> {
     let dns = Dns::start(&[
         "new.test. NS ns.new.test.",
         "imap.new.test. A 192.0.2.8",
