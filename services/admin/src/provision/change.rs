@@ -7,7 +7,7 @@ use postino_client::credential::{GivenPassword, Params};
 use postino_client::{AdminClient, CallError};
 use postino_proto::admin::v1::{
     AddAccountRequest, AddAliasRequest, AddDomainAliasRequest, AddDomainRequest,
-    SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
+    ChangeAliasRequest, SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
 };
 use postino_proto::store::v1::Credential;
 use postino_roster::Quota;
@@ -42,6 +42,11 @@ pub(super) enum Change {
     },
     Alias {
         targets: Vec<String>,
+    },
+    /// Of an alias that keeps gone targets.
+    Members {
+        add: Vec<String>,
+        remove: Vec<String>,
     },
     Forward {
         targets: Vec<String>,
@@ -140,7 +145,7 @@ impl Step {
         match self.change {
             Change::Domain => 0,
             Change::Account { .. } | Change::Update { .. } | Change::DomainAlias { .. } => 1,
-            Change::Alias { .. } | Change::Forward { .. } => 2,
+            Change::Alias { .. } | Change::Members { .. } | Change::Forward { .. } => 2,
         }
     }
 }
@@ -274,6 +279,14 @@ impl Writer<'_> {
                 admin
                     .add_alias(AddAliasRequest { address, targets })
                     .await?;
+            }
+            Change::Members { add, remove } => {
+                let request = ChangeAliasRequest {
+                    address,
+                    add: add.clone(),
+                    remove: remove.clone(),
+                };
+                admin.change_alias(request).await?;
             }
             Change::Forward { targets, no_copy } => {
                 let request = SetForwardRequest {

@@ -15,6 +15,8 @@ pub(super) struct Inventory {
     pub(super) domains: HashSet<String>,
     pub(super) accounts: HashMap<String, AccountEntry>,
     pub(super) aliases: HashMap<String, Vec<String>>,
+    /// The gone targets of the aliases that have any.
+    pub(super) gone_targets: HashMap<String, Vec<String>>,
     pub(super) domain_aliases: HashMap<String, String>,
     /// Not filled by `load`: it takes one call per account.
     pub(super) forwards: HashMap<String, Forward>,
@@ -37,6 +39,11 @@ impl Inventory {
         Ok(Self {
             domains,
             accounts: accounts.map(|entry| (key(&entry.address), entry)).collect(),
+            gone_targets: aliases
+                .clone()
+                .filter(|entry| !entry.gone_targets.is_empty())
+                .map(|entry| (key(&entry.address), entry.gone_targets))
+                .collect(),
             aliases: aliases
                 .map(|entry| (key(&entry.address), entry.targets))
                 .collect(),

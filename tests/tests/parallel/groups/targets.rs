@@ -60,6 +60,13 @@ async fn reuse(cluster: &Cluster) -> Result<()> {
     // The leaver was removed before the upgrade.
     hire(cluster, "u0").await?;
     hire(cluster, "hire").await?;
+    // A file that still names the leaver sets nothing again, also if its other targets change.
+    for others in [r#", "u2%""#, "", ""] {
+        let file = format!("[[aliases]]\naddress = \"payroll%\"\ntargets = [\"u0+pay%\"{others}]\n");
+        std::fs::write(cluster.path().join("mail.toml"), full(&file))?;
+        let report = run(cluster, "apply ~/mail.toml").await?.to_string();
+        assert!(report.contains("it was removed"), "{report}");
+    }
     answers(cluster, "payroll%", 550).await?;
     assert!(!may_send(cluster, "u0%", "payroll%").await?);
     assert!(may_send(cluster, "hire%", "later%").await?);

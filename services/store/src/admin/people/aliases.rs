@@ -109,7 +109,7 @@ impl Aliases for DirectoryAdmin {
             let gone = self.gone_targets(&group, &row).await?;
             let forgotten = without(&gone, &without(&gone, &remove));
             change.removed.extend_from_slice(&forgotten);
-            if change.targets.is_empty() {
+            if change.targets.is_empty() && forgotten.len() == gone.len() {
                 let why = "an alias needs a target; add another one first, or remove the alias";
                 return Err(Status::failed_precondition(why));
             }
