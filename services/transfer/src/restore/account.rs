@@ -109,7 +109,8 @@ async fn warn_of_removed(target: &Target, to: &EmailAddress) -> Result<(), Admin
         .any(|it| it.eq_ignore_ascii_case(&to.folded()))
     {
         crate::output::aside(&format_args!(
-            "warning: the removed account {to} may have newer mail than this backup; \
+            "warning: the removed account {to} may have newer mail than this backup, and its \
+             meetings will be cancelled when it is erased; \
              postino account restore brings it back while its address is free"
         ));
     }

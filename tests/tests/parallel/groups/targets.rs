@@ -62,7 +62,8 @@ async fn reuse(cluster: &Cluster) -> Result<()> {
     hire(cluster, "hire").await?;
     // A file that still names the leaver sets nothing again, also if its other targets change.
     for others in [r#", "u2%""#, "", ""] {
-        let file = format!("[[aliases]]\naddress = \"payroll%\"\ntargets = [\"u0+pay%\"{others}]\n");
+        let file =
+            format!("[[aliases]]\naddress = \"payroll%\"\ntargets = [\"u0+pay%\"{others}]\n");
         std::fs::write(cluster.path().join("mail.toml"), full(&file))?;
         let report = run(cluster, "apply ~/mail.toml").await?.to_string();
         assert!(report.contains("it was removed"), "{report}");
