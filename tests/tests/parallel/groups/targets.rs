@@ -28,7 +28,21 @@ async fn targets_follow_the_person_and_a_domain_keeps_its_limits() -> Result<()>
     upgrade(cluster).await?;
     reuse(cluster).await?;
     backups(cluster).await?;
-    limits(cluster).await
+    limits(cluster).await?;
+    securing(cluster).await
+}
+
+/// Securing an account also ends its forwarding to a removed account.
+async fn securing(cluster: &Cluster) -> Result<()> {
+    run(cluster, "account forward set u1% u0% --no-copy").await?;
+    run(cluster, "account remove u0% --yes").await?;
+    let report = run(cluster, "account secure u1%").await?.to_string();
+    assert!(report.contains("end the forwarding to u0@"), "{report}");
+    assert!(!report.contains("forward set"), "{report}");
+    run(cluster, "account restore u0%").await?;
+    let known = &mut counts(cluster).await?;
+    send(cluster, OUTSIDER, "u1%").await?;
+    gain(cluster, known, "u1").await
 }
 
 async fn hire(cluster: &Cluster, name: &str) -> Result<()> {

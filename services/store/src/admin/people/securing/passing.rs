@@ -61,16 +61,23 @@ impl Securing<'_> {
             address: address.clone(),
         };
         let found = Forwards::get_forward(self.admin, local(request)).await?;
-        let forward = found.into_inner().forward;
-        let Some(forward) = forward.filter(|it| !it.targets.is_empty()) else {
+        let found = found.into_inner();
+        let forward = found.forward.unwrap_or_default();
+        // A gone target would return when its account is restored.
+        let mut all = forward.targets.clone();
+        all.extend(found.gone_targets);
+        if all.is_empty() {
             return Ok(());
-        };
+        }
         let mut arguments = vec![address.as_str()];
         arguments.extend(forward.targets.iter().map(String::as_str));
         let flags = Vec::from_iter(forward.no_copy.then(|| "--no-copy".to_owned()));
-        let restore = command("account forward set", &arguments, &flags);
-        let action = format!("end the forwarding to {}", forward.targets.join(", "));
-        self.note(Kind::Forwarding, action, restore, forward.targets.clone());
+        let restore = match forward.targets.is_empty() {
+            true => String::new(),
+            false => command("account forward set", &arguments, &flags),
+        };
+        let action = format!("end the forwarding to {}", all.join(", "));
+        self.note(Kind::Forwarding, action, restore, all);
         if self.proceed().await? {
             let request = SetForwardRequest {
                 address: address.clone(),
