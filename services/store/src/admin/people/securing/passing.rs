@@ -9,11 +9,15 @@ use postino_proto::admin::v1::shares_server::Shares;
 use postino_proto::admin::v1::{
     GetForwardRequest, ListSharesRequest, RemoveShareRequest, SetForwardRequest, Share,
 };
+use postino_proto::sharing::ANYONE;
 use postino_proto::store::v1::script_change::Change;
 use postino_proto::store::v1::{
     ChangeScriptsRequest, ListScriptsRequest, ScriptChange, ScriptKey, VacationResponse,
 };
+use postino_store_cluster::shards::broken;
 use postino_store_filter::Outgoing;
+use postino_store_request::principals;
+use postino_store_state::model::share_links;
 use tonic::{Code, Status};
 
 use super::Securing;
@@ -148,6 +152,20 @@ impl Securing<'_> {
         }
     }
 
+    /// Whether a grantee is removed and can be restored. Its shares can be neither listed nor changed.
+    async fn shares_with_removed(&self) -> Result<bool, Status> {
+        let owner = self.entry.account;
+        let read = self.admin.shards.read(self.group, move |rows, space| {
+            for (id, _) in share_links::of_owner(rows, space, owner).map_err(broken)? {
+                if id != ANYONE && principals::find(rows, space, id).map_err(broken)?.is_none() {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        });
+        read.await
+    }
+
     /// Removes all that the account shares: mailboxes, calendars, address books and grants to send.
     pub(in crate::admin) async fn remove_shares(&mut self) -> Result<(), Status> {
         let (admin, owner) = (self.admin, self.entry.address.clone());
@@ -157,6 +175,12 @@ impl Securing<'_> {
             ..ListSharesRequest::default()
         };
         let found = Shares::list_shares(admin, local(request)).await?;
+        if self.shares_with_removed().await? {
+            let again = command("account secure", &[owner.as_str()], &[]);
+            self.advice.push(format!(
+                "shares with removed accounts or groups return if those are restored; then run {again} again"
+            ));
+        }
         let mut grantees = BTreeSet::new();
         for share in found.into_inner().shares {
             let (given, flags) = describe(&share);
