@@ -37,6 +37,8 @@ struct Rights {
     /// The addresses of the accounts and groups that share with it.
     owners: Vec<String>,
     groups: Vec<String>,
+    /// Those of `groups` that take mail and have no other member.
+    sole_member_of: Vec<String>,
 }
 
 /// Whether an account has a link to SCIM. If it is shared, SCIM shows it as a user who stays inactive.
@@ -138,8 +140,14 @@ impl DirectoryAdmin {
                 in_force().await;
                 self.set_kind(group, kind_of_leaver(&leaver, true)).await?;
             }
-            let left = |it: &String| step("group_left", format!("leave the group {it}"));
-            steps.extend(rights.groups.iter().map(left));
+            for left in &rights.groups {
+                let warning = match rights.sole_member_of.contains(left) {
+                    true => ", which then has no members and refuses mail",
+                    false => "",
+                };
+                let text = format!("leave the group {left}{warning}");
+                steps.push(step("group_left", text));
+            }
         }
         let has_failed = report
             .meetings
@@ -203,10 +211,18 @@ impl DirectoryAdmin {
                 Ok(all)
             };
             let owners = share_links::owners(rows, space, id, 0, usize::MAX);
+            let parents = groups::parents(rows, space, id).map_err(broken)?;
+            let mut sole_member_of = Vec::new();
+            for parent in &parents {
+                let found = groups::find(rows, space, *parent).map_err(broken)?;
+                let sole = found.filter(|it| it.members == 1 && !it.without_address);
+                sole_member_of.extend(sole.map(|it| it.address));
+            }
             Ok(Rights {
                 is_administrator: grants::find(rows, space, id).map_err(broken)?.is_some(),
                 owners: addresses(owners.map_err(broken)?)?,
-                groups: addresses(groups::parents(rows, space, id).map_err(broken)?)?,
+                groups: addresses(parents)?,
+                sole_member_of,
             })
         });
         read.await

@@ -244,6 +244,7 @@ async fn after_offboarding(company: &Company<'_>) -> Result<()> {
     for command in [
         format!("share add {ALICE} {address} --rights read --send-as"),
         format!("group member add {STAFF} {address}"),
+        format!("group add solo@example.org {address}"),
         format!("admin grant {address} --global"),
         format!("hold add {address} --reason dispute"),
     ] {
@@ -269,6 +270,7 @@ async fn after_offboarding(company: &Company<'_>) -> Result<()> {
         "administrator",
         "share_removed",
         "group_left",
+        "solo@example.org, which then has no members",
         "meeting_handed_over",
         "meeting_cancelled",
         "room_freed",
@@ -276,6 +278,7 @@ async fn after_offboarding(company: &Company<'_>) -> Result<()> {
         assert!(steps.contains(text), "{text} in {steps}");
     }
     assert!(!steps.contains("doctor"), "{steps}");
+    assert_eq!(steps.matches("no members").count(), 1, "{steps}");
 
     let organizer = format!("ORGANIZER:mailto:{BOB}");
     assert!(
