@@ -47,6 +47,9 @@ pub(super) async fn enter(
     let is_global_only = call.scope == Some(Reach::Global);
     // No store forwards these, so the flag cannot hide that mail is read.
     let is_on_mailboxes = matches!(call.audit, Some(Audit::PerAccount | Audit::ByHandler));
+    let has_target = arguments
+        .iter()
+        .any(|it| it.name == "into" && !it.value.is_empty());
     let act = match (&principal, entry.how) {
         (Principal::Administrator(session), _) if is_global_only && !session.is_global() => {
             let why = "this needs a global administrator";
@@ -84,6 +87,14 @@ pub(super) async fn enter(
         && let Err(refusal) = session.check_no_administrator(&entry.claims).await
     {
         return act.end(Err(refusal));
+    }
+    // The mailbox that mail is recovered into may be shared with the caller.
+    if let Principal::Administrator(session) = principal
+        && session.person.role != Role::Full
+        && has_target
+    {
+        let why = "the help desk can recover mail only to its original mailboxes";
+        return act.end(Err(Status::permission_denied(why)));
     }
     match call.audit {
         // The record stands for all calls on the account, so the outcome of this one is not its outcome.

@@ -164,6 +164,13 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
         (&json!(false), &json!(text_body))
     );
 
+    // Another mailbox may be shared with the worker.
+    let recover = format!("POST {nina}/deleted-mail/recover");
+    for (into, status) in [("Shared", 403), ("", 200)] {
+        let reply = desk.send(&recover, &json!({"into": into})).await?;
+        assert_eq!(reply.status, status, "{into}: {}", reply.text());
+    }
+
     // A reset ends the old password. No administrator and no external account gets one.
     let reset = desk
         .call(&format!("POST {nina}/one-time-password"), json!({}))

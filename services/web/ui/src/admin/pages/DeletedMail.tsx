@@ -89,7 +89,7 @@ function recover({ path, since, folders }: Deleted, mailbox: string, onDone: () 
     body: (
       <>
         <p>{own.selected(count(sum(selected, "messages")))}</p>
-        <Input label={own.into} name="into" hint={own.intoHint} isOptional />
+        {may() && <Input label={own.into} name="into" hint={own.intoHint} isOptional />}
       </>
     ),
     submit: own.recover,
