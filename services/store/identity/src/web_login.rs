@@ -23,6 +23,7 @@ use tonic::{Code, Request, Response, Status};
 
 use super::account::{OwnAccounts, check_differs, check_has_password, refusal};
 use super::app_passwords;
+pub use sign_on::allowance;
 pub(crate) use sign_on::provider_failure;
 use stored::NewPassword;
 pub(crate) use stored::Stored;

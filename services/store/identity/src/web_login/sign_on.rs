@@ -69,7 +69,9 @@ enum Target {
     Known(u64),
 }
 
-fn allowance(account: u64) -> String {
+/// The id of the link that `postino sso allow` makes.
+#[doc(hidden)]
+pub fn allowance(account: u64) -> String {
     format!("allowed {account}")
 }
 

@@ -33,12 +33,14 @@ pub(super) struct Claimant<'a> {
     pub(super) is_first_sync: bool,
 }
 
-/// What an adoption ends. Either of them also ends sessions and tokens.
+/// What an adoption ends. Each of them also ends sessions and tokens.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Ending {
     /// The directory takes the place of the account's password.
     pub(super) password: bool,
     pub(super) app_passwords: bool,
+    /// The password ends if it is a one-time password, since its issuer knows it.
+    pub(super) one_time_password: bool,
 }
 
 impl Standing {
@@ -104,9 +106,14 @@ impl Standing {
 
     /// An administrator keeps all logins, since those must work when the source is misconfigured.
     pub(super) fn ending(&self, claimant: &Claimant<'_>) -> Ending {
+        let password = !self.is_administrator && claimant.source == ExternalSource::Ldap;
+        // Consent replaces the mark of a restored account.
+        let may_be_anothers = self.is_protected() || self.adoption == Adoption::Allowed;
+        let is_taken_over = password || (may_be_anothers && !self.is_administrator);
         Ending {
-            password: !self.is_administrator && claimant.source == ExternalSource::Ldap,
-            app_passwords: !self.is_administrator && !self.knows(claimant),
+            password,
+            app_passwords: is_taken_over && !self.knows(claimant),
+            one_time_password: false,
         }
     }
 }
@@ -200,12 +207,16 @@ mod tests {
     }
 
     #[test]
-    fn only_a_known_user_or_an_administrator_keeps_app_passwords() {
+    fn app_passwords_end_with_the_password_or_in_a_protected_account() {
         for (words, ended) in [
-            ("", [true; 4]),
-            ("admin", [false; 4]),
-            ("scim", [true, true, true, false]),
-            ("new", [false, false, true, true]),
+            ("", [true, true, false, false]),
+            ("held", [true; 4]),
+            ("restored", [true; 4]),
+            ("allowed", [true; 4]),
+            ("admin held", [false; 4]),
+            ("scim held", [true, true, true, false]),
+            ("new", [false; 4]),
+            ("new held", [false, false, true, true]),
         ] {
             let found = claimants().map(|it| standing(words).ending(&it).app_passwords);
             assert_eq!(found, ended, "{words}");

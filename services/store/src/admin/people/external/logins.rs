@@ -12,11 +12,15 @@ use super::plan::Plan;
 /// ends open connections, and voids cached passwords.
 pub(super) async fn end(shards: &Shards, owner: Owner, plan: &Plan) -> Result<(), Status> {
     let ending = plan.ending;
+    let ends_logins = ending.app_passwords || plan.has(ExternalChange::Password);
     let credential = if ending.password {
         Credential::external()
-    } else if ending.app_passwords || plan.has(ExternalChange::Password) {
+    } else if ends_logins || ending.one_time_password {
         match credential_of(shards, owner).await? {
-            Some(stored) if stored.is_external() => Credential::external(),
+            Some(stored) if ends_logins && stored.is_external() => Credential::external(),
+            Some(stored) if ending.one_time_password && stored.is_one_time() => {
+                Credential::external()
+            }
             Some(stored) if ending.app_passwords => Credential {
                 app_passwords: Vec::new(),
                 web: None,

@@ -8,6 +8,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
+use postino_store_identity::web_login::allowance;
 use postino_store_request::names::{self, Folded};
 use postino_store_state::model::{self, Rows, aliases, directory};
 use tonic::Status;
@@ -196,6 +197,9 @@ impl<R: Rows> Planner<'_, R> {
         }
         if source == ExternalSource::Oidc {
             let external_id = std::mem::take(&mut wanted.external_id);
+            // `postino sso allow` also makes a link, but is no login.
+            plan.ending.one_time_password = (!old.linked || external_id != old.external_id)
+                && external_id != allowance(old.principal);
             *wanted = ExternalEntry { external_id, ..old };
             return Ok(());
         }

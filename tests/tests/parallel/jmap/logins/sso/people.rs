@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::provider::Provider;
 use super::site::Site;
 use crate::jmap::client::text;
-use crate::jmap::logins::{JSON, User};
+use crate::jmap::logins::{JSON, User, login, problem};
 
 const SERVICE: &str = "scim@old.test";
 const KIM: &str = "kim@old.test";
@@ -41,6 +41,7 @@ pub(super) async fn check(site: &Site) -> Result<()> {
         Box::pin(office.a_user_who_returns()),
         Box::pin(office.a_moving_alias()),
         Box::pin(office.held_accounts()),
+        Box::pin(office.a_local_account()),
     )?;
     office.a_renamed_domain().await?;
     for domain in ["old.test", "new.test"] {
@@ -169,6 +170,27 @@ impl Office<'_> {
         self.patch(&path, hire.clone(), 409).await?;
         site.run(&format!("account adoption {bea} --allow")).await?;
         assert_eq!(self.patch(&path, hire, 200).await?["externalId"], "hire");
+        Ok(())
+    }
+
+    /// The first sign-on keeps app passwords, and ends a one-time password.
+    async fn a_local_account(&self) -> Result<()> {
+        let (site, nia) = (self.site, "nia@old.test");
+        let password = async |command: String| -> Result<String> {
+            text(&serde_json::from_str::<Value>(&site.run(&command).await?)?["password"])
+        };
+        let once = password(format!("account add {nia} --one-time --json")).await?;
+        let phone = password(format!("account app-password add {nia} phone --json")).await?;
+        let refusal = async || -> Result<String> {
+            Ok(problem(&login(site.web[0], nia, &once, "").await?))
+        };
+        assert_eq!(refusal().await?, "401 new-password-required");
+        assert_eq!(self.sign_on(nia).await?, nia);
+        until("the one-time password ends", seconds(60), async || {
+            (refusal().await.ok()? == "401 invalid-credentials").then_some(())
+        })
+        .await?;
+        assert!(self.has_password(nia, &phone).await?);
         Ok(())
     }
 
