@@ -120,6 +120,12 @@ impl Claims {
         self.flag("acct") == Some(true) || home.is_some_and(|it| !it.contains(tenant))
     }
 
+    /// A guest's address comes from outside the tenant, whatever `--provider` says.
+    pub(super) fn is_unverified_guest(&self) -> bool {
+        let flags = [self.flag("email_verified"), self.flag("xms_edov")];
+        self.is_guest() && !flags.contains(&Some(true))
+    }
+
     /// What the token says on whether the address is verified.
     fn verification(&self, provider: &SsoProvider) -> Option<bool> {
         let stated = match provider.address_claim == "email" {
@@ -147,8 +153,13 @@ impl Claims {
             return Ok(String::new());
         };
         match (AddressTrust::of(provider), self.verification(provider)) {
-            (AddressTrust::Always, _) | (AddressTrust::UnlessDenied, None) | (_, Some(true)) => {
-                Ok(address.folded())
+            (AddressTrust::Always, _) => Ok(address.folded()),
+            (AddressTrust::UnlessDenied, None) | (_, Some(true)) => {
+                // Such a guest can still follow an existing link.
+                match self.is_unverified_guest() {
+                    true => Ok(String::new()),
+                    false => Ok(address.folded()),
+                }
             }
             _ => Err(refused(format!(
                 "the provider has not verified {address}; see --address-trust of postino sso add"

@@ -184,6 +184,11 @@ impl OidcService {
                 _ => {}
             }
         }
+        if address.is_empty() && claims.is_unverified_guest() {
+            return Err(refused(
+                "the user is a guest without a verified address, and has no linked account",
+            ));
+        }
         if address.is_empty() {
             let claim = &provider.settings.address_claim;
             return Err(refused(format!(

@@ -42,6 +42,7 @@ pub(super) async fn check(site: &Site) -> Result<()> {
         Box::pin(office.a_moving_alias()),
         Box::pin(office.held_accounts()),
         Box::pin(office.a_local_account()),
+        Box::pin(office.a_guest()),
     )?;
     office.a_renamed_domain().await?;
     for domain in ["old.test", "new.test"] {
@@ -191,6 +192,20 @@ impl Office<'_> {
         })
         .await?;
         assert!(self.has_password(nia, &phone).await?);
+        Ok(())
+    }
+
+    /// Only a verified address links a guest, also without `--provider entra`.
+    async fn a_guest(&self) -> Result<()> {
+        let gus = "gus@old.test";
+        for (claims, expected) in [
+            (json!({"acct": 1}), "refused"),
+            (json!({"acct": 1, "xms_edov": true}), gus),
+            (json!({"acct": 1}), gus),
+        ] {
+            let found = self.site.web_login(&self.provider, gus, claims).await?;
+            assert_eq!(found, expected);
+        }
         Ok(())
     }
 
