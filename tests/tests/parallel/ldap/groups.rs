@@ -92,6 +92,20 @@ async fn restrictions(site: &Site, slapd: &Slapd) -> Result<()> {
     assert_eq!(senders(site, "board").await?, json!([at("u2")]));
     is_refused(site, "u0", "board", "5.7.1").await?;
 
+    // Senders that are unreadable or unknown never open the group.
+    slapd.change(&[set("board", "authOrig", &[])]).await?;
+    assert_eq!(site.sync().await?, json!({}));
+    assert_eq!(senders(site, "board").await?, json!([at("u2")]));
+    let planned = problems(site).await?;
+    ensure!(planned.contains("no longer shows permitted"), "{planned}");
+    slapd
+        .change(&[set("board", "authOrig", &["cn=ghost,o=test"])])
+        .await?;
+    assert_eq!(site.sync().await?, json!({"update-group": 1}));
+    let planned = problems(site).await?;
+    ensure!(planned.contains("nobody can send"), "{planned}");
+    is_refused(site, "u2", "board", "5.7.1").await?;
+
     slapd
         .change(&[set("board", "authOrig", &["cn=u0,o=test"])])
         .await?;

@@ -67,7 +67,22 @@ impl Run<'_> {
             None if stored.senders_from_source => (GroupSenders::Internal, Vec::new()),
             None => return Ok(()),
         };
+        // An attribute that the bind DN can no longer read looks like one that was cleared.
+        let is_closed = stored.senders_from_source && stored.senders() == GroupSenders::Named;
+        if is_closed && policy != GroupSenders::Named {
+            let why = format!(
+                "the directory no longer shows permitted senders, so the last ones stay; to open \
+                 the group, use postino group set --senders {}",
+                describe(policy, &BTreeSet::new())
+            );
+            self.report.problem(address, &why);
+            return Ok(());
+        }
         let mut named = BTreeSet::from_iter(named.iter().filter_map(|it| principals.get(&it.id)));
+        if is_closed && named.is_empty() {
+            let why = "no permitted sender has an account here, so nobody can send to the group";
+            self.report.problem(address, why);
+        }
         if named.len() > MAX_NAMED_SENDERS {
             let why =
                 format!("only {MAX_NAMED_SENDERS} senders are permitted; put them in a group");
