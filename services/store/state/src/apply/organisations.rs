@@ -134,7 +134,7 @@ pub(super) fn move_account(commit: &mut Commit<'_>, id: u64, from: &str, to: &st
             super::groups::put(commit, &command)?;
         }
     }
-    Ok(())
+    super::groups::removed::leave(commit, id, Some(old.as_str()))
 }
 
 /// Refuses to move a group to another organisation: its members and shares would all cross.

@@ -87,9 +87,23 @@ fn purge(commit: &mut Commit<'_>, id: u64, row: &RemovedGroupRow) -> Outcome<()>
 
 /// Takes an account out of the removed groups, so that no restore makes it a member again.
 pub(in crate::apply) fn leave_all(commit: &mut Commit<'_>, account: u64) -> Outcome<()> {
+    leave(commit, account, None)
+}
+
+/// The same, but only for the groups of one organisation if that is given.
+pub(in crate::apply) fn leave(
+    commit: &mut Commit<'_>,
+    account: u64,
+    organisation: Option<&str>,
+) -> Outcome<()> {
     let space = commit.space();
     let cursor = [&[0][..], &account.to_be_bytes()[..]].concat();
-    for (id, _) in rows::page(&commit.rows, space, 0, usize::MAX)? {
+    for (id, row) in rows::page(&commit.rows, space, 0, usize::MAX)? {
+        if let (Some(name), Some(group)) = (organisation, &row.group)
+            && organisations::of_domain(&commit.rows, space, &group.domain)? != name
+        {
+            continue;
+        }
         let key = rows::member(space, id, &cursor);
         if commit.rows.get(Family::Directory, key.clone())?.is_some() {
             commit.rows.delete(Family::Directory, key);
@@ -108,12 +122,7 @@ pub(in crate::apply) fn restore(
     let mut add = Vec::new();
     for member in take(commit, id, &row)? {
         let link = model::external::find(&commit.rows, space, member.principal, source)?;
-        // An account may have moved to another organisation, which ends its memberships.
-        let is_near = match commit.directory_account(member.principal)? {
-            Some(it) => organisations::may_share(&commit.rows, space, &it.domain, &command.domain)?,
-            None => true,
-        };
-        if link.is_none() && is_near {
+        if link.is_none() {
             add.push(member);
         }
     }

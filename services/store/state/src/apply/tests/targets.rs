@@ -154,6 +154,44 @@ impl Control {
 }
 
 #[test]
+fn a_restored_group_keeps_outside_members_but_none_that_left_its_organisation() {
+    let mut control = Control::at(10);
+    let guest = control.hire("guest@e");
+    control.0.done(Kind::SetOrganisation(SetOrganisationCommand {
+        name: "x".into(),
+        domains: words("d"),
+        leave: false,
+    }));
+    control.0.apply(group(0, "team@d"));
+    let team = control.row("team@d").unwrap().account;
+    let members = [1, 2, guest].map(|principal| GroupMember {
+        principal,
+        ..GroupMember::default()
+    });
+    control.0.apply(Kind::PutGroup(PutGroupCommand {
+        group: team,
+        add: members.to_vec(),
+        ..PutGroupCommand::default()
+    }));
+    control.0.done(Kind::RemoveGroup(RemoveGroupCommand {
+        group: team,
+        purge_before_ms: None,
+    }));
+    control.0.done(rename(1, "kim@e"));
+    control.0.apply(Kind::RestoreGroup(RestoreGroupCommand {
+        group: team,
+        address: "team@d".into(),
+        domain: "d".into(),
+        local_part: "team".into(),
+        ..RestoreGroupCommand::default()
+    }));
+    for (id, is_member) in [(1, false), (2, true), (guest, true)] {
+        let above = crate::model::groups::containing(&control.0.db, control.0.space, id).unwrap();
+        assert_eq!(above.contains(&team), is_member, "{id}");
+    }
+}
+
+#[test]
 fn every_kind_of_target_follows_a_rename() {
     let mut control = Control::at(10);
     control.all((0..1100).map(|number| alias(&format!("a{number}@e"), "kim@d")));
