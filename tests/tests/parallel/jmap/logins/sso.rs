@@ -171,6 +171,12 @@ async fn the_code_flow(site: &Site) -> Result<()> {
     let change = json!({"password": "", "newPassword": "a much longer password"});
     let changed = site.sign_on(ALICE).await?.post("password", change).await?;
     assert_eq!(problem(&changed), "403 invalid-credentials");
+    // Alice has a link beside her password, and Bob has none.
+    for (address, is_linked) in [(ALICE, true), (BOB, false)] {
+        let command = format!("account secure {address} --dry-run");
+        let plan = site.run(&command).await?;
+        assert_eq!(plan.contains("identity provider"), is_linked, "{plan}");
+    }
     Ok(())
 }
 

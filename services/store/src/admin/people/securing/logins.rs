@@ -8,12 +8,14 @@ use postino_proto::store::v1::command::Kind as Command;
 use postino_proto::store::v1::{
     CountRecipientsRequest, Credential, GetCredentialRequest, SetCredentialCommand,
 };
+use postino_store_cluster::shards::broken;
 use postino_types::ShardId;
 use tonic::Status;
 
 use super::Securing;
 use super::shell::command;
 use crate::admin::console::local;
+use crate::admin::people::external::Standing;
 
 /// A credential that no password matches. Its salt is new, which ends the old one's push subscriptions.
 fn without_password() -> Credential {
@@ -36,6 +38,19 @@ impl Securing<'_> {
         let stored = admin.everywhere.get_stored_credential(request).await?;
         let credential = stored.credential.unwrap_or_default();
         self.note_logins(&credential);
+        let id = self.entry.account;
+        let standing = admin.shards.read(self.group, move |rows, space| {
+            Standing::read(rows, space, id).map_err(broken)
+        });
+        // Advice must not keep the account from being disabled.
+        let is_linked = standing.await.ok().is_none_or(|it| it.sso || it.scim);
+        if is_linked && !credential.is_external() {
+            self.advice.push(
+                "before you enable the account, change its password and end its sessions at the \
+                 identity provider"
+                    .to_owned(),
+            );
+        }
         if admin.identity.scope_of(self.entry.account).await?.is_some() {
             let advice = format!("{address} is an administrator: review postino audit list");
             self.advice.push(advice);
