@@ -89,7 +89,10 @@ impl Home {
             .map(|it| it.addresses.clone())
             .unwrap_or_default();
         addresses.push(from.to_owned());
-        addresses.retain(|it| !parties.is_gone(it));
+        // An organiser from a backup has a new id. Only the user can tell it from a successor.
+        if trust != Trust::User || message.method() == Method::Reply {
+            addresses.retain(|it| !parties.is_gone(it));
+        }
         addresses.extend(heir);
         let message = message.clone();
         compute(move || {

@@ -213,10 +213,30 @@ async fn after_a_removal(company: &Company<'_>, far: &NextHop) -> Result<()> {
             .1
             .contains("CANCELLED")
     );
+    click_on_update(site, &newcomer).await?;
     company
         .run(&format!("account remove {address} --purge"))
         .await?;
     shows(&bob, "coffee", "STATUS:CANCELLED").await.map(drop)
+}
+
+/// The new account may be the organiser from a backup, so Bob can apply its update.
+async fn click_on_update(site: &Site, organizer: &Dav) -> Result<()> {
+    let (bob, jmap) = (site.dav(BOB), site.jmap(BOB).await?);
+    site.cluster.until_queue_is_empty(seconds(60)).await?;
+    let state = jmap.call("Email/get", json!({"ids": []})).await?["state"].take();
+    edit(organizer, "standup", "0102T15", "0102T16").await?;
+    let id = until("the update", seconds(60), async || {
+        let changes = jmap.call("Email/changes", json!({"sinceState": state}));
+        changes.await.ok()?["created"].get(0).cloned()
+    })
+    .await?;
+    let query = json!({"ids": [id], "properties": ["attachments"]});
+    let email = jmap.call("Email/get", query).await?;
+    let part = json!({"emailId": id, "blobId": email["list"][0]["attachments"][0]["blobId"]});
+    shows(&bob, "standup", "0102T09").await?;
+    jmap.call("AgendaInvitation/apply", part).await?;
+    shows(&bob, "standup", "0102T16").await.map(drop)
 }
 
 async fn after_offboarding(company: &Company<'_>) -> Result<()> {

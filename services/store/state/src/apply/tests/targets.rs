@@ -157,11 +157,13 @@ impl Control {
 fn a_restored_group_keeps_outside_members_but_none_that_left_its_organisation() {
     let mut control = Control::at(10);
     let guest = control.hire("guest@e");
-    control.0.done(Kind::SetOrganisation(SetOrganisationCommand {
-        name: "x".into(),
-        domains: words("d"),
-        leave: false,
-    }));
+    control
+        .0
+        .done(Kind::SetOrganisation(SetOrganisationCommand {
+            name: "x".into(),
+            domains: words("d"),
+            leave: false,
+        }));
     control.0.apply(group(0, "team@d"));
     let team = control.row("team@d").unwrap().account;
     let members = [1, 2, guest].map(|principal| GroupMember {

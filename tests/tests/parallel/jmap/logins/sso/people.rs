@@ -182,9 +182,8 @@ impl Office<'_> {
         };
         let once = password(format!("account add {nia} --one-time --json")).await?;
         let phone = password(format!("account app-password add {nia} phone --json")).await?;
-        let refusal = async || -> Result<String> {
-            Ok(problem(&login(site.web[0], nia, &once, "").await?))
-        };
+        let refusal =
+            async || -> Result<String> { Ok(problem(&login(site.web[0], nia, &once, "").await?)) };
         assert_eq!(refusal().await?, "401 new-password-required");
         assert_eq!(self.sign_on(nia).await?, nia);
         until("the one-time password ends", seconds(60), async || {
