@@ -5,6 +5,11 @@ use prost::Message;
 use crate::store::v1::{PastHolder, PastHolders, Record};
 
 impl PastHolders {
+    /// How a warning in `ExternalOutcome` ends if an alias's new holder does not get the targets that led there.
+    /// Only the call that sets the alias has it.
+    #[doc(hidden)]
+    pub const GONE_WARNING: &str = "set it again where it should pass on";
+
     /// The key of the record for a folded address, or for "@domain".
     #[doc(hidden)]
     pub fn key(address: &str) -> String {
@@ -21,6 +26,37 @@ impl PastHolders {
     /// The holder at a time in Unix milliseconds; `None` if that is the current one.
     #[doc(hidden)]
     pub fn at(self, time_ms: u64) -> Option<PastHolder> {
-        self.holders.into_iter().find(|it| it.until_ms >= time_ms)
+        let mut holders = self.holders.into_iter();
+        holders.find(|it| it.until_ms >= time_ms && !it.alias_of.starts_with('@'))
+    }
+
+    /// Whom mail to the address was meant for at a time, if the address has passed on since: the account or
+    /// group (0 for a list), and the `last_account` of [`PastHolder::of_mail`].
+    #[doc(hidden)]
+    pub fn of_mail_at(&self, time_ms: u64) -> Option<(u64, u64)> {
+        let since = || self.holders.iter().filter(move |it| it.until_ms >= time_ms);
+        let last_account = since().map(PastHolder::last_account).min()?;
+        Some((since().next()?.principal, last_account))
+    }
+}
+
+impl PastHolder {
+    /// An entry that counts for mail, but not for meetings. `last_account` is 0 unless the address was a
+    /// working alias, whose role may pass to the personal accounts up to that id. It is stored in `alias_of`,
+    /// after an "@".
+    #[doc(hidden)]
+    pub fn of_mail(until_ms: u64, principal: u64, last_account: u64) -> Self {
+        Self {
+            until_ms,
+            principal,
+            alias_of: format!("@{last_account}"),
+        }
+    }
+
+    /// See [`Self::of_mail`].
+    #[doc(hidden)]
+    pub fn last_account(&self) -> u64 {
+        let number = self.alias_of.strip_prefix('@');
+        number.and_then(|it| it.parse().ok()).unwrap_or(0)
     }
 }

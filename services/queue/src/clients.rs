@@ -146,7 +146,10 @@ impl Store for StoreClient {
     async fn past_holder(&self, address: &str, time_ms: u64) -> Result<Option<u64>, CallError> {
         let key = PastHolders::key(address);
         let record = self.cached_record(RecordKind::Cluster, &key).await?;
-        Ok(PastHolders::of(record).at(time_ms).map(|it| it.principal))
+        let past = PastHolders::of(record).of_mail_at(time_ms);
+        // A list that still worked was nobody's own.
+        let past = past.filter(|(holder, last_account)| *holder != 0 || *last_account == 0);
+        Ok(past.map(|(holder, _)| holder))
     }
 
     async fn dkim_keys(&self, domain: &str) -> Result<DkimKeys, CallError> {

@@ -101,11 +101,19 @@ impl Notifier {
         recipients: &[Recipient],
         accepted_ms: u64,
     ) -> Result<bool, CallError> {
-        if recipients.iter().all(|it| it.local.is_none()) {
+        let address = sender.folded();
+        // An address that is relayed as it is belongs to another server.
+        let is_remote =
+            |it: &Recipient| it.local.is_none() && it.address.eq_ignore_ascii_case(&address);
+        if recipients.iter().any(is_remote) {
             return Ok(false);
         }
-        let address = sender.without_tag().as_ref().unwrap_or(sender).folded();
-        let holder = self.store.past_holder(&address, accepted_ms).await?;
+        let mut holder = self.store.past_holder(&address, accepted_ms).await?;
+        if holder.is_none()
+            && let Some(plain) = sender.without_tag()
+        {
+            holder = self.store.past_holder(&plain.folded(), accepted_ms).await?;
+        }
         let mut mailboxes = recipients.iter().filter_map(|it| it.local);
         Ok(holder.is_some_and(|holder| !mailboxes.any(|it| it.account == holder)))
     }

@@ -71,7 +71,7 @@ pub trait Store: Send + Sync + 'static {
     ) -> Result<Vec<MessageProgress>, CallError> {
         Ok(Vec::new())
     }
-    /// The account or group that had a folded address at a time in Unix milliseconds, if it has lost the
+    /// The account or group that a folded address led to at a time in Unix milliseconds, if it has lost the
     /// address since. By default no address has changed hands.
     #[doc(hidden)]
     async fn past_holder(&self, _address: &str, _time_ms: u64) -> Result<Option<u64>, CallError> {

@@ -1,8 +1,9 @@
 //! Keeps an account's own scripts from sending to outside addresses, while the account is disabled or its
-//! domain forbids that. The scripts of its domain are the operator's, and are not confined.
+//! domain forbids that. The scripts of its domain are the operator's, and are not confined. Also keeps them from
+//! sending to a later holder of an address.
 //!
-//! Plans are made without I/O. So a plan notes what it needs from the directory, assumes the answer that
-//! sends nothing, and is made again once the answers are known.
+//! Plans are made without I/O. So a plan notes what it needs from the directory, assumes that the answer
+//! is no, and is made again if it is yes.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,11 +11,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use postino_client::StoreClient;
 use postino_sieve::{Location, Origin};
 use postino_store_request::outside::{DISABLED, FORBIDDEN};
+use postino_store_state::levels;
 use postino_types::EmailAddress;
 use tonic::Status;
 
 use super::evaluate::Job;
+use super::holders::has_changed_hands;
 use super::library::{AFTER, BEFORE, Compiled};
+
+const CHANGED_HANDS: &str = "the address has lost its holder since the script was stored";
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Question {
@@ -22,6 +27,8 @@ enum Question {
     IsShared(u64),
     /// Whether a domain is hosted, and in the organisation of the account with this address.
     IsInside { domain: String, account: String },
+    /// Whether a folded address has lost the holder that it had at a time.
+    HasChangedHands { address: String, since_ms: u64 },
 }
 
 /// What the plans of one delivery have asked of the directory.
@@ -38,8 +45,9 @@ impl Questions {
         self.lock().entry(question).or_default().unwrap_or(false)
     }
 
-    /// Answers the open questions. Returns whether a plan has assumed a wrong answer.
-    pub(super) async fn answer(&self, store: &StoreClient) -> Result<bool, Status> {
+    /// Answers the open questions. Returns whether a plan has assumed a wrong answer. `level` is the
+    /// feature level of the delivery's shard.
+    pub(super) async fn answer(&self, store: &StoreClient, level: u32) -> Result<bool, Status> {
         let open: Vec<Question> = {
             let all = self.lock();
             let open = all.iter().filter(|(_, answer)| answer.is_none());
@@ -55,6 +63,10 @@ impl Questions {
                 Question::IsInside { domain, account } => {
                     let found = store.cached_lookup(format!("@{domain}")).await?;
                     found.domain_is_local && store.may_share(account, domain).await?
+                }
+                Question::HasChangedHands { address, since_ms } => {
+                    level >= levels::DEPARTURES
+                        && Box::pin(has_changed_hands(store, address, *since_ms)).await?
                 }
             };
             is_outdated |= answer;
@@ -83,6 +95,17 @@ impl Confinement<'_> {
         origin: Option<&Origin>,
     ) -> Option<&'static str> {
         let domain = self.job.domain.as_deref();
+        // Of two equal commands only the first is kept, so a user could mask the domain's.
+        if domain.is_some_and(|it| it.targets.contains(&to.folded())) {
+            return None;
+        }
+        if let Some(&since_ms) = origin.and_then(|it| self.own.stored_ms.get(&it.script)) {
+            let address = to.folded();
+            let question = Question::HasChangedHands { address, since_ms };
+            if self.questions.ask(question) {
+                return Some(CHANGED_HANDS);
+            }
+        }
         let why = if domain.is_some_and(|it| it.outside_forbidden) {
             FORBIDDEN
         } else if self.is_disabled && !self.questions.ask(Question::IsShared(self.job.account)) {
@@ -90,9 +113,7 @@ impl Confinement<'_> {
         } else {
             return None;
         };
-        // Of two equal commands only the first is kept, so a user could mask the domain's.
-        let is_allowed = domain.is_some_and(|it| it.targets.contains(&to.folded()))
-            || origin.is_some_and(|it| self.is_of_domain(&it.script))
+        let is_allowed = origin.is_some_and(|it| self.is_of_domain(&it.script))
             || self.questions.ask(Question::IsInside {
                 domain: to.domain().to_string(),
                 account: self.address.to_owned(),

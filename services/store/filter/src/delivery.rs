@@ -323,7 +323,8 @@ impl FilterService {
         let spans: Vec<_> = delivery.jobs.iter().map(span).collect();
         let mut evaluated = self.evaluate(shard, &delivery).await?;
         let temporary = |status: Status| Status::unavailable(status.message());
-        while Box::pin(delivery.questions.answer(&self.everywhere))
+        let level = self.shards.level(shard);
+        while Box::pin(delivery.questions.answer(&self.everywhere, level))
             .await
             .map_err(temporary)?
         {

@@ -16,6 +16,7 @@ mod edits;
 mod evaluate;
 mod global;
 mod held;
+mod holders;
 mod library;
 mod listing;
 mod plan;

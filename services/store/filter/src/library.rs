@@ -37,6 +37,8 @@ const SLOW_RUNS: usize = 4;
 #[derive(Default)]
 pub(super) struct Compiled {
     pub(super) scripts: HashMap<String, Script>,
+    /// When each of an account's scripts was stored, in Unix milliseconds.
+    pub(super) stored_ms: HashMap<String, u64>,
     /// An account's active script.
     pub(super) active: String,
     pub(super) vacation: Option<VacationResponse>,
@@ -80,6 +82,8 @@ impl Compiled {
                 &info.name,
                 &sieve::find_source(rows, space, account, info.id)?,
             );
+            let stored_ms = sieve::find_stored_ms(rows, space, account, info.id)?;
+            compiled.stored_ms.insert(info.name.clone(), stored_ms);
             let script = compiled.scripts.get(&info.name);
             for include in script.iter().flat_map(|script| &script.needs().includes) {
                 // A global script may include any of the account's.

@@ -7,10 +7,14 @@ use postino_proto::admin::v1::{
 };
 use postino_proto::store::v1::lookup_response::Entry;
 use postino_store::backup::{SavedAccount, SavedTargets, Source};
+use postino_types::EmailAddress;
 
 use super::recreate::look_up;
 use crate::target::Target;
 use crate::{AdminError, pages};
+
+/// The most lookups that are made to find the one account behind an address.
+const MAX_LOOKUPS: usize = 18;
 
 /// Can be repeated. Returns warnings for the operator.
 pub(super) async fn restore(
@@ -86,7 +90,7 @@ async fn forwarding(
     let forward = saved.forward.clone().unwrap_or_default();
     for address in forward.targets {
         match found.holders.get(&address) {
-            Some(holder) if holder_of(target, &address).await? != Some(*holder) => {
+            Some(holder) if !is_holder(target, &address, *holder).await? => {
                 warnings.push(format!(
                     "forwarding to {address} is not restored: the address is no longer that of the same account or group"
                 ));
@@ -106,19 +110,30 @@ async fn forwarding(
     Ok(warnings)
 }
 
-/// The account or group at an address, or behind the alias that its rename has left there.
-async fn holder_of(target: &Target, address: &str) -> Result<Option<u64>, AdminError> {
-    let mut found = entry(target, address).await?;
-    if let Some(Entry::Alias(alias)) = &found
-        && let [only] = &alias.targets[..]
-    {
-        found = entry(target, only).await?;
+/// Whether an address still leads to `holder`. A list, which is 0, may have become anything but a personal account.
+async fn is_holder(target: &Target, address: &str, holder: u64) -> Result<bool, AdminError> {
+    let mut next = address.parse::<EmailAddress>().ok();
+    let mut is_alias = false;
+    for _ in 0..MAX_LOOKUPS {
+        let Some(address) = next else {
+            break;
+        };
+        next = match look_up(target, &address).await? {
+            Some(Entry::Account(it)) => {
+                return Ok(it.account == holder || (holder == 0 && it.shared));
+            }
+            Some(Entry::Group(it)) => return Ok(it.id == holder || holder == 0),
+            Some(Entry::Alias(it)) if it.targets.len() == 1 => {
+                is_alias = true;
+                it.targets[0].parse().ok()
+            }
+            Some(Entry::Alias(_)) => return Ok(holder == 0),
+            // An alias may lead outside, but a free address would pass to its next holder.
+            None if address.without_tag().is_none() => return Ok(holder == 0 && is_alias),
+            None => address.without_tag(),
+        };
     }
-    Ok(match found {
-        Some(Entry::Account(account)) => Some(account.account),
-        Some(Entry::Group(group)) => Some(group.id),
-        Some(Entry::Alias(_)) | None => None,
-    })
+    Ok(false)
 }
 
 async fn entry(target: &Target, address: &str) -> Result<Option<Entry>, AdminError> {

@@ -29,6 +29,7 @@ async fn targets_follow_the_person_and_a_domain_keeps_its_limits() -> Result<()>
     reuse(cluster).await?;
     backups(cluster).await?;
     limits(cluster).await?;
+    scripts(cluster).await?;
     securing(cluster).await
 }
 
@@ -115,7 +116,8 @@ async fn reuse(cluster: &Cluster) -> Result<()> {
 }
 
 async fn backups(cluster: &Cluster) -> Result<()> {
-    run(cluster, "account forward set hire% u3% rob%").await?;
+    run(cluster, "alias add desk% u3%").await?;
+    run(cluster, "account forward set hire% u3% rob% desk%").await?;
     run(cluster, "backup create ~/backup").await?;
     let restore = |name: &str| format!("restore ~/backup --account {name}%");
     run(cluster, "account rename rob% rob2%").await?;
@@ -129,6 +131,7 @@ async fn backups(cluster: &Cluster) -> Result<()> {
         run(cluster, &format!("account remove {name}% --yes --purge")).await?;
     }
     hire(cluster, "u3").await?;
+    run(cluster, "alias add desk% u3%").await?;
     refused(cluster, &full(&restore("u3")), 1, "--to").await?;
     run(cluster, &restore("hire")).await?;
     let known = &mut counts(cluster).await?;
@@ -183,5 +186,27 @@ async fn limits(cluster: &Cluster) -> Result<()> {
     run(cluster, "account remove bob% --yes").await?;
     hire(cluster, "bob").await?;
     run(cluster, "queue remove --domain remote.test --bounce --yes").await?;
-    gain(cluster, known, "alice u3").await
+    gain(cluster, known, "alice u3").await?;
+    limits("--accounts none").await.map(drop)
+}
+
+async fn scripts(cluster: &Cluster) -> Result<()> {
+    std::fs::write(cluster.path().join("on.sieve"), full("redirect \"u3+x%\";"))?;
+    let put = "sieve put alice% ~/on.sieve --activate";
+    run(cluster, put).await?;
+    run(cluster, "account rename u3% u4%").await?;
+    let known = &mut counts(cluster).await?;
+    send(cluster, OUTSIDER, "alice%").await?;
+    gain(cluster, known, "u4").await?;
+
+    // The next holder gets the redirect only from a script that is stored after it came.
+    run(cluster, "alias remove u3%").await?;
+    run(cluster, put).await?;
+    hire(cluster, "u3").await?;
+    let known = &mut counts(cluster).await?;
+    send(cluster, OUTSIDER, "alice%").await?;
+    gain(cluster, known, "alice").await?;
+    run(cluster, put).await?;
+    send(cluster, OUTSIDER, "alice%").await?;
+    gain(cluster, known, "u3").await
 }

@@ -16,7 +16,7 @@ use std::collections::HashMap;
 use postino_client::StoreClient;
 use postino_proto::admin::v1::{SyncDirectoryRequest, SyncReport};
 use postino_proto::store::v1::{
-    ExternalEntry, ExternalKind, ListExternalRequest, PutExternalRequest, RecordKind,
+    ExternalEntry, ExternalKind, ListExternalRequest, PastHolders, PutExternalRequest, RecordKind,
     UnlinkExternalRequest,
 };
 
@@ -228,7 +228,13 @@ impl Run<'_> {
                     let (_, old_address) = old.unwrap_or_default();
                     self.report.outcome(kind, &entry, &old_address, &outcome);
                 }
-                let mut problems = outcome.warnings;
+                // A second attempt would not repeat these.
+                let warnings = outcome.warnings.into_iter();
+                let (gone, mut problems): (Vec<String>, Vec<String>) =
+                    warnings.partition(|it| it.ends_with(PastHolders::GONE_WARNING));
+                for warning in gone {
+                    self.report.problem(&entry.address, &warning);
+                }
                 problems.extend((outcome.code != 0).then_some(outcome.error));
                 if !problems.is_empty() {
                     refused.push((entry, problems));

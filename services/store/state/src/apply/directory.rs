@@ -425,6 +425,7 @@ pub(super) fn put_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
     if !expected.is_empty() && old.as_ref().is_none_or(|old| old.targets != *expected) {
         return Err(refuse(RefusalKind::FailedPrecondition, ALIAS_CHANGED));
     }
+    let before = targets::alias_holder(commit, name)?;
     match old {
         Some(taken) if taken.account != 0 => {
             let message = match groups::find(&commit.rows, commit.space(), taken.account)? {
@@ -448,6 +449,8 @@ pub(super) fn put_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
     commit.put(Family::Directory, key, &row);
     if let Some(owner) = owner {
         targets::former_released(commit, name, owner)?;
+    } else if let Some(before) = before {
+        targets::alias_changed(commit, name, before)?;
     }
     targets::taken(commit, name)?;
     Ok(Answer::Done(Done {}))
@@ -459,10 +462,11 @@ pub(super) fn remove_alias(commit: &mut Commit<'_>, command: &RemoveAliasCommand
         return Err(refuse(RefusalKind::NotFound, "there is no such alias"));
     };
     let name = (command.domain.as_str(), command.local_part.as_str());
-    if let Some(owner) = former::take_owner(commit, name)? {
+    let owner = former::take_owner(commit, name)?;
+    if let Some(owner) = owner {
         targets::former_released(commit, name, owner)?;
     }
-    targets::alias_removed(commit, name, &alias)?;
+    targets::alias_removed(commit, name, &alias, owner.is_some())?;
     super::aliases::unindex(commit, name, &alias.targets);
     let key = directory::address(commit.space(), &command.domain, &command.local_part);
     commit.rows.delete(Family::Directory, key);

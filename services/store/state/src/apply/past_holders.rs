@@ -1,12 +1,12 @@
 //! Records who loses an address. Imported events, and those of earlier releases, name people only by
-//! address, and must not pass to its next holder.
+//! address, and must not pass to its next holder. Nor must Sieve redirects and DSNs.
 
 use postino_proto::store::v1::{PastHolder, PastHolders, PutRecordRequest, RecordKind};
 use prost::Message;
 
 use super::commit::{Commit, Outcome};
 use crate::levels;
-use crate::model::{account_status, records};
+use crate::model::{account_status, aliases, records};
 
 /// Holders of one address. Beyond that, the oldest are forgotten.
 const MAX_HOLDERS: usize = 100;
@@ -18,7 +18,60 @@ pub(super) fn note(commit: &mut Commit<'_>, name: (&str, &str), principal: u64) 
         principal,
         alias_of: String::new(),
     };
+    add(commit, name, holder)?;
+    let holder = PastHolder::of_mail(commit.now_ms(), principal, 0);
+    for domain in borrowers(commit, name)? {
+        add(commit, (&domain, name.1), holder.clone())?;
+    }
+    Ok(())
+}
+
+/// Notes that an alias has led to `principal` until now. See [`PastHolder::of_mail`].
+pub(super) fn note_alias(
+    commit: &mut Commit<'_>,
+    name: (&str, &str),
+    principal: u64,
+    last_account: u64,
+) -> Outcome<()> {
+    let holder = PastHolder::of_mail(commit.now_ms(), principal, last_account);
+    for domain in borrowers(commit, name)? {
+        add(commit, (&domain, name.1), holder.clone())?;
+    }
     add(commit, name, holder)
+}
+
+/// Before anything takes a free address: what named it while it was free still meant its last holder.
+pub(super) fn end_vacancy(commit: &mut Commit<'_>, name: (&str, &str)) -> Outcome<()> {
+    let (space, now_ms) = (commit.space(), commit.now_ms());
+    let mut domains = borrowers(commit, name)?;
+    domains.push(name.0.to_owned());
+    // It may have been removed below this feature level.
+    let removed = account_status::removed_at(&commit.rows, space, name.0, name.1)?;
+    let removed = removed.first().map(|(id, _)| (*id, 0));
+    for domain in domains {
+        let key = PastHolders::key(&format!("{}@{domain}", name.1));
+        let record = records::find(&commit.rows, space, (RecordKind::Cluster, key.as_str()), 0)?;
+        let last = PastHolders::of(record).holders.pop();
+        let last = last.map(|it| (it.principal, it.last_account()));
+        if let Some((principal, last_account)) = last.or(removed) {
+            let holder = PastHolder::of_mail(now_ms, principal, last_account);
+            add(commit, (&domain, name.1), holder)?;
+        }
+    }
+    Ok(())
+}
+
+/// The domain aliases in which the local part leads to this name. A renamed domain is one.
+fn borrowers(commit: &Commit<'_>, name: (&str, &str)) -> Outcome<Vec<String>> {
+    let mut found = Vec::new();
+    if commit.shard.level() >= levels::DEPARTURES {
+        for domain in aliases::of(&commit.rows, commit.space(), name.0, usize::MAX)? {
+            if commit.address(&domain, name.1)?.is_none() {
+                found.push(domain);
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Notes that a domain has been an alias of `target` until now.

@@ -15,6 +15,7 @@ use postino_proto::store::v1::{
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome};
+use crate::levels;
 use crate::model::mailbox::INBOX;
 use crate::model::{fixed, sieve};
 
@@ -54,6 +55,14 @@ pub(super) fn change(commit: &mut Commit<'_>, command: ChangeScriptsCommand) -> 
     set.version = version;
     set.scripts.sort_by(|one, other| one.name.cmp(&other.name));
     for (script, source) in sources {
+        if commit.shard.level() >= levels::DEPARTURES {
+            let key = sieve::stored(space, id, script);
+            let time = fixed(&[&commit.stamp_ms().to_be_bytes()]);
+            match source.is_some() {
+                true => commit.rows.put(Family::Mailbox, key, time),
+                false => commit.rows.delete(Family::Mailbox, key),
+            }
+        }
         let key = sieve::source(space, id, script);
         match source {
             Some(source) => commit.rows.put(Family::Mailbox, key, fixed(&[&source[..]])),

@@ -22,6 +22,7 @@ use postino_proto::store::v1::{AccountState, GoneTarget, RemoveAliasCommand};
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome};
+use super::past_holders;
 use crate::levels;
 use crate::model::directory::{self, AddressRow, DomainRow};
 use crate::model::targets::{self as rows, Referrer, name_of, untagged};
@@ -217,8 +218,12 @@ pub(super) fn claim(commit: &mut Commit<'_>, name: Name<'_>) -> Outcome<()> {
     }
     let main = main_domain(commit, name.0)?;
     match commit.address(&main, name.1)? {
-        Some(shadowed) => redirect(commit, name, &shadowed.address),
-        None => Ok(()),
+        Some(shadowed) => {
+            let holder = sole_holder(commit, (&main, name.1))?;
+            past_holders::note_alias(commit, name, holder.unwrap_or(shadowed.account), 0)?;
+            redirect(commit, name, &shadowed.address)
+        }
+        None => past_holders::end_vacancy(commit, name),
     }
 }
 
@@ -279,6 +284,7 @@ pub(super) fn alias_removed(
     commit: &mut Commit<'_>,
     name: Name<'_>,
     row: &AddressRow,
+    is_former: bool,
 ) -> Outcome<()> {
     if !are_following(commit) {
         return Ok(());
@@ -297,9 +303,33 @@ pub(super) fn alias_removed(
             through_alias: true,
             last_account: if is_working { last_account } else { 0 },
         };
+        if !is_former {
+            past_holders::note_alias(commit, name, record.holder, record.last_account)?;
+        }
         set_aside(commit, name, &record)?;
     }
     stored::forget_gone(commit, &Referrer::alias(name), |_| true)
+}
+
+/// The one account behind the alias at `name`, for [`alias_changed`].
+pub(super) fn alias_holder(commit: &Commit<'_>, name: Name<'_>) -> Outcome<Option<u64>> {
+    match are_following(commit) && !name.1.is_empty() {
+        true => sole_holder(commit, name),
+        false => Ok(None),
+    }
+}
+
+/// The alias at `name`, which led to the account `before`, has been set again.
+pub(super) fn alias_changed(commit: &mut Commit<'_>, name: Name<'_>, before: u64) -> Outcome<()> {
+    if sole_holder(commit, name)? == Some(before) {
+        return Ok(());
+    }
+    let account = commit.directory_account(before)?;
+    let last_account = match account.is_some_and(|it| !it.disabled) {
+        true => u64::MAX,
+        false => 0,
+    };
+    past_holders::note_alias(commit, name, before, last_account)
 }
 
 /// An alias, an account or a group has got `name`. The targets of a removed alias there return if it leads to

@@ -6,6 +6,7 @@
 //! | Mailbox account, 12, 2, script id      | the source                    |
 //! | Mailbox account, 12, 3, key            | expiry, Unix milliseconds     |
 //! | Mailbox account, 12, 4, expiry, key    | empty                         |
+//! | Mailbox account, 12, 5, script id      | when it was stored; level 10  |
 
 use bytes::Bytes;
 use postino_proto::store::v1::{FilterReport, ScriptSet};
@@ -69,6 +70,10 @@ pub(crate) fn source(space: Space, account: u64, id: u64) -> Key {
     prefix(space, account, 2).u64(id)
 }
 
+pub(crate) fn stored(space: Space, account: u64, id: u64) -> Key {
+    prefix(space, account, 5).u64(id)
+}
+
 pub(crate) fn record(space: Space, account: u64, key: &[u8]) -> Key {
     prefix(space, account, 3).bytes(key)
 }
@@ -110,6 +115,18 @@ pub fn find_source(
     }
 }
 
+/// When a script's source was stored, in Unix milliseconds; 0 if that was below feature level 10.
+#[doc(hidden)]
+pub fn find_stored_ms(
+    rows: &impl Rows,
+    space: Space,
+    account: u64,
+    id: u64,
+) -> Result<u64, DbError> {
+    let row = rows.get(Family::Mailbox, stored(space, account, id))?;
+    row.map_or(Ok(0), |row| last_u64(&row))
+}
+
 /// When a record expires or has expired, in Unix milliseconds.
 pub fn find_record(
     rows: &impl Rows,
@@ -142,6 +159,7 @@ mod tests {
         for (key, tail) in [
             (set(space, 7), &b"\x01"[..]),
             (source(space, 7, 2), &b"\x02\0\0\0\0\0\0\0\x02"[..]),
+            (stored(space, 7, 2), &b"\x05\0\0\0\0\0\0\0\x02"[..]),
             (record(space, 7, b"k"), &b"\x03k"[..]),
             (expiry(space, 7, 9, b"k"), &b"\x04\0\0\0\0\0\0\0\x09k"[..]),
         ] {

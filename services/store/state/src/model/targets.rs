@@ -147,6 +147,25 @@ pub fn gone_addresses(
     Ok(gone.targets.into_iter().map(|it| it.address).collect())
 }
 
+/// How many aliases and forwardings have a gone target that led to a removed alias at this address.
+#[doc(hidden)]
+pub fn count_gone_through(rows: &impl Rows, space: Space, alias: &str) -> Result<usize, DbError> {
+    let Some((domain, local_part)) = name_of(alias) else {
+        return Ok(0);
+    };
+    let mut domains = super::aliases::of(rows, space, &domain, usize::MAX)?;
+    domains.push(domain);
+    let is_through = |target: &GoneTarget| {
+        let (domain, given) = name_of(&target.address).unwrap_or_default();
+        target.through_alias && domains.contains(&domain) && untagged(&given) == local_part
+    };
+    let mut count = 0;
+    for referrer in referrers(rows, by_holder(space, alias_claimant(&local_part)))? {
+        count += usize::from(gone(rows, space, &referrer)?.targets.iter().any(is_through));
+    }
+    Ok(count)
+}
+
 /// The backfill's stage, and the last key that the stage has handled.
 pub(crate) fn progress(rows: &impl Rows, space: Space) -> Result<(u8, Vec<u8>), DbError> {
     let row = rows.get(Family::Directory, backfill(space))?;

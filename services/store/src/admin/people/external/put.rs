@@ -5,15 +5,16 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{
     AccountEntry, AccountProfile, AccountState, CreateAccountCommand, Credential,
     ExternalChange as Change, ExternalEntry, ExternalKind, ExternalLink, ExternalOutcome,
-    LinkExternalCommand, PutExternalRequest, PutGroupCommand, RemoveAliasCommand,
+    LinkExternalCommand, PastHolders, PutExternalRequest, PutGroupCommand, RemoveAliasCommand,
     RenameAccountCommand, RevokeAppPasswordCommand, SetAccountNameCommand, SetAliasCommand,
     SetDisabledCommand,
 };
-use postino_store_cluster::shards::is_passing;
+use postino_store_cluster::shards::{broken, is_passing};
 use postino_store_directory::{bulk, saga};
 use postino_store_raft::Group;
 use postino_store_request::accounts::{Owner, credential_of};
 use postino_store_request::names;
+use postino_store_state::model::targets::count_gone_through;
 use postino_types::{AccountId, ShardId};
 use tonic::{Code, Status};
 
@@ -54,6 +55,9 @@ impl ExternalService {
                 settle(plan, result)?;
             }
             super::record::end(acts, &plans);
+            for plan in &mut plans {
+                writer.warn_of_gone_targets(plan).await?;
+            }
         }
         Ok(plans.into_iter().map(|plan| plan.outcome).collect())
     }
@@ -174,6 +178,32 @@ impl Writer<'_> {
         if is_changed && !plan.stays_unlinked {
             self.link(old.principal, link).await?;
         }
+        Ok(())
+    }
+
+    /// Reports the new aliases that other aliases or forwarding led to, and no longer do.
+    async fn warn_of_gone_targets(&self, plan: &mut Plan) -> Result<(), Status> {
+        let mut new = Vec::from_iter(plan.wanted.iter().flat_map(|it| it.aliases.clone()));
+        new.retain(|alias| !plan.stored.entry.aliases.contains(alias));
+        if new.is_empty() {
+            return Ok(());
+        }
+        let warnings = self.service.shards.read(self.group, move |rows, space| {
+            let mut warnings = Vec::new();
+            for alias in &new {
+                let count = count_gone_through(rows, space, alias).map_err(broken)?;
+                if count > 0 {
+                    warnings.push(format!(
+                        "alias {alias}: it has a new holder, so it stays a gone target of {count} \
+                         aliases or forwardings; {}",
+                        PastHolders::GONE_WARNING
+                    ));
+                }
+            }
+            Ok(warnings)
+        });
+        let warnings: Vec<String> = warnings.await?;
+        plan.outcome.warnings.extend(warnings);
         Ok(())
     }
 

@@ -314,6 +314,46 @@ fn a_removed_alias_passes_its_mail_to_no_newer_person() {
 }
 
 #[test]
+fn mail_knows_the_past_holders_of_aliases_and_of_renamed_domains() {
+    use postino_proto::store::v1::{PastHolders, RecordKind};
+    let past = |control: &Control, address: &str| {
+        let key = PastHolders::key(address);
+        let name = (RecordKind::Cluster, key.as_str());
+        let record = crate::model::records::find(&control.0.db, control.0.space, name, 0);
+        PastHolders::of(record.unwrap())
+    };
+    let mut control = Control::at(10);
+    control.all([
+        alias("sales@d", "kim@d"),
+        alias("duty@d", "kim@d"),
+        alias("same@d", "kim@d"),
+        alias("info@d", "sales@m"),
+        alias("duty@d", "hr@d"),
+        alias("same@d", "kim+x@d"),
+        unalias("sales@d"),
+    ]);
+    assert_eq!(past(&control, "same@d").of_mail_at(0), None);
+    assert_eq!(past(&control, "duty@d").of_mail_at(0), Some((1, u64::MAX)));
+    assert_eq!(past(&control, "sales@m").of_mail_at(0), Some((1, 2)));
+    assert_eq!(past(&control, "sales@d").at(0), None, "not for meetings");
+
+    // What a sync warns of.
+    control.hire("new@d");
+    for (holder, expected) in [("new@d", 1), ("hr@d", 0)] {
+        control.0.done(alias("sales@d", holder));
+        let count = targets::count_gone_through(&control.0.db, control.0.space, "sales@d");
+        assert_eq!(count.unwrap(), expected, "{holder}");
+    }
+
+    control.rename_domain("d", "n");
+    control.change(1, StatusChange::Remove);
+    control.hire("kim@n");
+    for address in ["kim@d", "kim@m", "kim@n"] {
+        assert_eq!(past(&control, address).of_mail_at(0), Some((1, 0)));
+    }
+}
+
+#[test]
 fn older_rows_migrate_in_pages_or_when_they_are_needed() {
     for is_paged in [true, false] {
         let mut control = Control::at(9);
