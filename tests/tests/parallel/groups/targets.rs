@@ -33,16 +33,18 @@ async fn targets_follow_the_person_and_a_domain_keeps_its_limits() -> Result<()>
     securing(cluster).await
 }
 
-/// Securing an account also ends its forwarding to a removed account, and warns of a share with it.
+/// Securing an account also ends its forwarding to a removed account, and its shares with it.
 async fn securing(cluster: &Cluster) -> Result<()> {
-    run(cluster, "share add u1% u0% --send-as").await?;
+    run(cluster, "share add u1% u0% --rights read --send-as").await?;
     run(cluster, "account forward set u1% u0% --no-copy").await?;
     run(cluster, "account remove u0% --yes").await?;
     let report = run(cluster, "account secure u1%").await?.to_string();
     assert!(report.contains("end the forwarding to u0@"), "{report}");
     assert!(!report.contains("forward set"), "{report}");
-    assert!(report.contains("shares with removed accounts"), "{report}");
+    assert!(report.contains("rights from removed accounts"), "{report}");
     run(cluster, "account restore u0%").await?;
+    let shares = run(cluster, "share list u1%").await?.to_string();
+    assert!(!shares.contains("u0@"), "{shares}");
     let known = &mut counts(cluster).await?;
     send(cluster, OUTSIDER, "u1%").await?;
     gain(cluster, known, "u1").await

@@ -6,6 +6,7 @@ use postino_proto::store::v1::{Done, RefusalKind, SetSendGrantCommand, SetShareH
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
+use crate::levels;
 use crate::model::share_links::{self, LinkRow};
 use crate::model::{directory, fixed, groups, organisations};
 
@@ -36,9 +37,14 @@ pub(super) fn set_hints(commit: &mut Commit<'_>, command: &SetShareHintsCommand)
 
 pub(super) fn set_send_grant(commit: &mut Commit<'_>, command: &SetSendGrantCommand) -> Outcome {
     require(commit, command.owner)?;
-    require(commit, command.principal)?;
     let (space, owner, principal) = (commit.space(), command.owner, command.principal);
     let old = share_links::find(&commit.rows, space, owner, principal)?;
+    // A removed principal keeps its grants for a restore, so they can still be revoked.
+    let only_revokes = (old.send_as || old.send_on_behalf)
+        && !(command.send_as() || command.send_on_behalf() || command.across);
+    if !only_revokes || commit.shard.level() < levels::SECURING {
+        require(commit, principal)?;
+    }
     let adds =
         (command.send_as() && !old.send_as) || (command.send_on_behalf() && !old.send_on_behalf);
     if adds

@@ -140,6 +140,7 @@ impl<'a> Securing<'a> {
             ("vacation reply", self.stop_vacation().await),
             ("forwarding", self.stop_forwarding().await),
             ("shares", self.remove_shares().await),
+            ("removed grantees", self.remove_dormant_shares().await),
             ("recipient limit", self.reset_limit().await),
             // Last, so that it includes what the others have queued until now.
             ("queue", self.hold_queue().await),

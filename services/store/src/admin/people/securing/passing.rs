@@ -12,11 +12,13 @@ use postino_proto::admin::v1::{
 use postino_proto::sharing::ANYONE;
 use postino_proto::store::v1::script_change::Change;
 use postino_proto::store::v1::{
-    ChangeScriptsRequest, ListScriptsRequest, ScriptChange, ScriptKey, VacationResponse,
+    AclChange, AclMode, ChangeScriptsRequest, ListScriptsRequest, ScriptChange, ScriptKey,
+    SetAclRequest, SetSendGrantCommand, VacationResponse,
 };
 use postino_store_cluster::shards::broken;
 use postino_store_filter::Outgoing;
 use postino_store_request::principals;
+use postino_store_state::levels;
 use postino_store_state::model::share_links;
 use tonic::{Code, Status};
 
@@ -152,18 +154,58 @@ impl Securing<'_> {
         }
     }
 
-    /// Whether a grantee is removed and can be restored. Its shares can be neither listed nor changed.
-    async fn shares_with_removed(&self) -> Result<bool, Status> {
-        let owner = self.entry.account;
-        let read = self.admin.shards.read(self.group, move |rows, space| {
-            for (id, _) in share_links::of_owner(rows, space, owner).map_err(broken)? {
+    /// Removes the shares with removed accounts and groups. No list has them, but a restore brings them back.
+    pub(super) async fn remove_dormant_shares(&mut self) -> Result<(), Status> {
+        let (admin, owner) = (self.admin, self.entry.account);
+        let read = admin.shards.read(self.group, move |rows, space| {
+            let mut dormant = Vec::new();
+            for (id, link) in share_links::of_owner(rows, space, owner).map_err(broken)? {
                 if id != ANYONE && principals::find(rows, space, id).map_err(broken)?.is_none() {
-                    return Ok(true);
+                    dormant.push((id, link.send_as || link.send_on_behalf));
                 }
             }
-            Ok(false)
+            Ok(dormant)
         });
-        read.await
+        let dormant: Vec<(u64, bool)> = read.await?;
+        if dormant.is_empty() {
+            return Ok(());
+        }
+        let action = "take all rights from removed accounts and groups".to_owned();
+        self.note(Kind::Share, action, String::new(), Vec::new());
+        if !self.proceed().await? {
+            return Ok(());
+        }
+        for &(principal, _) in &dormant {
+            let request = SetAclRequest {
+                account: Some(self.account()),
+                changes: vec![AclChange {
+                    principal,
+                    mode: AclMode::RevokeAll.into(),
+                    ..AclChange::default()
+                }],
+                ..SetAclRequest::default()
+            };
+            admin.everywhere.set_acl(request).await?;
+        }
+        for (principal, sends) in dormant {
+            if !sends {
+                continue;
+            }
+            if admin.shards.level(self.group.shard()) < levels::SECURING {
+                return Err(Status::failed_precondition(
+                    "their grants to send can be revoked only after every store is upgraded",
+                ));
+            }
+            let grant = SetSendGrantCommand {
+                owner,
+                principal,
+                send_as: Some(false),
+                send_on_behalf: Some(false),
+                across: false,
+            };
+            admin.everywhere.set_send_grant(grant).await?;
+        }
+        Ok(())
     }
 
     /// Removes all that the account shares: mailboxes, calendars, address books and grants to send.
@@ -175,12 +217,6 @@ impl Securing<'_> {
             ..ListSharesRequest::default()
         };
         let found = Shares::list_shares(admin, local(request)).await?;
-        if self.shares_with_removed().await? {
-            let again = command("account secure", &[owner.as_str()], &[]);
-            self.advice.push(format!(
-                "shares with removed accounts or groups return if those are restored; then run {again} again"
-            ));
-        }
         let mut grantees = BTreeSet::new();
         for share in found.into_inner().shares {
             let (given, flags) = describe(&share);
