@@ -7,6 +7,7 @@ use postino_proto::admin::v1::{
     AddShareRequest, ConvertAccountRequest, OffboardAccountRequest, OffboardAccountResponse,
     OffboardingStep, RemoveShareRequest,
 };
+use postino_proto::sharing::ANYONE;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::settled_meeting::Action;
 use postino_proto::store::v1::{
@@ -23,7 +24,7 @@ use postino_types::ShardId;
 use tokio::time::Instant;
 use tonic::{Code, Request, Status};
 
-use super::securing::Securing;
+use super::securing::{Securing, shell};
 use crate::admin::retention::deleted_mail::place;
 use crate::admin::service::DirectoryAdmin;
 
@@ -39,6 +40,35 @@ struct Rights {
     groups: Vec<String>,
     /// Those of `groups` that take mail and have no other member.
     sole_member_of: Vec<String>,
+    /// Those of `owners` that are shared mailboxes and have no other reader.
+    sole_reader_of: Vec<String>,
+}
+
+/// Whether nobody but `reader` has rights on an owner's mail, by the hints of its ACLs.
+fn is_sole_reader(
+    rows: &impl Rows,
+    space: Space,
+    owner: u64,
+    reader: u64,
+) -> Result<bool, DbError> {
+    let (mut reads, parents) = (false, groups::parents(rows, space, reader)?);
+    for (id, link) in share_links::of_owner(rows, space, owner)? {
+        if link.acl_mod_seq == 0 || share_links::is_suspended(rows, space, owner, id)? {
+            continue;
+        }
+        if id == reader {
+            reads = true;
+            continue;
+        }
+        let has_others = match groups::find(rows, space, id)? {
+            Some(group) => group.members > 1 || (group.members == 1 && !parents.contains(&id)),
+            None => id == ANYONE || principals::find(rows, space, id)?.is_some_and(|it| !it.shared),
+        };
+        if has_others {
+            return Ok(false);
+        }
+    }
+    Ok(reads)
 }
 
 /// Whether an account has a link to SCIM. If it is shared, SCIM shows it as a user who stays inactive.
@@ -108,7 +138,7 @@ impl DirectoryAdmin {
         self.check_pair(group, &leaver, &colleague).await?;
         let rights = self.rights_of(group, leaver.account).await?;
         let mut steps = self
-            .end_access(group, &leaver, &rights, request.dry_run)
+            .end_access(group, &leaver, &colleague.address, &rights, request.dry_run)
             .await?;
         if !request.dry_run {
             let share = AddShareRequest {
@@ -211,6 +241,16 @@ impl DirectoryAdmin {
                 Ok(all)
             };
             let owners = share_links::owners(rows, space, id, 0, usize::MAX);
+            let owners = owners.map_err(broken)?;
+            let mut sole_reader_of = Vec::new();
+            for owner in &owners {
+                let found = principals::find(rows, space, *owner).map_err(broken)?;
+                if let Some(shared) = found.filter(|it| it.shared)
+                    && is_sole_reader(rows, space, *owner, id).map_err(broken)?
+                {
+                    sole_reader_of.push(shared.address);
+                }
+            }
             let parents = groups::parents(rows, space, id).map_err(broken)?;
             let mut sole_member_of = Vec::new();
             for parent in &parents {
@@ -220,9 +260,10 @@ impl DirectoryAdmin {
             }
             Ok(Rights {
                 is_administrator: grants::find(rows, space, id).map_err(broken)?.is_some(),
-                owners: addresses(owners.map_err(broken)?)?,
+                owners: addresses(owners)?,
                 groups: addresses(parents)?,
                 sole_member_of,
+                sole_reader_of,
             })
         });
         read.await
@@ -239,6 +280,7 @@ impl DirectoryAdmin {
         &self,
         group: &Group,
         leaver: &AccountEntry,
+        colleague: &str,
         rights: &Rights,
         dry_run: bool,
     ) -> Result<Vec<OffboardingStep>, Status> {
@@ -277,10 +319,13 @@ impl DirectoryAdmin {
                     Ok(_) => {}
                 }
             }
-            steps.push(step(
-                "share_removed",
-                format!("remove its rights on {owner}"),
-            ));
+            let mut text = format!("remove its rights on {owner}");
+            if rights.sole_reader_of.contains(owner) {
+                let flags = ["--rights=full".to_owned()];
+                let share = shell::command("share add", &[owner.as_str(), colleague], &flags);
+                text = format!("{text}, which then has no reader; to give it one, run {share}");
+            }
+            steps.push(step("share_removed", text));
         }
         Ok(steps)
     }

@@ -341,12 +341,19 @@ async fn after_offboarding(company: &Company<'_>) -> Result<()> {
     let (max, _) = company.hire("max@example.org", "max").await?;
     invite(&max, "retro", "0104T11", &[HALL]).await?;
     shows(&max, "retro", "ACCEPTED").await?;
-    company
-        .run(&format!(
-            "account offboard {} --to {BOB} --cancel-meetings",
-            max.user
-        ))
-        .await?;
+    // Max is the only reader of Kim's mailbox, but not of Lea's.
+    company.hire("kim@example.org", "kim").await?;
+    for command in [
+        "account offboard kim@example.org --to max@example.org",
+        "share add lea@example.org max@example.org --rights read",
+    ] {
+        company.run(command).await?;
+    }
+    let offboard = format!("account offboard {} --to {BOB} --cancel-meetings", max.user);
+    let steps = company.run(&offboard).await?;
+    let share = format!("postino share add kim@example.org {BOB} --rights=full");
+    assert!(steps.contains(&share), "{steps}");
+    assert_eq!(steps.matches("no reader").count(), 1, "{steps}");
     company.hall_has(&["board"]).await
 }
 

@@ -6,7 +6,7 @@
 mod logins;
 mod passing;
 mod queue;
-mod shell;
+pub(super) mod shell;
 
 use postino_client::Channel;
 use postino_proto::admin::v1::securing_step::Kind;

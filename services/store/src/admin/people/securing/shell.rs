@@ -9,7 +9,7 @@ pub(super) fn quoted(word: &str) -> String {
 }
 
 /// A `postino` command. A flag with a value is one word, such as `--mailbox=NAME`.
-pub(super) fn command(name: &str, arguments: &[&str], flags: &[String]) -> String {
+pub(in crate::admin) fn command(name: &str, arguments: &[&str], flags: &[String]) -> String {
     let mut words: Vec<String> = arguments.iter().map(|it| quoted(it)).collect();
     let mut flags: Vec<String> = flags.iter().map(|it| quoted(it)).collect();
     if arguments.iter().any(|it| it.starts_with('-')) {
