@@ -1,4 +1,7 @@
 //! The audit records of a directory sync: one for each account or group that it changes.
+//!
+//! Many additions in one call share a record. A first sync would otherwise displace all other bulk records,
+//! and cost two Raft entries for each account.
 
 use futures::future::try_join_all;
 use postino_proto::admin::v1::AuditArgument;
@@ -10,6 +13,28 @@ use super::ExternalService;
 use super::plan::Plan;
 use super::scope::Scope;
 use crate::admin::audit::{Act, Caller, How, argument};
+
+/// The most additions of one call that get their own records.
+const SINGLE_ADDITIONS: usize = 100;
+
+/// The address of a principal that the plan creates, or adopts under the same address.
+fn addition(plan: &Plan) -> Option<&str> {
+    let adds = plan.has(Change::Created) || plan.has(Change::Adopted);
+    let wanted = plan.wanted.as_ref()?;
+    (adds && !plan.has(Change::Renamed)).then_some(wanted.address.as_str())
+}
+
+/// The one record for these additions; `None` if they are few.
+fn summary(domain: &str, added: &[&str]) -> Option<Vec<AuditArgument>> {
+    (added.len() > SINGLE_ADDITIONS).then(|| {
+        vec![
+            argument("domain", domain),
+            argument("changes", "create or adopt"),
+            argument("count", &added.len().to_string()),
+            argument("addresses", &added.join(" ")),
+        ]
+    })
+}
 
 /// `None` if the plan changes nothing that an operator sees.
 fn arguments(domain: &str, plan: &Plan) -> Option<Vec<AuditArgument>> {
@@ -38,7 +63,8 @@ fn arguments(domain: &str, plan: &Plan) -> Option<Vec<AuditArgument>> {
 }
 
 impl ExternalService {
-    /// Records the plans before they run, and returns an act for each. SCIM records its own requests.
+    /// Records the plans before they run, and returns an act for each, then one for their summary.
+    /// SCIM records its own requests.
     pub(super) async fn begin_records(
         &self,
         scope: &Scope,
@@ -47,13 +73,21 @@ impl ExternalService {
         if scope.source != ExternalSource::Ldap {
             return Ok(Vec::new());
         }
-        let mut acts = Vec::new();
+        let added: Vec<&str> = plans.iter().filter_map(addition).collect();
+        let summed = summary(&scope.domain, &added);
+        let mut records = Vec::new();
         for plan in plans {
+            let is_summed = summed.is_some() && addition(plan).is_some();
+            records.push(arguments(&scope.domain, plan).filter(|_| !is_summed));
+        }
+        records.push(summed);
+        let mut acts = Vec::new();
+        for record in records {
             let (method, caller) = (
                 DIRECTORIES.sync_directory.name,
                 Caller::job("directory sync"),
             );
-            let act = match arguments(&scope.domain, plan) {
+            let act = match record {
                 Some(arguments) => Act::by(&self.audit, method, arguments, caller, How::EachTime),
                 None => Act::unrecorded(),
             };
@@ -65,11 +99,24 @@ impl ExternalService {
 
 /// Records how each plan has ended.
 pub(super) fn end(acts: Vec<Act>, plans: &[Plan]) {
-    for (act, plan) in acts.into_iter().zip(plans) {
-        let outcome = &plan.outcome;
-        drop(act.end(match plan.wanted {
-            Some(_) => Ok(()),
-            None => Err(Status::new(Code::from(outcome.code), outcome.error.clone())),
+    for (place, act) in acts.into_iter().enumerate() {
+        let refused = plans.get(place).filter(|plan| plan.wanted.is_none());
+        drop(act.end(match refused.map(|plan| &plan.outcome) {
+            None => Ok(()),
+            Some(outcome) => Err(Status::new(Code::from(outcome.code), outcome.error.clone())),
         }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_many_additions_share_a_record() {
+        let added = ["a@example.org"; 500];
+        assert!(summary("example.org", &added[..SINGLE_ADDITIONS]).is_none());
+        let record = summary("example.org", &added).unwrap_or_default();
+        assert!(record.contains(&argument("count", "500")));
     }
 }
