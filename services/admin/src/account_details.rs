@@ -99,7 +99,7 @@ pub(crate) async fn show(target: &Target, address: &str) -> Result<(), AdminErro
     Ok(())
 }
 
-async fn find(target: &Target, address: &str) -> Result<AccountEntry, AdminError> {
+pub(crate) async fn find(target: &Target, address: &str) -> Result<AccountEntry, AdminError> {
     let (kind, next) = match details::lookup(target, parse(address)?.folded())
         .await?
         .entry

@@ -5,7 +5,7 @@ use postino_proto::admin::v1::{ConvertAccountRequest, OffboardAccountRequest};
 use serde_json::json;
 
 use crate::target::Target;
-use crate::{AdminError, output};
+use crate::{AdminError, account_details, output};
 
 #[derive(Debug, Args)]
 pub(crate) struct OffboardArgs {
@@ -82,6 +82,8 @@ pub(crate) async fn convert(target: &Target, arguments: ConvertArgs) -> Result<(
         shared: to != Kind::User,
         room: to == Kind::Room,
     };
+    let before = account_details::find(target, &address).await;
+    let was_user = before.is_ok_and(|entry| !entry.shared);
     target.admin()?.convert_account(request).await?;
     let (kind, sentence) = match to {
         Kind::Shared => (
@@ -89,6 +91,7 @@ pub(crate) async fn convert(target: &Target, arguments: ConvertArgs) -> Result<(
             "a shared mailbox; give access with postino share add",
         ),
         Kind::Room => ("room", "a room"),
+        Kind::User if was_user => ("user", "already a user"),
         Kind::User => (
             "user",
             "a user; allow logins with postino account passwd and postino account enable",

@@ -61,6 +61,13 @@ fn replaced(old: VacationResponse, new: SetVacationRequest) -> Result<VacationRe
     // Senders would see the old HTML instead of the new text.
     let is_same_text = old.text_body.unwrap_or_default() == new.text;
     let html_body = old.html_body.filter(|_| is_same_text);
+    if new.enabled && new.text.trim().is_empty() && html_body.is_none() {
+        return Err(Status::invalid_argument("the vacation reply needs a text"));
+    }
+    if new.enabled && new.to_ms.is_some_and(|to| to <= postino_clock::now_ms()) {
+        let why = "the end of the vacation reply is in the past; set a later one";
+        return Err(Status::invalid_argument(why));
+    }
     Ok(VacationResponse {
         enabled: new.enabled,
         from_ms,

@@ -95,6 +95,9 @@ pub(super) async fn meetings_follow_the_person(site: &Site, far: &NextHop) -> Re
     let token = text(&serde_json::from_str::<Value>(&token)?["token"])?;
     let company = Company { site, token };
     company.hire(HALL, "hall").await?;
+    let convert = format!("account convert {HALL} --to user");
+    let said = company.run(&convert).await?;
+    assert!(said.contains("is already a user"), "{said}");
     company
         .run(&format!("account convert {HALL} --to room"))
         .await?;

@@ -150,9 +150,11 @@ async fn the_help_desk_helps_users_and_gains_nothing() -> Result<()> {
     let audited = reader.column("/audit?q=HelpDesk/SetVacation", "administrator");
     assert_eq!(audited.await?, [DESK]);
     for wrong in [
-        json!({"enabled": true, "from": 2000, "until": 1000}),
-        json!({"enabled": true, "until": u64::MAX}),
-        json!({"enabled": true, "subject": "a\r\nBcc: x@remote.test"}),
+        json!({"enabled": false, "from": 2000, "until": 1000}),
+        json!({"enabled": true, "text": " "}),
+        json!({"enabled": true, "text": "x", "until": 1000}),
+        json!({"enabled": true, "text": "x", "until": u64::MAX}),
+        json!({"enabled": true, "text": "x", "subject": "a\r\nBcc: x@remote.test"}),
         json!({"enabled": true, "text": "x".repeat(33 << 10)}),
     ] {
         assert_eq!(desk.send(&path, &wrong).await?.status, 400);
