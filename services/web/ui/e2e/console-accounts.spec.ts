@@ -93,7 +93,7 @@ test("a global administrator sets the limits of a domain", async ({ page, server
   await page.getByRole("button", { name: "Change limits" }).click();
   await inspect(page, "domain-limits");
   await fill(page, { Accounts: "5", "Total storage in GiB": "2" }, "Save");
-  await expect(page.getByRole("main")).toContainText(/0 of 5.*0 B of 2 GiB/);
+  await expect(page.locator(".card", { hasText: "Total storage" })).toContainText(/0 of 5.*0 B of 2 GiB/);
   expect(await server.command(["domain", "show", "limited.test"])).toMatch(/0 of 5 accounts, .* of 2 GiB storage/);
 });
 
@@ -174,6 +174,7 @@ test("the help desk sees failures, sets a vacation reply and resets a password",
   await page.getByLabel("Email address").fill(bob.address);
   await page.getByLabel("Password", { exact: true }).fill(password);
   await page.keyboard.press("Enter");
+  await expect(page.getByLabel("Password", { exact: true })).toHaveAccessibleDescription(/works only once/);
   await page.getByLabel("New password", { exact: true }).fill("walnut ferry compass");
   await page.getByLabel("Repeat the new password").fill("walnut ferry");
   await page.keyboard.press("Enter");

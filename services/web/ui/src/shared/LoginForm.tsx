@@ -53,7 +53,7 @@ export function LoginForm({ address }: { address?: string }): JSX.Element {
             />
           )}
         </Field>
-        <Field label={common.password}>
+        <Field label={common.password} hint={isOneTime ? common.oneTime : undefined}>
           {(field) => (
             <input
               {...field}
@@ -67,7 +67,7 @@ export function LoginForm({ address }: { address?: string }): JSX.Element {
         </Field>
         {isOneTime && (
           <>
-            <Field label={common.newPassword} hint={common.oneTime}>
+            <Field label={common.newPassword}>
               {(field) => (
                 <input {...field} ref={chosen} name="new" type="password" autocomplete="new-password" required />
               )}

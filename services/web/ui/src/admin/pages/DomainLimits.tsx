@@ -86,16 +86,18 @@ export function DomainLimits({ details, onDone }: { details: DomainDetails; onDo
       </div>
       {limits?.storageFull && <Notice tone="danger">{own.full}</Notice>}
       {limits ? (
-        <Facts
-          facts={[
-            [text.accounts, limits.accounts && own.of(count(details.accounts), count(limits.accounts))],
-            [own.quota, limits.maxQuotaBytes && size(limits.maxQuotaBytes)],
-            [own.storage, limits.storageBytes && own.of(size(limits.usedStorageBytes), size(limits.storageBytes))],
-            [own.recipients, limits.dailyRecipients && count(limits.dailyRecipients)],
-          ]}
-        />
+        <div class="card account-facts">
+          <Facts
+            facts={[
+              [text.accounts, limits.accounts && own.of(count(details.accounts), count(limits.accounts))],
+              [own.quota, limits.maxQuotaBytes && size(limits.maxQuotaBytes)],
+              [own.storage, limits.storageBytes && own.of(size(limits.usedStorageBytes), size(limits.storageBytes))],
+              [own.recipients, limits.dailyRecipients && count(limits.dailyRecipients)],
+            ]}
+          />
+        </div>
       ) : (
-        <p class="muted">{own.none}</p>
+        <p class="card muted no-rows">{own.none}</p>
       )}
     </>
   );
