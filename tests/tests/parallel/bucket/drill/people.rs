@@ -126,7 +126,14 @@ impl Drill<'_> {
         let change =
             json!({"Operations": [{"op": "replace", "path": "userName", "value": address}]});
         let path = format!("Users/{}", self.world.people[at].scim_id);
-        let reply = self.scim("PATCH", &path, Some(change)).await?;
+        let mut reply = self.scim("PATCH", &path, Some(change.clone())).await?;
+        // The provider's first change adopts the account, which needs consent if that is held or restored.
+        let old = &self.world.people[at].address;
+        let consent = ["account", "adoption", old, "--allow"];
+        if reply.status == 409 && reply.text().contains(&consent.join(" ")) {
+            self.site.done(&consent).await?;
+            reply = self.scim("PATCH", &path, Some(change)).await?;
+        }
         ensure!(reply.status == 200, "{}", reply.text());
         self.world.people[at].address = address;
         Ok(())
