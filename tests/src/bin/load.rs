@@ -10,7 +10,7 @@ use clap::{Args, Parser, Subcommand};
 use postino_tests::load::cost::{get, metric, processor_time};
 use postino_tests::load::journal::Journal;
 use postino_tests::load::mailboxes::{Watchers, verify};
-use postino_tests::load::{Accounts, imap, smtp};
+use postino_tests::load::{Accounts, imap, office, smtp};
 
 /// Load on a mail server, and the proof of what became of it.
 #[derive(Parser)]
@@ -24,6 +24,8 @@ struct Cli {
 enum Command {
     /// Send letters; with --imap, wait until all are in the mailboxes.
     Smtp(Box<SmtpArgs>),
+    /// Send messages with text and an attachment, each over a connection of its own.
+    Office(OfficeArgs),
     /// Run a mix of IMAP commands.
     Imap(ImapArgs),
     /// Check that every journaled letter is in its mailbox exactly once.
@@ -104,6 +106,24 @@ struct SmtpArgs {
 }
 
 #[derive(Args)]
+struct OfficeArgs {
+    /// The SMTP server.
+    server: SocketAddr,
+    /// Concurrent connections.
+    #[arg(long, short, default_value_t = 20)]
+    connections: usize,
+    /// The number of messages.
+    #[arg(long, short, default_value_t = 2000)]
+    messages: usize,
+    /// Bytes per message, of which 4 KiB are text.
+    #[arg(long, default_value_t = 10240)]
+    size: usize,
+    /// The recipients of a message, separated by commas. If repeated, the lists take turns.
+    #[arg(long, required = true)]
+    to: Vec<String>,
+}
+
+#[derive(Args)]
 struct ImapArgs {
     /// The IMAP server.
     server: SocketAddr,
@@ -133,6 +153,7 @@ struct VerifyArgs {
 async fn main() -> ExitCode {
     let done = match Cli::parse().command {
         Command::Smtp(arguments) => run_smtp(*arguments).await,
+        Command::Office(arguments) => run_office(arguments).await,
         Command::Imap(arguments) => run_imap(arguments).await,
         Command::Verify(arguments) => run_verify(arguments).await,
     };
@@ -213,6 +234,30 @@ async fn run_smtp(arguments: SmtpArgs) -> Result<()> {
         line += &format!(" cpu-us/letter={:.0}", used.as_micros() as f64 / letters);
     }
     println!("{line}");
+    Ok(())
+}
+
+async fn run_office(arguments: OfficeArgs) -> Result<()> {
+    let recipients: Vec<Vec<String>> = arguments
+        .to
+        .iter()
+        .map(|list| list.split(',').map(String::from).collect())
+        .collect();
+    let outcome = office::send(office::Plan {
+        server: arguments.server,
+        connections: arguments.connections,
+        messages: arguments.messages,
+        size: arguments.size,
+        recipients,
+    })
+    .await?;
+    let seconds = outcome.elapsed.as_secs_f64();
+    println!(
+        "accepted={} deferred={} seconds={seconds:.4} accepted/s={:.1}",
+        arguments.messages,
+        outcome.deferred,
+        arguments.messages as f64 / seconds,
+    );
     Ok(())
 }
 

@@ -6,6 +6,7 @@ pub mod imap;
 pub mod journal;
 pub mod letters;
 pub mod mailboxes;
+pub mod office;
 pub mod reader;
 pub mod smtp;
 
