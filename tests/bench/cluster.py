@@ -7,6 +7,7 @@ idle       CPU time at rest with 64 shards, with and without the other roles
 sessions   memory and CPU time for 1,000 different accounts in IDLE, without TLS
 commands   CPU time per command of `load imap`
 logins     CPU time per IMAP login, at the default cost of a password hash
+polling    the same for a second login after a pause, and the login cache's hit rate; runs only if it is named
 forward    mail to aliases until smtp-sink has it, beside Postfix: on one node, then on three stores
 """
 
@@ -33,11 +34,13 @@ from mail import Round
 from servers import Sender, Server, Sink
 
 ROWS = ("accept", "failover", "idle", "sessions", "commands", "logins", "forward")
+SLOW_ROWS = ("polling",)
 PER_MESSAGE = {
     "Raft messages": "postino_store_raft_messages_total",
     "log entries": "postino_store_log_entries_total",
     "syncs": "postino_store_sync_duration_seconds_count",
 }
+CACHE_HITS, CACHE_MISSES = "postino_password_cache_hits_total", "postino_password_cache_misses_total"
 # Sessions that are opened before the measurement, so that costs per process are not counted per session.
 WARM_SESSIONS = 50
 
@@ -236,6 +239,23 @@ class Bench:
             Client(imap, account).socket.close()
         say("logins", f"CPU ms per login: {itemised(meter.seconds(), 1e3 / servers.ACCOUNTS, 1)}")
 
+    def polling(self, lab: Lab) -> None:
+        cluster = Deployment(lab, servers.flags(self.options.set))
+        servers.add_accounts(lab, *cluster.target)
+        imap, (access,) = cluster.address("access", "imap"), cluster.processes("access")
+        for name, pause in (("first login", 0), (f"login after {self.options.pause} s", self.options.pause)):
+            time.sleep(pause)
+            before, meter = access.metrics(), CpuMeter(cluster.processes())
+            for account in range(servers.ACCOUNTS):
+                Client(imap, account).socket.close()
+            # The last logins are still being reported to the stores.
+            time.sleep(0.1)
+            cost, after = itemised(meter.seconds(), 1e3 / servers.ACCOUNTS, 2), access.metrics()
+            say("polling", f"CPU ms per {name}: {cost}")
+            if CACHE_HITS in after:
+                hits, misses = (after[metric] - before[metric] for metric in (CACHE_HITS, CACHE_MISSES))
+                say("polling", f"hit rate: {hits / (hits + misses):.0%} of {hits + misses:.0f}")
+
     def forward(self, lab: Lab) -> None:
         table = "".join(f"f{n}@peer.test u{n}@far.test\n" for n in range(servers.ACCOUNTS))
         aliases, peer, sink = self.shared.write("virtual", table), self.peer, Sink(lab)
@@ -282,13 +302,16 @@ def main() -> None:
     parser.add_argument("--rate", type=int, default=100, help="other messages per second during failover; 0: none")
     parser.add_argument("--sessions", type=int, default=1000, help="accounts in IDLE")
     parser.add_argument("--seconds", type=int, default=20, help="of each measurement of idle, sessions and commands")
+    parser.add_argument("--pause", type=int, default=900, metavar="SECONDS", help="between the logins of polling")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a setting of all processes")
     parser.add_argument("--profile", type=int, metavar="SECONDS", help="no rows: print the pids, and send mail so long")
     options = parser.parse_intermixed_args()
-    if unknown := set(options.rows) - set(ROWS):
+    if unknown := set(options.rows) - {*ROWS, *SLOW_ROWS}:
         parser.error(f"unknown rows: {', '.join(unknown)}")
     if min(options.messages, options.rounds, options.kills, options.sessions, options.seconds) < 1 or options.rate < 0:
         parser.error("sizes and counts must be positive")
+    if options.pause < 0:
+        parser.error("--pause must not be negative")
     if options.profile is not None and options.rows:
         parser.error("--profile takes no rows")
     signal.signal(signal.SIGTERM, signal.default_int_handler)

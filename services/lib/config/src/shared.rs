@@ -78,10 +78,10 @@ pub struct AuthConfig {
     pub waiting: u32,
     /// How long a login may wait for a hash computation.
     pub wait: Duration,
-    /// How long the result of a password check is cached, which saves a hash computation; 0s: no
-    /// cache.
+    /// How long a mail client's correct password is cached at most, which saves a hash computation.
+    /// A password change takes effect at once. Other results are cached for at most a minute. 0s: no cache.
     pub cache_ttl: Duration,
-    /// Maximum cached correct passwords. The same limit applies separately to wrong ones.
+    /// Maximum cached correct passwords: one per account. The same limit applies separately to wrong ones.
     pub cache_entries: u64,
     /// Minimum length in characters of a password that is set in the console, by the API or by its user.
     pub shortest_password: u32,
@@ -100,7 +100,7 @@ impl Default for AuthConfig {
             concurrency: 0,
             waiting: 512,
             wait: Duration::secs(10),
-            cache_ttl: Duration::secs(60),
+            cache_ttl: Duration::days(1),
             cache_entries: 100_000,
             // NIST SP 800-63B section 5.1.1.1.
             shortest_password: 8,

@@ -3,11 +3,13 @@
 mod external;
 mod reports;
 mod scram_login;
+#[cfg(test)]
+mod tests;
 
 use std::iter::once;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -23,6 +25,7 @@ use super::imported::needs_rehash;
 use super::make::{CredentialError, Params};
 use super::password::prepare;
 use super::throttle::{Claim, Throttle};
+use super::verified::{CacheCounts, Verified};
 use crate::Backend;
 
 /// The password of the demo's accounts. Everybody knows it, so it is taken from loopback only.
@@ -130,6 +133,7 @@ enum Taken {
 pub struct Authenticator {
     backend: Arc<dyn Backend>,
     checker: Checker,
+    verified: Arc<Verified>,
     throttle: Throttle,
     default_domain: Option<String>,
     /// Set where `auth.scram` is on.
@@ -155,6 +159,7 @@ impl Authenticator {
     ) -> Result<Self, CredentialError> {
         Ok(Self {
             checker: Checker::new(config)?,
+            verified: Arc::new(Verified::new(config)?),
             throttle: Throttle::new(Arc::clone(&backend), &config.throttle),
             backend,
             default_domain: config.default_domain.clone(),
@@ -168,6 +173,12 @@ impl Authenticator {
     /// How busy the hashing of passwords is.
     pub fn hashing(&self) -> Hashing {
         self.checker.hashing()
+    }
+
+    /// How many correct passwords were found in the cache, and how many were hashed.
+    #[doc(hidden)]
+    pub fn cache_counts(&self) -> CacheCounts {
+        self.verified.counts()
     }
 
     /// Checks a log-in of a client: an address of an account, and one of its passwords. Takes as long
@@ -369,24 +380,50 @@ impl Authenticator {
             return Ok(authenticated);
         }
         if self.checker.remembers(&memory) {
+            self.verified.count_hit();
             return Ok(authenticated);
         }
-        match self.checker.check(account, &credential, password).await? {
-            Verdict::Right => {
-                self.throttle.right(claim).await?;
-                self.checker.remember(memory);
-                // A rehash checks the password again, which fails while TOTP is on.
-                let may_rehash = taken != Taken::Rehash && credential.web.is_none();
-                if may_rehash && needs_rehash(&credential, password) {
-                    self.request_rehash(&authenticated, password, client);
-                }
-                Ok(authenticated)
-            }
-            Verdict::Wrong => {
-                self.throttle.wrong(claim, password).await?;
-                Err(AuthError::Rejected)
-            }
+        self.verify(account, &credential, password, claim, taken)
+            .await?;
+        self.checker.remember(memory);
+        // A rehash checks the password again, which fails while TOTP is on.
+        let may_rehash = taken != Taken::Rehash && credential.web.is_none();
+        if may_rehash && needs_rehash(&credential, password) {
+            self.request_rehash(&authenticated, password, client);
         }
+        Ok(authenticated)
+    }
+
+    /// Checks a main password against its hash, and has the throttle judge the result.
+    async fn verify(
+        &self,
+        account: AccountId,
+        credential: &Credential,
+        password: &Secret,
+        claim: Claim,
+        taken: Taken,
+    ) -> Result<(), AuthError> {
+        // Only mail clients repeat their logins, so other passwords are not kept in memory for long.
+        let (is_mail_client, now) = (taken == Taken::All, Instant::now());
+        if is_mail_client && self.verified.confirm(account, credential, password, now) {
+            if let Err(refusal) = self.throttle.right(claim).await {
+                // A quick refusal would tell a throttled client that the password is right.
+                self.checker.check(account, credential, password).await?;
+                return Err(refusal);
+            }
+            self.verified.count_hit();
+            return Ok(());
+        }
+        if self.checker.check(account, credential, password).await? == Verdict::Wrong {
+            self.throttle.wrong(claim, password).await?;
+            return Err(AuthError::Rejected);
+        }
+        self.throttle.right(claim).await?;
+        self.verified.count_miss();
+        if is_mail_client {
+            self.verified.insert(account, credential, password, now);
+        }
+        Ok(())
     }
 
     /// The login name, with the default domain if it has none.

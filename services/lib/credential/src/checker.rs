@@ -24,6 +24,13 @@ const DEAREST_KIB: u32 = 1024 * 1024;
 const DEAREST_PASSES: u32 = 32;
 /// Stands for the network where that does not matter.
 const ANYWHERE: u64 = 0;
+/// The longest time for which a wrong password is cached, or a right one passes without the throttle.
+const SHORT_TTL: Duration = Duration::from_secs(60);
+
+/// The lifetime of the checker's cached results.
+pub(super) fn short_ttl(config: &AuthConfig) -> Duration {
+    config.cache_ttl.get().min(SHORT_TTL)
+}
 
 /// What a check found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,7 +113,7 @@ impl Checker {
             .min(Semaphore::MAX_PERMITS);
         let remembered = || {
             Cache::builder(config.cache_entries)
-                .time_to_live(config.cache_ttl.get())
+                .time_to_live(short_ttl(config))
                 .build()
         };
         let decoy = hash(&blake3::hash(&unknown).to_hex(), &config.argon2)?;

@@ -19,6 +19,7 @@ mod scram;
 mod scram_message;
 mod strength;
 mod throttle;
+mod verified;
 
 pub use app_password::{make_app_password, make_one_time_password};
 pub use authenticator::{AuthError, Authenticated, Authenticator, DEMO_PASSWORD, is_demo_password};
@@ -27,3 +28,5 @@ pub use checker::Hashing;
 pub use imported::{GivenPassword, HashError, ImportedHash};
 pub use make::{CredentialError, Params, make};
 pub use strength::{Weakness, check_strength};
+#[doc(hidden)]
+pub use verified::CacheCounts;

@@ -66,6 +66,21 @@ pub(super) fn watch_passwords(registry: &Registry, authenticator: Authenticator)
         ] {
             to.gauge(name, help).put(&[], count);
         }
+        let counts = authenticator.cache_counts();
+        for (name, help, count) in [
+            (
+                "postino_password_cache_hits",
+                "Logins with a correct password that needed no hash",
+                counts.hits,
+            ),
+            (
+                "postino_password_cache_misses",
+                "Logins with a correct password that was hashed",
+                counts.misses,
+            ),
+        ] {
+            to.counter(name, help).put(&[], count);
+        }
     });
 }
 

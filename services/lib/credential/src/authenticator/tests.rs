@@ -1,0 +1,152 @@
+//! Cached logins. Each comes from a new network, so that the checker's short cache does not answer it.
+
+use std::future::ready;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering::Relaxed};
+
+use bytes::Bytes;
+use postino_config::{Argon2Params, ByteSize};
+use postino_proto::store::v1::{JudgeRequest, JudgeResponse};
+
+use super::*;
+use crate::{Lookup, User, make};
+
+const PASSWORD: &str = "open sesame";
+
+#[derive(Default)]
+struct Store {
+    credential: Mutex<Option<Credential>>,
+    is_throttling: AtomicBool,
+    judged: AtomicUsize,
+    recorded: AtomicUsize,
+}
+
+impl Backend for Store {
+    fn user(&self, address: EmailAddress) -> Lookup<'_, Option<User>> {
+        let user = User::new(AccountId::new(7), ShardId::new(1), address);
+        Box::pin(ready(Ok(Some(user))))
+    }
+
+    fn credential(&self, _: AccountId, _: ShardId) -> Lookup<'_, Option<Credential>> {
+        let credential = self.credential.lock().unwrap().clone();
+        Box::pin(ready(Ok(credential)))
+    }
+
+    fn stored_credential(&self, id: AccountId, shard: ShardId) -> Lookup<'_, Option<Credential>> {
+        self.credential(id, shard)
+    }
+
+    fn mail_shards(&self) -> Lookup<'_, u32> {
+        Box::pin(ready(Ok(1)))
+    }
+
+    fn judge(&self, _: JudgeRequest) -> Lookup<'_, JudgeResponse> {
+        self.judged.fetch_add(1, Relaxed);
+        Box::pin(ready(Ok(JudgeResponse {
+            refused: self.is_throttling.load(Relaxed),
+            ..JudgeResponse::default()
+        })))
+    }
+
+    fn decoy_secret(&self, _: [u8; 32]) -> Lookup<'_, Option<Bytes>> {
+        Box::pin(ready(Ok(None)))
+    }
+
+    fn record_login(&self, _: AccountId, _: ShardId) {
+        self.recorded.fetch_add(1, Relaxed);
+    }
+
+    fn request_rehash(&self, _: AccountId, _: Proof) {}
+}
+
+fn config() -> AuthConfig {
+    let argon2 = Argon2Params {
+        memory: ByteSize::kib(64),
+        passes: 1,
+        lanes: 1,
+    };
+    AuthConfig {
+        argon2,
+        ..AuthConfig::default()
+    }
+}
+
+fn credential(password: &str) -> Credential {
+    make(&Secret::new(password), &Params::new(&config())).unwrap()
+}
+
+struct Process {
+    store: Arc<Store>,
+    authenticator: Authenticator,
+    networks: AtomicU8,
+}
+
+impl Process {
+    /// A process that has hashed the password once.
+    async fn after_login(config: &AuthConfig) -> Self {
+        let store = Arc::new(Store::default());
+        *store.credential.lock().unwrap() = Some(credential(PASSWORD));
+        let process = Self {
+            authenticator: Authenticator::with_backend(store.clone(), config).unwrap(),
+            store,
+            networks: AtomicU8::new(1),
+        };
+        assert_eq!(process.log_in(PASSWORD).await, Ok(()));
+        process
+    }
+
+    async fn log_in(&self, password: &str) -> Result<(), AuthError> {
+        let client = IpAddr::from([192, 0, 2, self.networks.fetch_add(1, Relaxed)]);
+        let password = Secret::new(password);
+        let login = self
+            .authenticator
+            .authenticate("alice@example.org", &password, client);
+        login.await.map(|_| ())
+    }
+
+    fn hits_and_misses(&self) -> (u64, u64) {
+        let counts = self.authenticator.cache_counts();
+        (counts.hits, counts.misses)
+    }
+}
+
+#[tokio::test]
+async fn a_cached_login_is_still_throttled_and_recorded() {
+    let process = Process::after_login(&config()).await;
+    assert_eq!(process.log_in(PASSWORD).await, Ok(()));
+    assert_eq!(process.hits_and_misses(), (1, 1));
+    process.store.is_throttling.store(true, Relaxed);
+    assert_eq!(process.log_in(PASSWORD).await, Err(AuthError::Throttled));
+    assert_eq!(process.store.judged.load(Relaxed), 3);
+    assert_eq!(process.store.recorded.load(Relaxed), 2);
+}
+
+#[tokio::test]
+async fn the_current_credential_decides_whatever_its_epoch() {
+    // The backend returns none for an account that is disabled or removed.
+    for current in [None, Some(credential("open barley"))] {
+        let process = Process::after_login(&config()).await;
+        *process.store.credential.lock().unwrap() = current;
+        assert_eq!(process.log_in(PASSWORD).await, Err(AuthError::Rejected));
+    }
+}
+
+#[tokio::test]
+async fn after_a_wrong_guess_the_right_password_is_hashed() {
+    let process = Process::after_login(&config()).await;
+    assert_eq!(process.log_in("guess").await, Err(AuthError::Rejected));
+    assert_eq!(process.log_in(PASSWORD).await, Ok(()));
+    assert_eq!(process.hits_and_misses(), (0, 2));
+}
+
+#[tokio::test]
+async fn a_lifetime_of_zero_turns_the_cache_off() {
+    let config = AuthConfig {
+        cache_ttl: postino_config::Duration::secs(0),
+        ..config()
+    };
+    let process = Process::after_login(&config).await;
+    process.networks.store(1, Relaxed);
+    assert_eq!(process.log_in(PASSWORD).await, Ok(()));
+    assert_eq!(process.hits_and_misses(), (0, 2));
+}
