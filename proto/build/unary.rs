@@ -1,7 +1,9 @@
-//! Points the unary calls in tonic's generated stubs at `src/unary.rs`, which explains why.
+//! Points the unary calls in tonic's generated stubs at `src/unary.rs`, which explains why, and the
+//! streaming calls at `src/streaming.rs`.
 
 const PROST_CODEC: &str = "tonic_prost::ProstCodec";
 const SHARED_CODEC: &str = "crate::unary::SharedCodec";
+const SIZED_CODEC: &str = "crate::streaming::SizedCodec";
 
 /// The expression that makes a unary call in a client and in a server, each with its replacement.
 const CALLS: [(&str, &str); 2] = [
@@ -31,5 +33,5 @@ pub(crate) fn share(mut source: String) -> (String, usize) {
         }
         source = result + rest;
     }
-    (source, changed)
+    (source.replace(PROST_CODEC, SIZED_CODEC), changed)
 }

@@ -28,6 +28,7 @@ pub mod sieve;
 pub mod spam;
 #[doc(hidden)]
 pub mod sso;
+mod streaming;
 mod tracking;
 pub mod uid_set;
 mod unary;

@@ -379,6 +379,7 @@ impl Channels {
             .keep_alive_while_idle(true)
             .initial_stream_window_size(config.stream_window.as_u32())
             .initial_connection_window_size(config.connection_window.as_u32())
+            .max_frame_size(GrpcConfig::MAX_FRAME)
             .tcp_nodelay(true);
         let settings = match &self.shared.program {
             Some(program) => settings.user_agent(program.as_str()),

@@ -27,6 +27,8 @@ pub use authority::{Authority, Issued, Subject, Validity};
 pub use error::MutualTlsError;
 pub use expiry::expiry;
 pub use files::FileError;
+#[doc(hidden)]
+pub use mutual::BufferedServerStream;
 pub use mutual::{Accepted, MutualTls, ServerStream};
 pub use party::{Parties, Party, PartyError};
 pub use peer::Peer;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use postino_config::GrpcTlsConfig;
 use postino_telemetry::Role;
 use rustls_pki_types::{CertificateDer, ServerName};
-use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
@@ -20,6 +20,15 @@ use crate::{MutualTlsError, Parties, Party, Peer, Reloaded};
 
 /// A connection whose server has shown who it is.
 pub type ServerStream = client::TlsStream<TcpStream>;
+
+/// The same over a buffered socket.
+#[doc(hidden)]
+pub type BufferedServerStream = client::TlsStream<BufReader<TcpStream>>;
+
+/// Bytes per read from a socket. Without a buffer, rustls makes a system call for every 4 KiB.
+const READ_BUFFER: usize = 64 << 10;
+/// Encrypted bytes that may wait for the socket. A whole HTTP/2 frame fits, so it takes one system call.
+const WRITE_BUFFER: usize = 256 << 10;
 
 /// A process's certificate, and whom it trusts. Clones share it.
 ///
@@ -99,8 +108,10 @@ impl MutualTls {
         let credentials = self.0.credentials.get();
         let address = stream.peer_addr().ok();
         let acceptor = TlsAcceptor::from(Arc::clone(&credentials.server));
+        let stream = BufReader::with_capacity(READ_BUFFER, stream);
         let handshake = timeout(self.0.timeout, acceptor.accept(stream));
-        let stream = handshake.await.map_err(|_| MutualTlsError::Timeout)??;
+        let mut stream = handshake.await.map_err(|_| MutualTlsError::Timeout)??;
+        stream.get_mut().1.set_buffer_limit(Some(WRITE_BUFFER));
         let (_, session) = stream.get_ref();
         let leaf: Option<&CertificateDer<'_>> = session.peer_certificates().and_then(<[_]>::first);
         let domain = &self.0.source.trust_domain;
@@ -126,6 +137,28 @@ impl MutualTls {
         stream: TcpStream,
         role: Role,
     ) -> Result<ServerStream, MutualTlsError> {
+        self.connect_over(stream, role).await
+    }
+
+    /// As [`connect`](Self::connect), with buffers for message bodies.
+    #[doc(hidden)]
+    #[postino_boxed::boxed]
+    pub async fn connect_buffered(
+        &self,
+        stream: TcpStream,
+        role: Role,
+    ) -> Result<BufferedServerStream, MutualTlsError> {
+        let stream = BufReader::with_capacity(READ_BUFFER, stream);
+        let mut stream = self.connect_over(stream, role).await?;
+        stream.get_mut().1.set_buffer_limit(Some(WRITE_BUFFER));
+        Ok(stream)
+    }
+
+    async fn connect_over<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        stream: S,
+        role: Role,
+    ) -> Result<client::TlsStream<S>, MutualTlsError> {
         let config = self.0.credentials.get().client(role);
         // For rustls, which wants one; it is neither sent nor checked.
         let name = ServerName::try_from(Party::from(role).as_str());
@@ -158,7 +191,7 @@ impl std::fmt::Debug for MutualTls {
 #[derive(Debug)]
 pub struct Accepted {
     // The state of TLS is large.
-    stream: Box<server::TlsStream<TcpStream>>,
+    stream: Box<server::TlsStream<BufReader<TcpStream>>>,
     peer: Peer,
 }
 

@@ -117,6 +117,7 @@ where
     let serve = Server::builder()
         .initial_stream_window_size(config.stream_window.as_u32())
         .initial_connection_window_size(config.connection_window.as_u32())
+        .max_frame_size(GrpcConfig::MAX_FRAME)
         .max_concurrent_streams(config.max_streams)
         .http2_keepalive_interval(Some(config.keepalive_interval.get()))
         .http2_keepalive_timeout(Some(config.keepalive_timeout.get()))
