@@ -264,11 +264,18 @@ impl Session {
         let reads = self.input == Input::Open && takes_more;
         let waiting_for_stop = !self.server.shutdown.is_begun();
         let shutdown = self.server.shutdown.clone();
+        let is_body = self.machine.is_receiving_letter();
+        let fill = async {
+            match is_body {
+                true => wire.fill_bulk().await,
+                false => wire.fill().await,
+            }
+        };
         tokio::select! {
             biased;
             Some(resolved) = self.resolving.join_next() => Box::pin(self.on_resolved(resolved?)).await,
             () = shutdown.begun(), if waiting_for_stop => self.machine.handle(Event::Shutdown),
-            read = timeout_at(deadline, wire.fill()), if reads => match read {
+            read = timeout_at(deadline, fill), if reads => match read {
                 Ok(read) => match read? {
                     0 => self.input = Input::Ended,
                     // The machine's buffer is empty as a rule; then this copies nothing.

@@ -13,6 +13,8 @@ use crate::{ClientTls, ClientTlsError, Connection, TlsAcceptor, TlsError, Verifi
 
 /// What one read takes at most.
 const READ: usize = 16 * 1024;
+/// The same while a message body arrives.
+const BULK_READ: usize = 64 * 1024;
 /// What a buffer may hold on to beyond its content while its connection waits.
 const SLACK: usize = 4 * 1024;
 
@@ -59,14 +61,24 @@ impl Wire {
 
     /// Waits for octets and adds them to the input; 0 is the end. Dropping the wait loses nothing.
     pub async fn fill(&mut self) -> io::Result<usize> {
+        self.fill_up_to(READ).await
+    }
+
+    /// As [`fill`](Self::fill), with larger reads for a message body.
+    #[doc(hidden)]
+    pub async fn fill_bulk(&mut self) -> io::Result<usize> {
+        self.fill_up_to(BULK_READ).await
+    }
+
+    async fn fill_up_to(&mut self, size: usize) -> io::Result<usize> {
         self.release();
         let Self {
             connection, input, ..
         } = self;
         poll_fn(|cx| {
             // On the stack of this poll only: a connection that waits owns no buffer.
-            let mut scratch = [const { MaybeUninit::<u8>::uninit() }; READ];
-            let mut buffer = ReadBuf::uninit(&mut scratch);
+            let mut scratch = [const { MaybeUninit::<u8>::uninit() }; BULK_READ];
+            let mut buffer = ReadBuf::uninit(&mut scratch[..size]);
             ready!(Pin::new(&mut *connection).poll_read(cx, &mut buffer))?;
             input.extend_from_slice(buffer.filled());
             Poll::Ready(Ok(buffer.filled().len()))
