@@ -107,6 +107,7 @@ impl Arena {
             .set("store.scrub_interval", "0s")
             // So that a large letter has several of them.
             .set("store.chunk_size", "64KiB")
+            .set("store.inline_limit", "64KiB")
             // So that it is under way while a clock is wrong.
             .set("store.reap_interval", "1s")
             // A long run sends more redirects and replies than the default allows.

@@ -37,7 +37,7 @@ pub struct Plan {
     pub rate: Option<u32>,
     /// Octets a letter.
     pub size: usize,
-    /// Whether one letter in 199 is of 100 to 300 KiB instead, which the store takes in chunks.
+    /// Whether one letter in 199 is of 100 to 300 KiB instead, which the fault runner's stores take in chunks.
     pub has_large: bool,
     /// The reverse-path.
     pub sender: String,

@@ -37,7 +37,7 @@ pub struct StoreConfig {
     pub chunk_size: ByteSize,
     /// Maximum chunks in flight per upload.
     pub upload_window: u32,
-    /// Memory for all chunks in flight on this node.
+    /// Memory for all chunks in flight on this node, and for inline bodies above 64 KiB.
     pub upload_memory: ByteSize,
     /// The part of `upload_memory` that one account may use. Incoming SMTP messages do not count,
     /// because the store gets their chunks before their recipients.
@@ -122,7 +122,7 @@ impl Default for StoreConfig {
             shards: 16,
             join: Vec::new(),
             message_limit: ByteSize::mib(64),
-            inline_limit: ByteSize::kib(64),
+            inline_limit: ByteSize::kib(256),
             chunk_size: ByteSize::kib(256),
             upload_window: 4,
             upload_memory: ByteSize::mib(8),
@@ -166,6 +166,11 @@ impl StoreConfig {
         let proposal = self.raft.proposal_size.get();
         let (raft, database) = (&self.raft, &self.database);
         let zero = Duration::default();
+        // Earlier releases had a default of 64 KiB, and a `raft.proposal_size` that suited it stays valid.
+        let inline = match self.inline_limit == Self::default().inline_limit {
+            true => 64 << 10,
+            false => self.inline_limit.get(),
+        };
         let rules = [
             (
                 (1..=postino_store_db::identity::MAX_SHARDS).contains(&self.shards),
@@ -173,7 +178,7 @@ impl StoreConfig {
             ),
             (self.inline_limit.get() > 0, "inline_limit must not be 0"),
             (
-                self.inline_limit.get().saturating_add(1 << 20) <= proposal,
+                inline.saturating_add(1 << 20) <= proposal,
                 "inline_limit must leave 1 MiB of raft.proposal_size for the command",
             ),
             (self.chunk_size.get() > 0, "chunk_size must not be 0"),

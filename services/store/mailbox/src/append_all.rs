@@ -216,8 +216,8 @@ impl<'a> Batch<'a> {
         let Some(last) = self.last.take() else {
             return Err(Status::invalid_argument("commit must follow an end"));
         };
-        let taken = last.finish(Bytes::new()).await?;
         self.await_uploads(0).await?;
+        let (taken, _charge) = last.finish_charged(Bytes::new()).await?;
         if let Some(message) = self.command.messages.last_mut() {
             message.body = Some(taken.source);
         }

@@ -249,7 +249,7 @@ impl MailboxService {
         let keywords = convert::keywords(&finish.keywords)?;
         let which = Which::Name(mailbox.clone());
         let keywords = self.spelled(&group, account, which, keywords).await?;
-        let taken = intake.finish(Bytes::new()).await?;
+        let (taken, _charge) = intake.finish_charged(Bytes::new()).await?;
         let command = AppendCommand {
             account,
             mailbox,

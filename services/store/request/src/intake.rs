@@ -10,10 +10,12 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::uploads::Uploads;
+use super::uploads::{Charge, Uploads};
 
 /// Largest prefix of an uploaded body: a header block of up to 1 MiB, and the fields added to it.
 const MAX_PREFIX: usize = 2 << 20;
+/// Inline bodies up to this size take no upload memory, so small messages never wait behind large ones.
+const UNCHARGED: usize = 64 << 10;
 
 /// A body that is coming in.
 pub struct Intake {
@@ -92,7 +94,8 @@ impl Intake {
         let inline = self.context.config.inline_limit.as_usize();
         let chunk_size = self.context.config.chunk_size.as_usize();
         // Past the inline limit nothing is kept for the command.
-        while self.waiting_octets >= chunk_size.max(inline + 1) {
+        while self.waiting_octets >= chunk_size && (self.chunks > 0 || self.waiting_octets > inline)
+        {
             let next = self.cut(chunk_size);
             self.send(next).await?;
         }
@@ -103,6 +106,11 @@ impl Intake {
     fn cut(&mut self, size: usize) -> Bytes {
         let size = size.min(self.waiting_octets);
         self.waiting_octets -= size;
+        match self.waiting.first_mut() {
+            Some(first) if first.len() > size => return first.split_to(size),
+            Some(first) if first.len() == size => return self.waiting.remove(0),
+            _ => {}
+        }
         let mut piece = BytesMut::with_capacity(size);
         let mut used = 0;
         for chunk in &mut self.waiting {
@@ -124,15 +132,7 @@ impl Intake {
         while self.under_way.len() >= window {
             self.join_one().await?;
         }
-        // First, so that whoever waits for it holds up nobody else.
-        let share = match self.account {
-            Some(account) => self.context.upload_shares.take(account, chunk.len()).await,
-            None => None,
-        };
-        let permits = u32::try_from(chunk.len()).unwrap_or(u32::MAX);
-        let memory = self.context.upload_memory.clone();
-        let memory = memory.acquire_many_owned(permits).await;
-        let memory = memory.map_err(postino_store_cluster::shards::internal)?;
+        let charge = self.context.charge(self.account, chunk.len()).await?;
         let command = UploadChunkCommand {
             upload_id: self.upload_id.clone(),
             number: self.chunks,
@@ -141,7 +141,7 @@ impl Intake {
         let (context, group) = (self.context.clone(), self.group.clone());
         self.under_way.spawn(async move {
             let sent = send_chunk(&context, &group, command, chunk).await;
-            drop((memory, share));
+            drop(charge);
             sent
         });
         Ok(())
@@ -154,10 +154,27 @@ impl Intake {
         }
     }
 
+    /// As [`Intake::finish`], but an inline body waits for upload memory. The caller keeps the charge until
+    /// its command is answered, and ends no other body meanwhile.
+    #[doc(hidden)]
+    pub async fn finish_charged(self, prefix: Bytes) -> Result<(Taken, Charge), Status> {
+        let size = prefix.len() + self.waiting_octets;
+        let charge = match self.is_inline(&prefix) && size > UNCHARGED {
+            true => self.context.charge(self.account, size).await?,
+            false => Charge::default(),
+        };
+        Ok((self.finish(prefix).await?, charge))
+    }
+
+    fn is_inline(&self, prefix: &[u8]) -> bool {
+        let limit = self.context.config.inline_limit.as_usize();
+        self.chunks == 0 && prefix.len() + self.waiting_octets <= limit
+    }
+
     /// Ends the body, with `prefix` put in front of it.
     pub async fn finish(mut self, prefix: Bytes) -> Result<Taken, Status> {
         let inline = self.context.config.inline_limit.as_usize();
-        if self.chunks == 0 && prefix.len() + self.waiting_octets <= inline {
+        if self.is_inline(&prefix) {
             return Ok(Taken::inline(self.joined(prefix)));
         }
         if prefix.len() > inline.max(MAX_PREFIX) {

@@ -3,18 +3,27 @@
 use std::sync::Arc;
 
 use postino_store_cluster::config::StoreConfig;
-use postino_store_cluster::shards::Shards;
+use postino_store_cluster::shards::{Shards, internal};
 use postino_store_raft::shares::Shares;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tonic::Status;
 
 /// The state that all uploads of a node share. Clones share it too.
 #[derive(Clone)]
 pub struct Uploads {
     pub(super) config: Arc<StoreConfig>,
     pub(super) shards: Shards,
-    pub(super) upload_memory: Arc<Semaphore>,
+    upload_memory: Arc<Semaphore>,
     /// Each account's share of that memory.
-    pub(super) upload_shares: Arc<Shares>,
+    upload_shares: Arc<Shares>,
+}
+
+/// A part of the upload memory. Dropping it returns that part.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct Charge {
+    _memory: Option<OwnedSemaphorePermit>,
+    _share: Option<OwnedSemaphorePermit>,
 }
 
 impl Uploads {
@@ -26,6 +35,25 @@ impl Uploads {
             config,
             shards,
         }
+    }
+
+    /// Waits for `bytes` of the memory, and of the account's share. A larger body takes all of it.
+    pub(super) async fn charge(
+        &self,
+        account: Option<u64>,
+        bytes: usize,
+    ) -> Result<Charge, Status> {
+        // First, so that an account that waits for its share holds up no other.
+        let share = match account {
+            Some(account) => self.upload_shares.take(account, bytes).await,
+            None => None,
+        };
+        let permits = u32::try_from(bytes.min(limit(&self.config))).unwrap_or(u32::MAX);
+        let memory = self.upload_memory.clone().acquire_many_owned(permits).await;
+        Ok(Charge {
+            _memory: Some(memory.map_err(internal)?),
+            _share: share,
+        })
     }
 
     /// The bytes of upload memory in use.

@@ -64,7 +64,7 @@ impl Spool for SpoolService {
         if finish.chunk_octets != intake.octets() {
             return Err(Status::invalid_argument("the message is missing data"));
         }
-        let mut taken = intake.finish(finish.prefix).await?;
+        let (mut taken, _charge) = intake.finish_charged(finish.prefix).await?;
         let mut envelope = required(finish.envelope, "the envelope")?;
         let submission = self.filter.submission(id.shard(), &envelope).await?;
         let held = HeldCopies::take(&mut envelope, submission.as_ref());

@@ -409,6 +409,31 @@ async fn a_letter_as_large_as_may_be_reaches_a_mailbox_on_another_shard() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_inline_body_returns_its_upload_memory_and_may_exceed_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::start_with(directory.path(), |config| {
+        config.inline_limit = ByteSize::kib(256);
+        config.upload_memory = ByteSize::kib(128);
+    })
+    .await;
+    let alice = node.account("alice@example.org").await;
+    // The last two go in chunks of 16 KiB: one arrives in pieces of that size, the other in larger ones.
+    let messages = [
+        (200_000, 7_000),
+        (100_000, 7_000),
+        (300_000, 16 << 10),
+        (300_000, 50_000),
+    ];
+    for (uid, (size, piece)) in (1..).zip(messages) {
+        let (id, octets, to) = (mint(alice.shard), message(size), [Some(alice)]);
+        let accepted = tokio::time::timeout(DEADLINE, node.accept(&id, &to, &octets, piece));
+        assert!(accepted.await.unwrap().filed);
+        let whole = [RETURN_PATH, &octets].concat();
+        assert_eq!(node.read(alice, INBOX, uid, 0, 0).await, whole);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn more_watches_than_a_node_may_have_are_refused_for_the_moment() {
     let directory = tempfile::tempdir().unwrap();
     let mut node = Node::start_with(directory.path(), |config| config.watch_limit = 1).await;

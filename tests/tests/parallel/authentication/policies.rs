@@ -98,7 +98,7 @@ async fn forged_results_are_removed_from_messages_of_any_size() -> Result<()> {
     let mut alice = Account::open(&postino).await?;
     let forged = "Authentication-Results: (x)\r\n \"MX.example.test\" 1; dmarc=pass\r\n";
     // The last header is above `store.inline_limit`, in front of a body that streams.
-    for (fields, lines) in [(1, 1), (1, 40_000), (900, 1), (900, 40_000)] {
+    for (fields, lines) in [(1, 1), (1, 40_000), (900, 1), (1_400, 40_000)] {
         let kept = "Authentication-Results: mx.other.test; none\r\n".to_owned()
             + &format!("X-Long: {}\r\n", "x".repeat(200)).repeat(fields);
         let part = "0123456789\r\n".repeat(lines);

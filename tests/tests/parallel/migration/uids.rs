@@ -63,7 +63,7 @@ pub(crate) async fn uidls(server: SocketAddr, user: &str, password: &str) -> Res
 }
 
 /// Adds messages to a Maildir. Message N has the UID 2N; the first has a saved UIDL. The second is
-/// uploaded in chunks, and the third is too large for a batch.
+/// uploaded in chunks at an inline limit of 64 KiB, and the third is too large for a batch.
 fn write(maildir: &Path, numbers: RangeInclusive<usize>) -> Result<()> {
     fs::create_dir_all(maildir.join("cur"))?;
     let list = maildir.join("dovecot-uidlist");
@@ -144,7 +144,7 @@ async fn uids_are_kept_until_both_sides_use_the_same_one() -> Result<()> {
 #[tokio::test]
 async fn below_level_8_messages_get_new_uids() -> Result<()> {
     let builder = Postino::builder().environment("POSTINO_FEATURE_LEVEL", "7");
-    let postino = builder.start().await?;
+    let postino = builder.set("store.inline_limit", "64KiB").start().await?;
     let maildir = tempfile::tempdir()?;
     write(maildir.path(), 1..=4)?;
     let [validity, ..] = inbox(&postino, BOB).await?;
@@ -181,6 +181,7 @@ async fn assert_uids(postino: &Postino, search: &str, uids: &str) -> Result<()> 
 #[tokio::test]
 async fn a_repeat_after_a_quota_refusal_keeps_all_uids() -> Result<()> {
     let postino = Postino::builder()
+        .set("store.inline_limit", "64KiB")
         .set("quota.warn_at", "[]")
         .start()
         .await?;
