@@ -90,7 +90,8 @@ async fn inbox(postino: &Postino, user: &str) -> Result<[u64; 3]> {
 
 #[tokio::test]
 async fn uids_are_kept_until_both_sides_use_the_same_one() -> Result<()> {
-    let postino = Postino::start().await?;
+    let builder = Postino::builder().set("store.inline_limit", "64KiB");
+    let postino = builder.start().await?;
     postino.until_risen().await?;
     let maildir = tempfile::tempdir()?;
     let import = ["import", BOB, &maildir.path().to_string_lossy()];
