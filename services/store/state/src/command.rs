@@ -13,6 +13,9 @@ use prost::Message;
 /// The version in front of each command. A change that an older replica would misread raises it.
 const VERSION: u8 = 1;
 
+/// What a chunk of an upload starts with.
+const CHUNK: [u8; 2] = [VERSION, 0x32];
+
 /// What a mark for checksums starts with: the version, and the key of the field.
 const MARK: [u8; 3] = [VERSION, 0x82, 0x04];
 
@@ -329,9 +332,12 @@ pub(crate) fn is_mark(bytes: &[u8]) -> bool {
     bytes.starts_with(&MARK)
 }
 
-/// Whether a command is applied in some tens of microseconds: it brings a letter for a few. Told by its first
-/// bytes, too.
+/// Whether a command is applied in some tens of microseconds: it brings a letter for a few, or a chunk. Told
+/// by its first bytes, too.
 pub(crate) fn is_brief(bytes: &[u8]) -> bool {
+    if bytes.starts_with(&CHUNK) {
+        return true;
+    }
     bytes.len() <= FEW_RECIPIENTS && LETTERS.iter().any(|start| bytes.starts_with(start))
 }
 

@@ -1454,7 +1454,10 @@ fn marks_and_brief_commands_are_told_by_their_first_bytes() {
     for (kind, hex) in golden() {
         let is_mark = matches!(kind, Kind::Checksum(_));
         assert_eq!(super::is_mark(&from_hex(hex)), is_mark, "{kind:?}");
-        let is_brief = matches!(kind, Kind::Accept(_) | Kind::Deliver(_));
+        let is_brief = matches!(
+            kind,
+            Kind::Accept(_) | Kind::Deliver(_) | Kind::UploadChunk(_)
+        );
         assert_eq!(super::is_brief(&from_hex(hex)), is_brief, "{kind:?}");
     }
 }
