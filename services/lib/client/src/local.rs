@@ -107,13 +107,16 @@ impl StoreClient {
         local.answer(path, self.quick().attempt, read).await
     }
 
-    /// As [`Self::store_flags`], without gRPC if the store is in this process.
+    /// As [`Self::store_flags`], without a gRPC call of its own where possible.
     #[postino_boxed::boxed]
     pub async fn change_flags(
         &self,
         request: StoreFlagsRequest,
     ) -> Result<StoreFlagsResponse, CallError> {
-        match self.store_flags_locally(&request).await {
+        if let Some(outcome) = self.store_flags_locally(&request).await {
+            return outcome;
+        }
+        match self.store_flags_streamed(&request).await {
             Some(outcome) => outcome,
             None => self.store_flags(request).await,
         }

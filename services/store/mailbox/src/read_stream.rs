@@ -1,17 +1,18 @@
-//! `ReadStream`: many small reads of a shard over one stream.
+//! `ReadStream`: many small reads and flag changes of a shard over one stream.
 
 use std::sync::Arc;
 use std::time::Instant;
 
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt, stream};
 use postino_proto::store::v1::read_stream_server::ReadStream;
 use postino_proto::store::v1::stream_reads_request::Read;
 use postino_proto::store::v1::stream_reads_response::Result as Found;
-use postino_proto::store::v1::{StreamReadsRequest, StreamReadsResponse};
+use postino_proto::store::v1::{StoreFlagsRequest, StreamReadsRequest, StreamReadsResponse};
+use postino_proto::{Fault, FaultKind};
 use postino_store_request::leadership::led_until;
 use postino_store_request::pages::Pages;
 use postino_store_request::required;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::MailboxService;
 use super::reads::only_page;
@@ -40,6 +41,17 @@ impl ReadStream for MailboxService {
                 async move { Ok(service.respond(request).await) }
             })
             .try_buffer_unordered(CONCURRENT);
+        let greeting = StreamReadsResponse {
+            takes_changes: true,
+            ..StreamReadsResponse::default()
+        };
+        let farewell = StreamReadsResponse {
+            ended: true,
+            ..StreamReadsResponse::default()
+        };
+        let greeting = stream::iter(first.sends_changes.then_some(Ok(greeting)));
+        let farewell = stream::iter(first.sends_changes.then_some(Ok(farewell)));
+        let responses = greeting.chain(responses).chain(farewell);
         Ok(Response::new(Box::pin(responses)))
     }
 }
@@ -53,6 +65,7 @@ impl MailboxService {
         StreamReadsResponse {
             id: request.id,
             result,
+            ..StreamReadsResponse::default()
         }
     }
 
@@ -72,12 +85,39 @@ impl MailboxService {
                 "/postino.store.v1.MailboxReads/Fetch",
                 Found::Fetch(Box::pin(only_page(self, request)).await?),
             ),
+            Read::Flags(request) => (
+                "/postino.store.v1.MailStore/StoreFlags",
+                Box::pin(self.flags_streamed(request)).await?,
+            ),
         };
         // A response over the limit would end the stream for all reads. The id takes up to 11 bytes.
         if found.encoded_len() + 11 > self.shards.max_message() {
-            return None;
+            let is_change = matches!(found, Found::Flags(_));
+            return is_change.then(|| Found::Unknown("the response is too large".to_owned()));
         }
-        self.shards.count_answered(path, began);
+        if !matches!(found, Found::Unknown(_)) {
+            self.shards.count_answered(path, began);
+        }
         Some(found)
+    }
+
+    /// `None` if the change may be repeated as a call.
+    async fn flags_streamed(&self, request: StoreFlagsRequest) -> Option<Found> {
+        match self.flags(request).await {
+            Ok(response) => Some(Found::Flags(response)),
+            Err(status) if is_refusal(&status) => None,
+            Err(status) => Some(Found::Unknown(status.message().to_owned())),
+        }
+    }
+}
+
+/// Whether the command was refused by apply, or not submitted.
+fn is_refusal(status: &Status) -> bool {
+    match Fault::of(status) {
+        Some(fault) => fault.kind != FaultKind::Unknown,
+        None => matches!(
+            status.code(),
+            Code::NotFound | Code::InvalidArgument | Code::FailedPrecondition
+        ),
     }
 }

@@ -9,7 +9,7 @@ use postino_proto::store::v1::read_stream_client::ReadStreamClient;
 use postino_proto::store::v1::stream_reads_request::Read;
 use postino_proto::store::v1::stream_reads_response::Result as Found;
 use postino_proto::store::v1::{
-    Account, FetchRequest, OpenMailboxRequest, SelectRequest, StreamReadsRequest,
+    Account, FetchRequest, FlagOperation, OpenMailboxRequest, SelectRequest, StoreFlagsRequest, StreamReadsRequest, UidRange,
 };
 use postino_proto::uid_set;
 use tonic::transport::Endpoint;
@@ -83,9 +83,9 @@ async fn a_stream_answers_small_reads_declines_others_and_ends_with_its_store() 
         ..StreamReadsRequest::default()
     }];
     requests.extend((1..).zip(reads).map(|(id, read)| StreamReadsRequest {
-        shard: 0,
         id,
         read: Some(read),
+        ..StreamReadsRequest::default()
     }));
     let requests = futures::stream::iter(requests).chain(futures::stream::pending());
     let responses = ReadStreamClient::new(channel).stream_reads(requests).await;
@@ -98,6 +98,47 @@ async fn a_stream_answers_small_reads_declines_others_and_ends_with_its_store() 
     node.stop().await;
     let end = tokio::time::timeout(DEADLINE, responses.next()).await;
     assert!(!matches!(end.unwrap(), Some(Ok(_))));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_changes_flags_declines_refused_changes_and_announces_its_end() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::start(directory.path()).await;
+    let (account, mailbox) = fill(&mut node).await;
+    let endpoint = node.store.cluster().endpoint().to_owned();
+    let channel = Endpoint::from_shared(endpoint).unwrap().connect_lazy();
+    let first = StreamReadsRequest {
+        shard: account.shard,
+        sends_changes: true,
+        ..StreamReadsRequest::default()
+    };
+    let see = |id, mailbox| StreamReadsRequest {
+        id,
+        read: Some(Read::Flags(StoreFlagsRequest {
+            account: Some(account),
+            mailbox,
+            uids: vec![UidRange { first: 2, last: 4 }],
+            operation: FlagOperation::Add.into(),
+            system_flags: 1,
+            ..StoreFlagsRequest::default()
+        })),
+        ..StreamReadsRequest::default()
+    };
+    let requests = futures::stream::iter([first, see(1, mailbox), see(2, u64::MAX)]);
+    let responses = ReadStreamClient::new(channel).stream_reads(requests).await;
+    let responses = responses.unwrap().into_inner();
+    let mut responses: Vec<_> = responses.try_collect().await.unwrap();
+    assert_eq!(responses.len(), 4);
+    assert!(responses[0].takes_changes && responses[3].ended);
+    responses[1..3].sort_by_key(|response| response.id);
+    let Some(Found::Flags(changed)) = &responses[1].result else {
+        panic!("{responses:?}");
+    };
+    assert_eq!((changed.messages.len(), &responses[2].result), (3, &None));
+    let state = node.open(account, "INBOX").await;
+    assert_eq!(state.unseen, 7);
+    assert_eq!(state.highest_mod_seq, changed.highest_mod_seq);
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,7 +1,8 @@
-//! Small mailbox reads over one `ReadStream` per shard. A gRPC call costs more than such a read.
+//! Small mailbox reads and flag changes over one `ReadStream` per shard. A gRPC call costs more than they do.
 //!
 //! This is only a shortcut. A read that is traced, that finds no open stream, or that gets no result here is
-//! made as an ordinary call, which finds the leader, retries and reports errors.
+//! made as an ordinary call, which finds the leader, retries and reports errors. So is a change that the
+//! store has refused or not submitted.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,7 +14,7 @@ use postino_proto::store::v1::stream_reads_request::Read;
 use postino_proto::store::v1::stream_reads_response::Result as Found;
 use postino_proto::store::v1::{
     Account, FetchPage, FetchRequest, MailboxState, OpenMailboxRequest, SelectRequest,
-    SelectResponse, StreamReadsRequest, StreamReadsResponse,
+    SelectResponse, StoreFlagsRequest, StoreFlagsResponse, StreamReadsRequest, StreamReadsResponse, UidRange,
 };
 use postino_proto::uid_set;
 use postino_telemetry::propagate;
@@ -24,6 +25,7 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::StoreClient;
+use crate::CallError;
 use crate::retry::Verdict;
 
 /// Reads that wait on one stream at most. Further ones are calls, which the store spreads over its threads.
@@ -38,32 +40,44 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(60);
 const SLOW_READ: Duration = Duration::from_secs(2);
 /// The most bytes that a set of one UID has.
 const ONE_UID_BYTES: usize = 32;
+/// A flag change of more messages is a call: its response would delay the reads.
+const CHANGE_MESSAGES: u64 = 32;
 
 /// The streams of a client. Each has one task, and only that task removes it.
 #[derive(Default)]
 pub(super) struct ReadStreams(Mutex<HashMap<ShardId, Arc<ShardStream>>>);
 
-/// `None` while the stream is being opened, and after it has ended.
 #[derive(Default)]
-struct ShardStream(Mutex<Option<Open>>);
+struct ShardStream(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// `None` while the stream is being opened, and after it was closed for new requests.
+    open: Option<Open>,
+    /// Changes that have no response yet. They cannot be repeated, so they still wait after a slow read has
+    /// closed the stream. A change gets `None` if it was refused or not submitted.
+    changes: HashMap<u64, oneshot::Sender<Option<Found>>>,
+}
 
 struct Open {
     endpoint: String,
     requests: mpsc::UnboundedSender<StreamReadsRequest>,
     last_id: u64,
     waiting: HashMap<u64, oneshot::Sender<Found>>,
+    takes_changes: bool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl ShardStream {
-    fn send(&self, read: Read) -> Option<oneshot::Receiver<Found>> {
-        let mut open = lock(&self.0);
-        let open = open
-            .as_mut()
-            .filter(|open| open.waiting.len() < CONCURRENT)?;
+impl State {
+    /// Sends a request, and returns its id.
+    fn send(&mut self, read: Read) -> Option<u64> {
+        let open = self.open.as_mut()?;
+        if open.waiting.len() + self.changes.len() >= CONCURRENT {
+            return None;
+        }
         open.last_id += 1;
         let request = StreamReadsRequest {
             id: open.last_id,
@@ -71,11 +85,78 @@ impl ShardStream {
             ..StreamReadsRequest::default()
         };
         open.requests.send(request).ok()?;
+        Some(open.last_id)
+    }
+
+    fn send_read(&mut self, read: Read) -> Option<oneshot::Receiver<Found>> {
+        let id = self.send(read)?;
         let (sender, found) = oneshot::channel();
-        open.waiting.insert(open.last_id, sender);
+        self.open.as_mut()?.waiting.insert(id, sender);
         Some(found)
     }
 
+    /// Sends a change if the stream goes to `leader`, and that store takes changes.
+    fn send_change(
+        &mut self,
+        leader: &str,
+        change: Read,
+    ) -> Option<oneshot::Receiver<Option<Found>>> {
+        let open = self.open.as_ref()?;
+        if !open.takes_changes || open.endpoint != leader {
+            return None;
+        }
+        let id = self.send(change)?;
+        let (sender, found) = oneshot::channel();
+        self.changes.insert(id, sender);
+        Some(found)
+    }
+
+    /// Passes a response to its caller, who may have been cancelled. `None` if no more are expected.
+    fn hand_out(&mut self, response: StreamReadsResponse) -> Option<()> {
+        if response.ended {
+            for (_, sender) in self.changes.drain() {
+                let _ = sender.send(None);
+            }
+            if let Some(open) = &mut self.open {
+                open.takes_changes = false;
+            }
+            return None;
+        }
+        if let Some(sender) = self.changes.remove(&response.id) {
+            let _ = sender.send(response.result);
+            return Some(());
+        }
+        let Some(open) = &mut self.open else {
+            return (!self.changes.is_empty()).then_some(());
+        };
+        if response.takes_changes {
+            open.takes_changes = true;
+            return Some(());
+        }
+        let sender = open.waiting.remove(&response.id)?;
+        if let Some(found) = response.result {
+            let _ = sender.send(found);
+        }
+        Some(())
+    }
+
+    /// Closes the stream if it has had no request since the one with `seen_id`, and no change waits. `None`
+    /// if it was closed before.
+    fn close_if_idle(&mut self, seen_id: &mut u64) -> Option<bool> {
+        self.changes.retain(|_, sender| !sender.is_closed());
+        if !self.changes.is_empty() {
+            return Some(false);
+        }
+        let last_id = self.open.as_ref()?.last_id;
+        let is_idle = std::mem::replace(seen_id, last_id) == last_id;
+        if is_idle {
+            self.open = None;
+        }
+        Some(is_idle)
+    }
+}
+
+impl ShardStream {
     /// Hands out the responses until the stream is idle; `None` if it ends or is closed before that.
     async fn receive(&self, mut responses: Streaming<StreamReadsResponse>) -> Option<()> {
         let mut ticks = interval_at(Instant::now() + IDLE_TIMEOUT, IDLE_TIMEOUT);
@@ -84,15 +165,10 @@ impl ShardStream {
             tokio::select! {
                 response = responses.next() => {
                     let response = response?.ok()?;
-                    let sender = lock(&self.0).as_mut()?.waiting.remove(&response.id)?;
-                    if let Some(found) = response.result {
-                        // The reader may have been cancelled.
-                        let _ = sender.send(found);
-                    }
+                    lock(&self.0).hand_out(response)?;
                 }
                 _ = ticks.tick() => {
-                    let last_id = lock(&self.0).as_ref()?.last_id;
-                    if std::mem::replace(&mut seen_id, last_id) == last_id {
+                    if lock(&self.0).close_if_idle(&mut seen_id)? {
                         return Some(());
                     }
                 }
@@ -148,6 +224,48 @@ impl StoreClient {
         }
     }
 
+    /// `None` if nothing was changed.
+    pub(crate) async fn store_flags_streamed(
+        &self,
+        request: &StoreFlagsRequest,
+    ) -> Option<Result<StoreFlagsResponse, CallError>> {
+        let size = |range: &UidRange| u64::from(range.last.saturating_sub(range.first)) + 1;
+        // The stream names no delegate, so apply would not check their rights.
+        if self.is_delegate()
+            || !(1..=CHANGE_MESSAGES).contains(&request.uids.iter().map(size).sum::<u64>())
+            || !propagate::to_record().0.is_empty()
+        {
+            return None;
+        }
+        let mut account = request.account?;
+        let shard = self.home(&mut account);
+        self.refresh_if_old().await;
+        let leader = self.reachable_leader(shard)?;
+        let change = Read::Flags(StoreFlagsRequest {
+            account: Some(account),
+            ..request.clone()
+        });
+        let stream = self.read_stream(shard);
+        let found = lock(&stream.0).send_change(&leader, change)?;
+        let limits = self.patient();
+        let reason = match timeout(limits.call.max(limits.answer), found).await {
+            Ok(Ok(found)) => match found? {
+                Found::Flags(response) => return Some(Ok(response)),
+                Found::Unknown(reason) => reason,
+                _ => "the response is of another kind".to_owned(),
+            },
+            Ok(Err(_)) => "the stream broke".to_owned(),
+            Err(_) => "no answer in time".to_owned(),
+        };
+        self.abandon(shard, &stream);
+        Some(Err(CallError::Unknown(reason)))
+    }
+
+    fn reachable_leader(&self, shard: ShardId) -> Option<String> {
+        let leader = self.lock_view().leader(shard).map(str::to_owned);
+        leader.filter(|leader| !self.is_skipped(leader))
+    }
+
     async fn read_streamed(
         &self,
         mut account: Account,
@@ -158,7 +276,7 @@ impl StoreClient {
         }
         let shard = self.home(&mut account);
         let stream = self.read_stream(shard);
-        let found = stream.send(read(Some(account)))?;
+        let found = lock(&stream.0).send_read(read(Some(account)))?;
         if let Ok(found) = timeout(self.quick().attempt.min(SLOW_READ), found).await {
             return found.ok();
         }
@@ -168,7 +286,7 @@ impl StoreClient {
 
     /// Closes a stream that has failed. Its reads become calls, which must not wait for the same node again.
     fn abandon(&self, shard: ShardId, stream: &ShardStream) {
-        let open = lock(&stream.0).take();
+        let open = lock(&stream.0).open.take();
         if let Some(open) = open {
             self.update(|view| view.forget(shard, &open.endpoint));
         }
@@ -189,11 +307,10 @@ impl StoreClient {
     async fn run_read_stream(self, shard: ShardId, stream: Arc<ShardStream>) {
         match self.open_read_stream(shard).await {
             Ok((open, responses)) => {
-                *lock(&stream.0) = Some(open);
-                if stream.receive(responses).await.is_some() {
-                    *lock(&stream.0) = None;
-                } else {
+                lock(&stream.0).open = Some(open);
+                if stream.receive(responses).await.is_none() {
                     self.abandon(shard, &stream);
+                    lock(&stream.0).changes.clear();
                     sleep(REOPEN_AFTER).await;
                 }
             }
@@ -209,14 +326,14 @@ impl StoreClient {
         shard: ShardId,
     ) -> Result<(Open, Streaming<StreamReadsResponse>), Verdict> {
         self.refresh_if_old().await;
-        let leader = self.lock_view().leader(shard).map(str::to_owned);
-        let leader = leader.filter(|leader| !self.is_skipped(leader));
+        let leader = self.reachable_leader(shard);
         let endpoint = leader.ok_or(Verdict::Elsewhere(None))?;
         let max = self.max_message();
         let open = |channel, _| async move {
             let (requests, later) = mpsc::unbounded_channel();
             let first = StreamReadsRequest {
                 shard: shard.get(),
+                sends_changes: true,
                 ..StreamReadsRequest::default()
             };
             let all = futures::stream::iter([first]).chain(UnboundedReceiverStream::new(later));
@@ -230,7 +347,85 @@ impl StoreClient {
             requests,
             last_id: 0,
             waiting: HashMap::new(),
+            takes_changes: false,
         };
         Ok((open, responses))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::oneshot::error::TryRecvError;
+
+    use super::*;
+
+    const LEADER: &str = "http://leader:1";
+
+    fn opened() -> (State, mpsc::UnboundedReceiver<StreamReadsRequest>) {
+        let (requests, sent) = mpsc::unbounded_channel();
+        let open = Some(Open {
+            endpoint: LEADER.to_owned(),
+            requests,
+            last_id: 0,
+            waiting: HashMap::new(),
+            takes_changes: false,
+        });
+        let changes = HashMap::new();
+        (State { open, changes }, sent)
+    }
+
+    fn change() -> Read {
+        Read::Flags(StoreFlagsRequest::default())
+    }
+
+    fn greet(state: &mut State) {
+        let greeting = StreamReadsResponse {
+            takes_changes: true,
+            ..StreamReadsResponse::default()
+        };
+        assert_eq!(state.hand_out(greeting), Some(()));
+    }
+
+    #[test]
+    fn a_change_goes_only_to_the_known_leader_and_only_if_it_takes_changes() {
+        let (mut state, sent) = opened();
+        assert!(state.send_change(LEADER, change()).is_none());
+        greet(&mut state);
+        assert!(state.send_change("http://successor:1", change()).is_none());
+        assert!(sent.is_empty());
+        assert!(state.send_change(LEADER, change()).is_some());
+        assert_eq!(sent.len(), 1);
+    }
+
+    #[test]
+    fn a_change_gets_its_response_after_the_stream_was_closed() {
+        let (mut state, _sent) = opened();
+        greet(&mut state);
+        let mut found = state.send_change(LEADER, change()).unwrap();
+        assert_eq!(state.close_if_idle(&mut 1), Some(false));
+        state.open = None;
+        assert_eq!(found.try_recv(), Err(TryRecvError::Empty));
+        let result = Some(Found::Flags(StoreFlagsResponse::default()));
+        state.hand_out(StreamReadsResponse {
+            id: 1,
+            result: result.clone(),
+            ..StreamReadsResponse::default()
+        });
+        assert_eq!(found.try_recv(), Ok(result));
+        assert_eq!(state.close_if_idle(&mut 1), None);
+    }
+
+    #[test]
+    fn a_change_without_a_response_may_be_repeated_after_an_orderly_end() {
+        let (mut state, _sent) = opened();
+        greet(&mut state);
+        let mut found = state.send_change(LEADER, change()).unwrap();
+        let farewell = StreamReadsResponse {
+            ended: true,
+            ..StreamReadsResponse::default()
+        };
+        assert_eq!(state.hand_out(farewell), None);
+        assert_eq!(found.try_recv(), Ok(None));
+        assert!(state.send_change(LEADER, change()).is_none());
     }
 }
