@@ -413,6 +413,9 @@ impl Group {
     /// nodes' clocks running at rates within 10 % of each other.
     #[postino_boxed::boxed]
     pub async fn leased_read_index(&self) -> Result<u64, ReadError> {
+        if let Some(index) = self.settled_lease_index() {
+            return Ok(index);
+        }
         let leased = async {
             match beat::lease_index(&self.inner.raft, &self.inner.lease).await {
                 Some(index) => self.applied(index).await.map(|()| Some(index)),
@@ -423,6 +426,23 @@ impl Group {
             Some(index) => Ok(index),
             None => self.read_index().await,
         }
+    }
+
+    /// The applied index, if the lease holds and this leader has applied its whole log. Nothing later can be
+    /// committed then, so the read need not ask openraft's task for the commit index. The metrics may be old:
+    /// every entry passes the tail first, and every vote the lease.
+    pub(crate) fn settled_lease_index(&self) -> Option<u64> {
+        let metrics = self.inner.raft.metrics();
+        let now = metrics.borrow_watched();
+        let (applied, term) = (now.last_applied?, now.vote.leader_id.term);
+        let members = now.membership_config.membership();
+        let is_settled = now.state == ServerState::Leader
+            && now.running_state.is_ok()
+            && applied.leader_id.term == term
+            && self.inner.tail.ends_at(applied.index)
+            && self.inner.lease.holds(now.id, term, members)
+            && self.inner.halted.why().is_none();
+        is_settled.then_some(applied.index)
     }
 
     /// Sends the followers at once what they need to apply `index`, because a read on one waits for it.

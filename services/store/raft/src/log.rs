@@ -141,6 +141,7 @@ impl RaftLogStorage<Config> for LogStore {
             log.bytes += written.row;
             bodies += written.bodies;
             last = entry.log_id.index;
+            self.tail.announce(last);
         }
         self.db.step(Step::Append, |db| db.write(batch))?;
         self.tail.extend(entries);

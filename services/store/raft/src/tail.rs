@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use openraft::EntryPayload;
@@ -13,7 +14,11 @@ const BYTES: usize = 1 << 20;
 
 /// Consecutive entries that end where the log ends, with their bodies.
 #[derive(Default)]
-pub(crate) struct Tail(Mutex<Cached>);
+pub(crate) struct Tail {
+    cached: Mutex<Cached>,
+    /// The index after the last entry that this process has begun to append; 0 before the first.
+    end: AtomicU64,
+}
 
 #[derive(Default)]
 struct Cached {
@@ -36,7 +41,17 @@ pub(crate) fn size(entry: &Entry) -> usize {
 
 impl Tail {
     fn cached(&self) -> MutexGuard<'_, Cached> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records an entry before it is written, and so before any replica can have it.
+    pub(crate) fn announce(&self, index: u64) {
+        self.end.store(index + 1, Ordering::SeqCst);
+    }
+
+    /// Whether the last entry that was announced has this index.
+    pub(crate) fn ends_at(&self, index: u64) -> bool {
+        self.end.load(Ordering::SeqCst) == index + 1
     }
 
     /// Adds entries that were written to the log.

@@ -9,7 +9,8 @@ use postino_proto::store::v1::read_stream_client::ReadStreamClient;
 use postino_proto::store::v1::stream_reads_request::Read;
 use postino_proto::store::v1::stream_reads_response::Result as Found;
 use postino_proto::store::v1::{
-    Account, FetchRequest, FlagOperation, OpenMailboxRequest, SelectRequest, StoreFlagsRequest, StreamReadsRequest, UidRange,
+    Account, FetchRequest, FlagOperation, OpenMailboxRequest, SelectRequest, StoreFlagsRequest,
+    StreamReadsRequest, UidRange,
 };
 use postino_proto::uid_set;
 use tonic::transport::Endpoint;

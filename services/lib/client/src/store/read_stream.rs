@@ -14,7 +14,8 @@ use postino_proto::store::v1::stream_reads_request::Read;
 use postino_proto::store::v1::stream_reads_response::Result as Found;
 use postino_proto::store::v1::{
     Account, FetchPage, FetchRequest, MailboxState, OpenMailboxRequest, SelectRequest,
-    SelectResponse, StoreFlagsRequest, StoreFlagsResponse, StreamReadsRequest, StreamReadsResponse, UidRange,
+    SelectResponse, StoreFlagsRequest, StoreFlagsResponse, StreamReadsRequest, StreamReadsResponse,
+    UidRange,
 };
 use postino_proto::uid_set;
 use postino_telemetry::propagate;

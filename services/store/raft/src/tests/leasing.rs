@@ -37,6 +37,11 @@ async fn a_quiet_group_keeps_its_leader_reads_without_rounds_and_takes_a_write()
     })
     .await;
     assert!(group.is_followed());
+    assert_eq!(group.settled_lease_index(), Some(written.index));
+    // Other replicas could commit and apply this entry first.
+    group.tail().announce(written.index + 1);
+    assert_eq!(group.settled_lease_index(), None);
+    group.tail().announce(written.index);
 
     let before = messages(&nodes);
     for _ in 0..1000 {
@@ -65,6 +70,7 @@ async fn a_transfer_ends_the_lease_at_once() {
     group.give_lead(heir.me().id, DEADLINE).await.unwrap();
     assert!(group.lease().is_revoked(term));
     assert_eq!(lease_index(group.raft(), group.lease()).await, None);
+    assert_eq!(group.settled_lease_index(), None);
     let read = group.leased_read_index().await;
     assert!(matches!(read, Err(ReadError::NotLeader { .. })), "{read:?}");
 }
