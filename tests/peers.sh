@@ -4,7 +4,7 @@
 # usage: peers.sh start DIR SMTP_PORT IMAP_PORT LMTP_PORT | stop DIR | pids DIR      (as root)
 #        peers.sh configure-dovecot DIR IMAP_PORT LMTP_PORT      only writes DIR/dovecot/dovecot.conf
 set -euo pipefail
-# $DOVECOT_SETTINGS is added to Dovecot's configuration.
+# $POSTFIX_SETTINGS is added to Postfix's main.cf, and $DOVECOT_SETTINGS to Dovecot's configuration.
 verb=${1:-} dir=${2:-}
 [ -n "$dir" ] || { sed -n '2,5s/^# //p' "$0" >&2; exit 2; }
 postfix() { env MAIL_CONFIG="$dir/postfix" /usr/sbin/postfix -c "$dir/postfix" "$1" 2>/dev/null; }
@@ -38,6 +38,7 @@ maillog_file = $dir/postfix.log
 maillog_file_prefixes = $dir
 alias_maps =
 alternate_config_directories = $dir/postfix
+${POSTFIX_SETTINGS:-}
 CONF
 }
 

@@ -4,6 +4,7 @@ import json
 import re
 import time
 import urllib.request
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -38,19 +39,29 @@ class Process:
 
 
 class Deployment:
-    """Runs until its lab ends. `flags` are those of `postino serve`."""
+    """Runs until its lab ends. `flags` are those of `postino serve`; `environment` has NAME=VALUE words."""
 
-    def __init__(self, lab: Lab, flags: list[str], stores: int = 3, ingresses: int = 1) -> None:
+    def __init__(
+        self,
+        lab: Lab,
+        flags: list[str],
+        stores: int = 3,
+        ingresses: int = 1,
+        hosts: Path | None = None,
+        environment: Sequence[str] = (),
+    ) -> None:
         self.lab, self.directory = lab, lab.directory / "cluster"
+        self.environment = [f"POSTINO_BIN={lab.programs / 'postino'}", *environment]
+        placed = ["--hosts", str(hosts)] if hosts else []
         lab.callback(self.script, "down")
-        self.script("up", "--tls", "--stores", str(stores), "--ingresses", str(ingresses), "--", *flags)
+        self.script("up", "--tls", "--stores", str(stores), "--ingresses", str(ingresses), *placed, "--", *flags)
         files = {"--certificate": "admin.pem", "--key": "admin.key", "--authorities": "authority.pem"}
         tls = [f"{flag}={self.directory / 'certificates' / name}" for flag, name in files.items()]
         # The flags of an admin command.
         self.target = ["--endpoint", f"http://{self.address('store', 'admin')}", *tls]
 
     def script(self, verb: str, *arguments: str) -> None:
-        run("env", f"POSTINO_BIN={self.lab.programs / 'postino'}", SCRIPT, verb, self.directory, *arguments)
+        run("env", *self.environment, SCRIPT, verb, self.directory, *arguments)
 
     def processes(self, *roles: str) -> list[Process]:
         """Those of the roles, or all."""

@@ -1,0 +1,187 @@
+"""Office mail: three stores with mutual TLS and 100 accounts, beside Postfix with Dovecot.
+
+Syncs take 2 ms longer on both sides, as on a cloud disk. Each message has 4 KiB of text, a random attachment and a
+connection of its own. Figures are medians of alternating rounds, with their ranges.
+
+10k-1, 10k-20, 10k-100   10 KiB over 1, 20 and 100 connections
+100k                     100 KiB over 20 connections
+3m                       3 MiB over 8 connections
+ten                      100 KiB to ten accounts on different shards, over 20 connections
+six                      all of the above, and their geometric mean
+fresh                    bytes that a store of a new cluster writes per byte, for 3 MiB to 50 accounts
+plain                    10k-20 without the slower syncs
+"""
+
+import argparse
+import contextlib
+import shlex
+import signal
+import statistics
+import subprocess
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import servers
+from lab import Lab, run, until
+from office_report import costs_of_postino, report, say
+from office_sides import Mail, Peer, Postino, Round, Side
+
+KIB, MIB = 1 << 10, 1 << 20
+SIX = {
+    "10k-1": Mail(10 * KIB, connections=1, messages=400),
+    "10k-20": Mail(10 * KIB, connections=20, messages=1500),
+    "10k-100": Mail(10 * KIB, connections=100, messages=1500),
+    "100k": Mail(100 * KIB, connections=20, messages=800),
+    "3m": Mail(3 * MIB, connections=8, messages=56),
+    "ten": Mail(100 * KIB, connections=20, messages=160, recipients=10),
+}
+ROWS = SIX | {"fresh": Mail(3 * MIB, connections=4, messages=12, recipients=50), "plain": SIX["10k-20"]}
+SYNC_US = 2000
+# Above this many bytes on disk, the next round gets new servers.
+DISK_LIMIT = 5 << 30
+
+
+@contextlib.contextmanager
+def recording(path: Path, flags: str) -> Iterator[None]:
+    """Runs `perf record` on the whole machine."""
+    path.unlink(missing_ok=True)
+    with subprocess.Popen(["perf", "record", "--quiet", "--all-cpus", "-o", str(path), *shlex.split(flags)]) as perf:
+        try:
+            until("perf records", lambda: perf.poll() is not None or (path.exists() and path.stat().st_size > 0))
+            yield
+            if perf.poll() is not None:
+                raise SystemExit("perf has failed")
+        finally:
+            perf.send_signal(signal.SIGINT)
+
+
+class Bench(contextlib.ExitStack):
+    """Rows share the servers until these hold too much mail, or a row needs another disk."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        super().__init__()
+        self.options = options
+        self.sync_us: int | None = None
+
+    def start(self, sync_us: int, *, with_peer: bool) -> None:
+        self.close()
+        self.lab, self.sync_us = self.enter_context(Lab(self.options.programs)), sync_us
+        shards = [f"store.shards={self.options.shards}"] if self.options.shards else []
+        self.postino = Postino(self.lab, sync_us, shards + self.options.set, self.options.delay)
+        self.sides: list[Side] = [self.postino, Peer(self.lab, sync_us)] if with_peer else [self.postino]
+        self.warm_for: Mail | None = None
+
+    def prepare(self, mail: Mail, sync_us: int) -> list[list[int]]:
+        """Gets the servers ready for a round. Returns its lists of recipients."""
+        if sync_us != self.sync_us or self.disk_use() > DISK_LIMIT:
+            self.start(sync_us, with_peer=self.options.rounds > 0 and not self.options.no_peer)
+            # Dovecot creates a mailbox's files at its first delivery.
+            for side in self.sides:
+                side.deliver(Mail(10 * KIB, 20, servers.ACCOUNTS), self.postino.recipient_lists(1))
+        lists = self.postino.recipient_lists(mail.recipients)
+        if self.warm_for != mail:
+            # Postfix starts a process for each concurrent connection.
+            for side in self.sides:
+                side.deliver(replace(mail, messages=max(mail.connections, mail.messages // 8)), lists)
+                side.rest()
+            self.warm_for = mail
+        return lists
+
+    def disk_use(self) -> int:
+        # The status is ignored: files vanish while du runs.
+        return int(subprocess.run(["du", "-sB1", self.lab.directory], capture_output=True).stdout.split()[0])
+
+    def compare(self, row: str, mail: Mail, sync_us: int) -> float | None:
+        rounds: tuple[list[Round], list[Round]] = ([], [])
+        for number in range(self.options.rounds):
+            lists = self.prepare(mail, sync_us)
+            turns = list(zip(self.sides, rounds, strict=False))
+            for side, results in reversed(turns) if number % 2 else turns:
+                results.append(side.measure(mail, lists))
+        return report(row, mail, *rounds)
+
+    def fresh(self, row: str, mail: Mail, sync_us: int) -> None:
+        self.start(sync_us, with_peer=False)
+        result = self.postino.measure(mail, self.postino.recipient_lists(mail.recipients))
+        written = result.costs["written"] / mail.size
+        flushed = written + self.postino.written_by_restart() / mail.messages / mail.size
+        self.sync_us = None
+        say(row, f"{written:.1f} bytes written per byte and store; {flushed:.1f} with the memtables flushed")
+        say(row, f"accepted {result.accepted:.1f}/s, delivered {result.delivered:.1f}/s")
+        costs_of_postino(row, mail, [result])
+
+    def profile(self, row: str, mail: Mail, sync_us: int) -> None:
+        lists, path = self.prepare(mail, sync_us), Path(f"{self.options.profile}-{row}.perf")
+        with recording(path, self.options.perf_flags):
+            self.postino.deliver(mail, lists)
+        self.postino.rest()
+        say(row, f"profile of {mail.messages} messages: {path}")
+
+    def run(self, row: str) -> float | None:
+        """Returns the ratio of acceptance, if the row has one."""
+        mail = replace(ROWS[row], messages=max(1, round(ROWS[row].messages * self.options.scale)))
+        sync_us = 0 if row == "plain" or self.options.plain_disk else SYNC_US
+        ratio = None
+        if self.options.rounds and row == "fresh":
+            self.fresh(row, mail, sync_us)
+        elif self.options.rounds:
+            ratio = self.compare(row, mail, sync_us)
+        if self.options.profile:
+            self.profile(row, mail, sync_us)
+        return ratio
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("programs", type=Path, help="the directory with postino and load")
+    parser.add_argument("rows", nargs="*", metavar="ROW")
+    parser.add_argument("--rounds", type=int, default=3, help="of each row but fresh; 0 with --profile: only profiles")
+    parser.add_argument("--scale", type=float, default=1, help="a factor for the messages per round")
+    parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a setting of all processes")
+    parser.add_argument("--shards", type=int, help="mail shards, instead of the default")
+    parser.add_argument("--delay", type=float, metavar="MS", help="round-trip time between stores; 0: only the proxy")
+    parser.add_argument("--plain-disk", action="store_true", help="no row has slower syncs")
+    parser.add_argument("--no-peer", action="store_true", help="measure only Postino")
+    parser.add_argument("--profile", metavar="PREFIX", help="record one more round of Postino in PREFIX-ROW.perf")
+    parser.add_argument("--perf-flags", default="", metavar="FLAGS", help="for perf record, such as --perf-flags=-g")
+    options = parser.parse_intermixed_args()
+    options.rows = [row for name in options.rows or ROWS for row in (SIX if name == "six" else [name])]
+    if unknown := set(options.rows) - set(ROWS):
+        parser.error(f"unknown rows: {', '.join(unknown)}")
+    if options.rounds < (0 if options.profile else 1) or options.scale <= 0:
+        parser.error("--rounds and --scale must be positive")
+    if (options.shards is not None and options.shards < 1) or (options.delay or 0) < 0:
+        parser.error("--shards must be positive, and --delay must not be negative")
+    options.programs = options.programs.resolve()
+    return options
+
+
+def describe(options: argparse.Namespace) -> None:
+    program = options.programs / "postino"
+    version = run("env", program, "--version").strip()
+    built = time.strftime("%Y-%m-%d %H:%M", time.gmtime(program.stat().st_mtime))
+    say("build", f"{version} in {options.programs}, of {built} UTC")
+    setup = [f"rounds {options.rounds}", f"scale {options.scale:g}", f"shards {options.shards or 'default'}"]
+    setup.append("plain disk" if options.plain_disk else f"syncs {SYNC_US / 1000:g} ms longer")
+    if options.delay is not None:
+        setup.append(f"{options.delay:g} ms round trip between the stores")
+    say("setup", ", ".join(setup + options.set))
+
+
+def main() -> None:
+    options = parse()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    describe(options)
+    with Lab(options.programs) as shared, Bench(options) as bench:
+        shared.make_network()
+        servers.Sender(shared)
+        ratios = {row: bench.run(row) for row in options.rows}
+        six = [ratio for row in SIX if (ratio := ratios.get(row))]
+        if len(six) == len(SIX):
+            say("six", f"accepted  {statistics.geometric_mean(six):.2f} x, the geometric mean")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,62 @@
+"""The lines that the office benchmark prints."""
+
+import statistics
+from collections.abc import Sequence
+
+from office_sides import Mail, Round
+
+ROLES = ("store", "ingress", "queue", "routing", "access", "proxy")
+
+
+def say(row: str, text: str) -> None:
+    print(f"{row:8} {text}", flush=True)
+
+
+def spread(values: Sequence[float], digits: int, unit: str) -> str:
+    median = f"{statistics.median(values):.{digits}f}{unit}"
+    return median if len(values) == 1 else f"{median} ({min(values):.{digits}f} to {max(values):.{digits}f})"
+
+
+def cost(rounds: list[Round], name: str) -> float:
+    return statistics.median(each.costs[name] for each in rounds)
+
+
+def rates(row: str, what: str, ours: list[float], theirs: list[float]) -> float | None:
+    """Returns the median ratio, if the peer was measured."""
+    line = f"Postino {spread(ours, 1, '/s')}"
+    if not theirs:
+        say(row, f"{what:9} {line}")
+        return None
+    ratios = [one / other for one, other in zip(ours, theirs, strict=True)]
+    say(row, f"{what:9} {spread(ratios, 2, ' x')}  {line}, Postfix {spread(theirs, 1, '/s')}")
+    return statistics.median(ratios)
+
+
+def costs_of_postino(row: str, mail: Mail, rounds: list[Round]) -> None:
+    roles = [role for role in ROLES if role in rounds[0].peak_mib]
+    cpu = ", ".join(f"{role} {cost(rounds, f'cpu {role}') / 1000:.2f}" for role in roles)
+    say(row, f"  Postino CPU ms per message: {cost(rounds, 'cpu') / 1000:.2f} ({cpu})")
+    counts = f"{cost(rounds, 'raft'):.1f} Raft messages, {cost(rounds, 'entries'):.1f} log entries"
+    written = f"{cost(rounds, 'written') / mail.size:.1f} bytes written per byte and store"
+    say(row, f"  Postino per message: {counts}, {cost(rounds, 'syncs'):.2f} syncs; {written}")
+    peaks = ", ".join(f"{role} {max(each.peak_mib[role] for each in rounds)}" for role in roles)
+    say(row, f"  Postino peak MiB per process: {peaks}")
+
+
+def costs_of_peer(row: str, mail: Mail, rounds: list[Round]) -> None:
+    syncs = f"{cost(rounds, 'syncs Postfix'):.2f} + {cost(rounds, 'syncs Dovecot'):.2f} syncs"
+    written = f"{cost(rounds, 'written') / mail.size:.1f} bytes written per byte"
+    say(row, f"  Postfix + Dovecot per message: {cost(rounds, 'cpu') / 1000:.2f} CPU ms, {syncs}; {written}")
+
+
+def report(row: str, mail: Mail, ours: list[Round], theirs: list[Round]) -> float | None:
+    """Returns the median ratio of acceptance, if the peer was measured."""
+    ratio = rates(row, "accepted", [each.accepted for each in ours], [each.accepted for each in theirs])
+    rates(row, "delivered", [each.delivered for each in ours], [each.delivered for each in theirs])
+    costs_of_postino(row, mail, ours)
+    if theirs:
+        costs_of_peer(row, mail, theirs)
+    for name, rounds in (("Postino", ours), ("Postfix", theirs)):
+        if deferred := sum(each.deferred for each in rounds):
+            say(row, f"  {name} deferred {deferred} attempts")
+    return ratio
