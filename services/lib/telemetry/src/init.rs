@@ -19,6 +19,7 @@ use crate::export::{Exporters, environment};
 use crate::json::Traced;
 use crate::metrics::Registry;
 use crate::role::Role;
+use crate::subscriber::Layers;
 
 /// The target of the audit log.
 const AUDIT: &str = "audit=info";
@@ -75,7 +76,7 @@ pub struct TelemetryConfig {
     /// The fraction of new traces that is exported, 0 to 1. A trace with a failure or deferral is
     /// also exported, by the process that sees it and by those it calls afterwards.
     pub sampling: f64,
-    /// Maximum buffered spans of traces that are not sampled so far. A span takes about a kilobyte.
+    /// Maximum buffered spans of traces that are not sampled so far. A span takes about 500 bytes.
     pub held_spans: usize,
     /// Whether spans include full sender and recipient addresses instead of only their domains.
     pub addresses: bool,
@@ -190,10 +191,13 @@ pub fn init(roles: &[Role], config: &TelemetryConfig) -> Result<Guard, InitError
         );
         exporters = Some(made);
     }
-    tracing_subscriber::registry()
-        .with(spans)
-        .with(logs(config)?)
-        .try_init()?;
+    // With an absent layer in the stack, spans and events that no layer wants would still be made.
+    let registry = tracing_subscriber::registry();
+    let layers = match spans {
+        Some(spans) => Layers::new(registry.with(spans).with(logs(config)?), &config.log),
+        None => Layers::new(registry.with(logs(config)?), &config.log),
+    };
+    layers.try_init()?;
     for warning in warnings {
         tracing::warn!("{warning}");
     }

@@ -15,6 +15,7 @@ mod init;
 mod json;
 pub mod mark;
 mod metrics;
+mod packed;
 pub mod propagate;
 mod record;
 mod recorder;
@@ -22,7 +23,10 @@ mod redact;
 mod role;
 mod sampler;
 pub mod span;
+mod subscriber;
+mod traceparent;
 mod undecided;
+mod waiting;
 
 pub use current::{current_trace_id, trace_id};
 pub use grpc::{ServerTrace, ServerTraceLayer};

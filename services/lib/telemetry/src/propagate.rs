@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use opentelemetry::Context;
-use opentelemetry::propagation::{Extractor, Injector, TextMapPropagator};
+use opentelemetry::propagation::{Extractor, TextMapPropagator};
 use opentelemetry::trace::{SpanContext, TraceContextExt};
 use opentelemetry_http::HeaderExtractor;
 use opentelemetry_sdk::propagation::TraceContextPropagator;
 use tonic::codegen::http::HeaderMap;
-use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, KeyRef, MetadataMap};
+use tonic::metadata::{AsciiMetadataValue, KeyRef, MetadataMap};
 use tonic::{Request, Status};
 use tracing::Span;
 
 use crate::current::{current_span, is_exported};
 use crate::recorder::{self, with_record};
 use crate::sampler::is_brief;
-use crate::undecided;
+use crate::{traceparent, undecided};
 
 const TRACEPARENT: &str = "traceparent";
 const TRACESTATE: &str = "tracestate";
@@ -81,28 +81,50 @@ impl RemoteSpan {
     }
 }
 
-/// Writes a span's context as others get it: marked as exported also where the ratio left its trace out
+/// A span's context as others get it: marked as exported also where the ratio left its trace out
 /// and something has failed since. Of a brief one they are not told.
-fn inject(span: SpanContext, carrier: &mut dyn Injector) {
+fn outgoing(span: SpanContext) -> Option<SpanContext> {
     if !span.is_valid() || is_brief(&span) {
-        return;
+        return None;
     }
-    let span = match is_exported(&span) {
+    Some(match is_exported(&span) {
         true => undecided::sampled(&span),
         false => span,
-    };
-    let context = Context::new().with_remote_span_context(span);
-    TraceContextPropagator::new().inject_context(&context, carrier);
+    })
 }
 
 fn extract(carrier: &dyn Extractor) -> RemoteSpan {
+    let Some(parent) = carrier.get(TRACEPARENT).filter(|it| !it.is_empty()) else {
+        return RemoteSpan::default();
+    };
+    if carrier.get(TRACESTATE).is_none_or(str::is_empty)
+        && let Some(span) = traceparent::decode(parent.as_bytes())
+    {
+        return RemoteSpan(span);
+    }
+    // Other programs may send a trace state, or a later version.
     let context = TraceContextPropagator::new().extract_with_context(&Context::new(), carrier);
     RemoteSpan(context.span().span_context().clone())
 }
 
 /// Puts the current span's context into the metadata of a call.
 pub fn inject_grpc(metadata: &mut MetadataMap) {
-    inject(current_span(), &mut IntoMetadata(metadata));
+    let Some(span) = outgoing(current_span()) else {
+        return;
+    };
+    insert(metadata, TRACEPARENT, &traceparent::encode(&span));
+    let state = span.trace_state().header();
+    if !state.is_empty() {
+        insert(metadata, TRACESTATE, state.as_bytes());
+    }
+}
+
+fn insert(metadata: &mut MetadataMap, key: &'static str, value: &[u8]) {
+    if let Ok(mut value) = AsciiMetadataValue::try_from(value) {
+        // The value is new in each call: this keeps it out of the HPACK table.
+        value.set_sensitive(true);
+        metadata.insert(key, value);
+    }
 }
 
 /// Reads the caller's span out of the headers of a request.
@@ -125,19 +147,20 @@ pub fn to_record() -> (String, String) {
 
 /// A span as `(traceparent, tracestate)`, to be stored; both empty if it is not traced.
 pub fn span_to_record(span: &Span) -> (String, String) {
-    let mut pair = Pair::default();
     let context = span.with_subscriber(|(id, dispatch)| recorder::context_of(dispatch, Some(id)));
-    inject(context.unwrap_or(SpanContext::NONE), &mut pair);
-    (pair.traceparent, pair.tracestate)
+    let Some(span) = context.and_then(outgoing) else {
+        return (String::new(), String::new());
+    };
+    let parent = String::from_utf8(traceparent::encode(&span).to_vec());
+    (parent.unwrap_or_default(), span.trace_state().header())
 }
 
 /// The span that was stored with [`to_record`]. What is unreadable is no span.
 pub fn from_record(traceparent: &str, tracestate: &str) -> RemoteSpan {
-    let pair = Pair {
-        traceparent: traceparent.to_owned(),
-        tracestate: tracestate.to_owned(),
-    };
-    extract(&pair)
+    extract(&Pair {
+        traceparent,
+        tracestate,
+    })
 }
 
 /// A tonic interceptor: each call of a client carries the span it is made in.
@@ -148,22 +171,6 @@ impl tonic::service::Interceptor for Inject {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
         inject_grpc(request.metadata_mut());
         Ok(request)
-    }
-}
-
-struct IntoMetadata<'a>(&'a mut MetadataMap);
-
-impl Injector for IntoMetadata<'_> {
-    fn set(&mut self, key: &str, value: String) {
-        if value.is_empty() {
-            return;
-        }
-        let key = AsciiMetadataKey::from_bytes(key.as_bytes());
-        if let (Ok(key), Ok(mut value)) = (key, value.parse::<AsciiMetadataValue>()) {
-            // The value is new in each call: this keeps it out of the HPACK table.
-            value.set_sensitive(true);
-            self.0.insert(key, value);
-        }
     }
 }
 
@@ -183,27 +190,16 @@ impl Extractor for FromMetadata<'_> {
     }
 }
 
-#[derive(Default)]
-struct Pair {
-    traceparent: String,
-    tracestate: String,
+struct Pair<'a> {
+    traceparent: &'a str,
+    tracestate: &'a str,
 }
 
-impl Injector for Pair {
-    fn set(&mut self, key: &str, value: String) {
-        match key {
-            TRACEPARENT => self.traceparent = value,
-            TRACESTATE => self.tracestate = value,
-            _ => {}
-        }
-    }
-}
-
-impl Extractor for Pair {
+impl Extractor for Pair<'_> {
     fn get(&self, key: &str) -> Option<&str> {
         match key {
-            TRACEPARENT => Some(&self.traceparent),
-            TRACESTATE => Some(&self.tracestate),
+            TRACEPARENT => Some(self.traceparent),
+            TRACESTATE => Some(self.tracestate),
             _ => None,
         }
     }

@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 use std::time::SystemTime;
 
-use opentelemetry::trace::{Event, Link, SpanContext, SpanId, SpanKind, Status};
+use opentelemetry::trace::{Event, Link, SpanContext, SpanId, SpanKind, Status, TraceState};
 use opentelemetry::{InstrumentationScope, KeyValue};
 use opentelemetry_sdk::trace::{IdGenerator, RandomIdGenerator, SpanData, SpanEvents, SpanLinks};
 
 use crate::fields::{Fields, LIMIT};
+use crate::packed::{Reader, put_bytes, put_context, put_time, put_with};
 use crate::role::Role;
 use crate::undecided::sampled;
 
@@ -24,7 +25,7 @@ pub(crate) struct Record {
     /// Not valid for a root span.
     pub(crate) parent: SpanContext,
     pub(crate) role: Option<Role>,
-    name: &'static str,
+    name: Cow<'static, str>,
     start: SystemTime,
     pub(crate) end: SystemTime,
     pub(crate) fields: Fields,
@@ -40,7 +41,7 @@ impl Record {
             context: SpanContext::NONE,
             parent: SpanContext::NONE,
             role: None,
-            name,
+            name: Cow::Borrowed(name),
             start,
             end: start,
             fields,
@@ -52,7 +53,7 @@ impl Record {
 
     /// The field `otel.name`, or else the name in the macro.
     pub(crate) fn name(&self) -> &str {
-        self.fields.text("otel.name").unwrap_or(self.name)
+        self.fields.text("otel.name").unwrap_or(&self.name)
     }
 
     /// From the field `otel.kind`.
@@ -87,6 +88,54 @@ impl Record {
 
     pub(crate) fn has_failed(&self) -> bool {
         matches!(self.status, Status::Error { .. })
+    }
+
+    /// Whether [`Self::pack`] loses nothing.
+    pub(crate) fn can_be_packed(&self) -> bool {
+        let links = self.links.iter().map(|link| &link.span_context);
+        let mut contexts = links.chain([&self.context, &self.parent]);
+        self.events.is_empty()
+            && !self.has_failed()
+            && contexts.all(|context| *context.trace_state() == TraceState::default())
+    }
+
+    /// Appends the span without its events, status and trace states.
+    pub(crate) fn pack(&self, out: &mut Vec<u8>) {
+        put_context(out, &self.context);
+        put_context(out, &self.parent);
+        out.push(self.role.map_or(u8::MAX, |role| role as u8));
+        put_bytes(out, self.name.as_bytes());
+        put_time(out, self.start);
+        put_time(out, self.end);
+        self.fields.pack(out);
+        put_with(out, |out| {
+            for link in &self.links {
+                put_context(out, &link.span_context);
+            }
+        });
+    }
+
+    /// Reads the next span that [`Self::pack`] wrote.
+    pub(crate) fn unpack(packed: &mut Reader<'_>) -> Option<Self> {
+        let (context, parent) = (packed.context()?, packed.context()?);
+        let [role] = packed.array::<1>()?;
+        let name = String::from_utf8_lossy(packed.bytes()?).into_owned();
+        let (start, end) = (packed.time()?, packed.time()?);
+        let fields = Fields::unpack(packed)?;
+        let mut links = Reader(packed.bytes()?);
+        let links = std::iter::from_fn(move || links.context());
+        Some(Self {
+            context,
+            parent,
+            role: Role::ALL.into_iter().find(|known| *known as u8 == role),
+            name: Cow::Owned(name),
+            start,
+            end,
+            fields,
+            links: links.map(Link::with_context).collect(),
+            events: Vec::new(),
+            status: Status::Unset,
+        })
     }
 
     /// The spans to export. The links of a root span move to a child without duration: Jaeger takes a

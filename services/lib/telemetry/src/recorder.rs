@@ -12,15 +12,16 @@ use opentelemetry::{KeyValue, Value};
 use opentelemetry_sdk::trace::{IdGenerator, RandomIdGenerator};
 use tracing::span::{self, Attributes, Id};
 use tracing::{Dispatch, Event, Level, Span, Subscriber};
+use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 use tracing_subscriber::registry::{LookupSpan, SpanRef};
-use tracing_subscriber::{Layer, Registry};
 
 use crate::fields::Fields;
 use crate::record::Record;
 use crate::redact::without_local_parts;
 use crate::role::{Role, current_role};
 use crate::sampler::{Share, is_brief};
+use crate::subscriber::recording;
 use crate::undecided::Undecided;
 
 /// Keeps a [`Record`] with each span, and hands it to [`Undecided`] when the span closes.
@@ -105,7 +106,7 @@ where
         let parent = parent.and_then(|parent| self.identify(&parent));
         let (parent, parent_role) = parent.unwrap_or((SpanContext::NONE, None));
         let metadata = attrs.metadata();
-        let mut fields = Fields::with_capacity(attrs.fields().len());
+        let mut fields = Fields::reserved();
         attrs.record(&mut fields);
         let mut record = Record::new(metadata.name(), SystemTime::now(), fields);
         record.parent = parent;
@@ -170,8 +171,8 @@ pub(crate) fn with_record<T>(
     change: impl FnOnce(&Recorder, &mut Record) -> T,
 ) -> Option<T> {
     let changed = span.with_subscriber(|(id, dispatch)| {
-        let recorder = dispatch.downcast_ref::<Recorder>()?;
-        let span = dispatch.downcast_ref::<Registry>()?.span(id)?;
+        let (recorder, spans) = recording(dispatch)?;
+        let span = spans.span(id)?;
         edit(&span, |record| change(recorder, record))
     });
     changed.flatten()
@@ -180,11 +181,9 @@ pub(crate) fn with_record<T>(
 /// The ids of a span, by default the current one, or of its nearest ancestor that is recorded.
 pub(crate) fn context_of(dispatch: &Dispatch, id: Option<&Id>) -> SpanContext {
     let find = || {
-        let recorder = dispatch.downcast_ref::<Recorder>()?;
-        let id = id
-            .cloned()
-            .or_else(|| dispatch.current_span().id().cloned())?;
-        let span = dispatch.downcast_ref::<Registry>()?.span(&id)?;
+        let (recorder, spans) = recording(dispatch)?;
+        let id = id.cloned().or_else(|| spans.current_span().id().cloned())?;
+        let span = spans.span(&id)?;
         let in_ancestors = || span.scope().find_map(|span| recorder.identify(&span));
         recorder.identify(&span).or_else(in_ancestors)
     };
@@ -199,5 +198,7 @@ pub fn exports() -> bool {
 
 /// Asks the recorder; `None` where nothing is exported.
 pub(crate) fn ask<T>(question: impl Fn(&Recorder) -> T) -> Option<T> {
-    tracing::dispatcher::get_default(|dispatch| dispatch.downcast_ref::<Recorder>().map(&question))
+    tracing::dispatcher::get_default(|dispatch| {
+        recording(dispatch).map(|(recorder, _)| question(recorder))
+    })
 }

@@ -64,9 +64,10 @@ impl Role {
 
     /// The role whose crate a `tracing` target such as `postino_ingress::session` belongs to.
     pub(crate) fn of_target(target: &str) -> Option<Self> {
-        let krate = target.split("::").next()?.strip_prefix("postino_")?;
+        let krate = target.strip_prefix("postino_")?;
         // A role may consist of several crates: `postino_store_raft`.
-        krate.split('_').next()?.parse().ok()
+        let name = krate.split(['_', ':']).next()?;
+        Self::ALL.into_iter().find(|role| role.as_str() == name)
     }
 
     /// The role that serves a gRPC path such as `/postino.store.v1.Spool/Accept`.

@@ -7,6 +7,7 @@
 //! open span go when their room is needed, the longest at rest first.
 
 use std::collections::{HashMap, VecDeque};
+use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
@@ -17,11 +18,10 @@ use crate::fields::Fields;
 use crate::record::Record;
 use crate::role::{Role, current_role};
 use crate::sampler::is_brief;
+use crate::waiting::Waiting;
 
 /// Parts with a lock each, so that threads rarely wait for one another.
 const PARTS: usize = 16;
-/// Spans of a usual trace, for which memory is reserved at once.
-const USUAL_SPANS: usize = 8;
 
 /// The undecided traces of a process; all its roles share them.
 #[derive(Debug)]
@@ -68,10 +68,9 @@ impl Undecided {
         if !span.is_valid() || span.is_sampled() || has_ingress || self.has_root(trace) {
             return;
         }
-        let attributes = attributes();
-        let mut fields = Fields::with_capacity(attributes.len() + 1);
+        let mut fields = Fields::reserved();
         fields.set("otel.kind", "producer");
-        for (key, value) in attributes {
+        for (key, value) in attributes() {
             fields.set(key, &value);
         }
         let at = SystemTime::UNIX_EPOCH + Duration::from_millis(at_ms);
@@ -154,9 +153,30 @@ pub(crate) fn sampled(context: &SpanContext) -> SpanContext {
     )
 }
 
+/// Trace ids are random, and a part has a bounded number of them, so their hash needs no key.
+#[derive(Default)]
+struct IdHasher(u64);
+
+impl Hasher for IdHasher {
+    fn write(&mut self, bytes: &[u8]) {
+        for byte in bytes {
+            self.0 = self.0.rotate_left(8) ^ u64::from(*byte);
+        }
+    }
+
+    fn write_u128(&mut self, id: u128) {
+        // The lowest byte has selected the part.
+        self.0 = ((id >> 64) ^ (id >> 8)) as u64;
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
+}
+
 #[derive(Debug, Default)]
 struct Part {
-    traces: HashMap<TraceId, Trace>,
+    traces: HashMap<TraceId, Trace, BuildHasherDefault<IdHasher>>,
     /// Traces at rest, and the number of that rest: one that has gone on since then is not meant.
     resting: VecDeque<(TraceId, u64)>,
     rests: u64,
@@ -167,7 +187,7 @@ struct Part {
 #[derive(Debug, Default)]
 struct Trace {
     open: usize,
-    waiting: Vec<Record>,
+    waiting: Waiting,
     kept: bool,
     has_root: bool,
     rest: u64,
@@ -192,13 +212,10 @@ impl Part {
         known.kept |= failed;
         let mut free = Vec::new();
         if known.kept {
-            free = std::mem::take(&mut known.waiting);
+            free = known.waiting.take();
             self.held -= free.len();
             free.push(ended);
         } else {
-            if known.waiting.is_empty() {
-                known.waiting.reserve(USUAL_SPANS);
-            }
             known.waiting.push(ended);
             self.held += 1;
         }
@@ -217,7 +234,7 @@ impl Part {
         while self.held.max(self.resting.len()) > room {
             let Some((trace, rest)) = self.resting.pop_front() else {
                 let known = self.traces.get_mut(&last);
-                if known.and_then(|known| known.waiting.pop()).is_some() {
+                if known.is_some_and(|known| known.waiting.pop()) {
                     self.held -= 1;
                 }
                 return;
@@ -226,7 +243,7 @@ impl Part {
             if self.traces.get(&trace).is_some_and(is_meant)
                 && let Some(gone) = self.traces.remove(&trace)
             {
-                self.held -= 1 + gone.waiting.len();
+                self.held -= 1 + gone.waiting.count();
             }
         }
     }
@@ -236,7 +253,7 @@ impl Part {
             return Vec::new();
         };
         known.kept = true;
-        self.held -= known.waiting.len();
-        std::mem::take(&mut known.waiting)
+        self.held -= known.waiting.count();
+        known.waiting.take()
     }
 }

@@ -13,6 +13,7 @@ use tracing_subscriber::layer::SubscriberExt;
 
 use super::*;
 use crate::recorder::with_record;
+use crate::subscriber::Layers;
 use crate::{MetricsFormat, mark, propagate};
 
 /// Keeps spans, and fails a batch that has one named "poison".
@@ -56,7 +57,7 @@ impl Process {
         let exporter = |_: &Arc<Health>| Ok::<_, Infallible>(seen.clone());
         let exporters = Exporters::through(exporter, roles, config).expect("it cannot fail");
         let recorder = exporters.recorder(config.sampling, config);
-        let subscriber = tracing_subscriber::registry().with(recorder);
+        let subscriber = Layers::new(tracing_subscriber::registry().with(recorder), "");
         Self {
             exporters,
             seen,
@@ -275,6 +276,53 @@ fn replies_and_warnings_have_addresses_only_if_the_setting_is_on() {
         ];
         assert_eq!(all, expected);
         assert_eq!(event.name, "slow");
+    }
+}
+
+#[test]
+fn a_held_span_keeps_the_types_and_last_values_of_its_attributes() {
+    use opentelemetry::{KeyValue, Value};
+    let process = Process::new(1000);
+    let message = root("message");
+    let held = tracing::info_span!(
+        parent: &message,
+        "held",
+        flag = true,
+        signed = -7,
+        mail.size = u64::MAX,
+        spam.score = 0.5,
+        mail.outcome = "open",
+        shown = %7,
+    );
+    held.record("mail.outcome", "accepted");
+    drop(held);
+    mark::failed(&message, "deferred");
+    let expected = [
+        ("flag", Value::from(true)),
+        ("signed", Value::from(-7_i64)),
+        ("mail.size", Value::from("18446744073709551615")),
+        ("spam.score", Value::from(0.5_f64)),
+        ("mail.outcome", Value::from("accepted")),
+        ("shown", Value::from("7")),
+    ];
+    let expected = expected.map(|(key, value)| KeyValue::new(key, value));
+    assert_eq!(process.spans()[0].attributes, expected);
+}
+
+#[test]
+fn a_call_carries_the_current_span_with_its_trace_state() {
+    let _process = Process::new(1000);
+    let parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00";
+    for state in ["", "vendor=value"] {
+        let span = root("called");
+        propagate::from_record(parent, state).adopt(&span);
+        let mut metadata = tonic::metadata::MetadataMap::new();
+        span.in_scope(|| propagate::inject_grpc(&mut metadata));
+        let header = |key: &str| metadata.get(key).map(|it| it.to_str().expect("text"));
+        let own = parent.replace("b7ad6b7169203331", &context(&span).span_id().to_string());
+        assert_eq!(header("traceparent"), Some(own.as_str()));
+        assert_eq!(header("tracestate"), (!state.is_empty()).then_some(state));
+        assert_eq!(propagate::span_to_record(&span), (own, state.to_owned()));
     }
 }
 
