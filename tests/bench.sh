@@ -5,6 +5,7 @@
 #        bench.sh office [--rounds N] [ROW…]           attachments, several recipients, cloud disks: see bench/office.py
 #        bench.sh mail [--messages N] [ROW…]           replicas, relaying, DKIM and DMARC: see bench/mail.py
 #        bench.sh cluster [ROW…]                       three stores: costs, failover, rest: see bench/cluster.py
+#        bench.sh tracing [--sampling 0.01] [ROW…]     the CPU cost of tracing: see bench/tracing.py
 #        bench.sh scale [--svg FILE] [SERIES…]         3 to 9 stores, 1 to 4 ingress processes: see bench/scale.py
 #        bench.sh directory [--accounts N]             1,000 accounts beside many: see bench/directory.py
 #        bench.sh groups [--members N]                 one message to a large group: see bench/groups.py
@@ -39,7 +40,7 @@ bin=${BIN:-$CARGO_TARGET_DIR/release}
 [ -n "${BIN:-}" ] || cargo build --release --locked --workspace
 # The verdict is shared with chart.sh --pods.
 [ "${1:-}" != scale ] || export PYTHONPATH=$PWD/tests/chart
-if [[ ${1:-} =~ ^(office|mail|cluster|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
+if [[ ${1:-} =~ ^(office|mail|cluster|tracing|scale|directory|groups|encryption|bucket|imap|sieve|spam|recovery|salvage|ldap|dav|web)$ ]]; then
     # Namespaces of its own: the peers need port 53 and /etc/resolv.conf.
     exec unshare --net --mount /usr/bin/python3 -B "tests/bench/$1.py" "$bin" "${@:2}"
 fi

@@ -14,11 +14,10 @@
 #         backlog     delivery to a live destination with a million deferred messages, and the queue's memory
 #         idle        the cost of an idle cluster
 #         mailbox     a mailbox of a million messages beside one of a thousand
-#         tracing     CPU time per message, with and without spans
 #         tracking    a search in a tracking history of a million events
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
-all=(proposals mail accounts failover backlog idle mailbox tracing tracking)
+all=(proposals mail accounts failover backlog idle mailbox tracking)
 usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0" >&2; exit 2; }
 [ $# -eq 0 ] || [[ " ${all[*]} " = *" $1 "* ]] || usage
 

@@ -28,10 +28,13 @@ class Process:
     def anonymous_kib(self) -> int:
         return int(Path(f"/proc/{self.pid}/status").read_text().split("RssAnon:")[1].split()[0])
 
+    def metrics_page(self) -> str:
+        with urllib.request.urlopen(f"http://{self.addresses['http']}/metrics") as page:
+            return str(page.read().decode())
+
     def metrics(self) -> dict[str, float]:
         """Each metric, summed over its labels."""
-        with urllib.request.urlopen(f"http://{self.addresses['http']}/metrics") as page:
-            text = page.read().decode()
+        text = self.metrics_page()
         sums: dict[str, float] = {}
         for name, value in re.findall(r"^(\w+)(?:\{.*\})? (\S+)$", text, re.MULTILINE):
             sums[name] = sums.get(name, 0) + float(value)

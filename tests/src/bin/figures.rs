@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use postino_tests::figures::{backlog, failover, idle, mailbox, tracing, tracking};
+use postino_tests::figures::{backlog, failover, idle, mailbox, tracking};
 use postino_tests::process::unless_stopped;
 
 /// Measures the whole system. Data lies below $TMPDIR and is deleted at the end.
@@ -27,8 +27,6 @@ enum Command {
     Idle(IdleArgs),
     /// What is done to a very large mailbox, beside a small one.
     Mailbox(MailboxArgs),
-    /// What spans cost under full load.
-    Tracing(TracingArgs),
     /// How long a search of a large tracking history takes.
     Tracking {
         /// Events in the history.
@@ -103,22 +101,6 @@ struct MailboxArgs {
     samples: usize,
 }
 
-#[derive(Args)]
-struct TracingArgs {
-    /// Shares of the traces that are exported, each measured beside a server without an exporter.
-    #[arg(long, value_delimiter = ',', default_values_t = [0.0, 0.01, 1.0])]
-    shares: Vec<f64>,
-    /// How often each is measured, in turn and in another order each time.
-    #[arg(long, default_value_t = 8)]
-    rounds: usize,
-    /// Letters each time.
-    #[arg(long, default_value_t = 6000)]
-    messages: usize,
-    /// Connections that send them.
-    #[arg(long, default_value_t = 20)]
-    connections: usize,
-}
-
 #[tokio::main]
 async fn main() -> ExitCode {
     match unless_stopped(run(Cli::parse().command)).await {
@@ -174,14 +156,5 @@ async fn run(command: Command) -> Result<()> {
             .await
         }
         Command::Tracking { events, batch } => tracking::run(events, batch).await,
-        Command::Tracing(arguments) => {
-            tracing::run(tracing::Plan {
-                shares: arguments.shares,
-                rounds: arguments.rounds,
-                messages: arguments.messages,
-                connections: arguments.connections,
-            })
-            .await
-        }
     }
 }

@@ -12,7 +12,6 @@ mod meter;
 mod report;
 #[path = "../../../services/store/benches/figures/space.rs"]
 mod space;
-pub mod tracing;
 pub mod tracking;
 
 #[cfg(test)]
