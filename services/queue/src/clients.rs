@@ -132,8 +132,16 @@ impl Store for StoreClient {
             .queue_id
             .parse()
             .map_err(|_| CallError::Refused("an invalid queue id".into()))?;
-        let body = self.letter_body(id);
+        let (is_streamed, streamed) = (begin.parts.is_empty(), self.letter_body(id));
+        let body = || match is_streamed {
+            true => streamed(),
+            false => futures::stream::empty().boxed(),
+        };
         Ok(StoreClient::deliver(self, begin, body).await?.results)
+    }
+
+    fn by_leader(&self, shards: &[u32]) -> Vec<Vec<u32>> {
+        StoreClient::by_leader(self, shards)
     }
 
     async fn track(

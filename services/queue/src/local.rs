@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use postino_proto::sieve::REJECTED;
 use postino_proto::store::v1::{
-    DeliverBegin, DeliverResult, DeliverStatus, DeliverTarget, FilterReport, Letter,
+    DeliverBegin, DeliverResult, DeliverStatus, DeliverTarget, FilterReport, Letter, ShardTargets,
 };
 use postino_types::{EnhancedStatus, Reply};
-use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
+use tokio::sync::{AcquireError, OnceCell, Semaphore, SemaphorePermit};
 
-use crate::group::GroupEnd;
+use crate::group::{Group, GroupEnd};
 use crate::outcome::Attempted;
 use crate::ports::{CallError, Store};
 use crate::sites::Postponed;
@@ -24,6 +24,17 @@ pub(crate) struct Local {
     memory: Memory,
     retry: Duration,
 }
+
+/// One call for the shards that a node leads. The first group that needs it makes it.
+pub(crate) struct NodeCall {
+    /// The recipients on each shard.
+    shards: BTreeMap<u32, Vec<u32>>,
+    /// `None` if the call has failed.
+    results: OnceCell<Option<Vec<DeliverResult>>>,
+}
+
+/// A call's memory and permit.
+type Turn<'a> = (Option<SemaphorePermit<'a>>, SemaphorePermit<'a>);
 
 /// A bound on what letters under way take: a large one flows through windows of some MiB at both
 /// ends, whatever its size.
@@ -69,21 +80,82 @@ impl Local {
         }
     }
 
-    /// Files a letter for recipients whose mailboxes live on one shard.
+    /// One call for each node that leads several of the groups' shards. They then share commit rounds.
+    pub(crate) fn node_calls(&self, letter: &Letter, groups: &[Group]) -> Vec<NodeCall> {
+        let local = groups.iter().filter_map(|group| match group {
+            Group::Local { shard, recipients } if *shard != 0 => Some((*shard, recipients)),
+            _ => None,
+        });
+        let local: BTreeMap<u32, &Vec<u32>> = local.collect();
+        if letter.parts.is_empty() || local.len() < 2 {
+            return Vec::new();
+        }
+        let shards: Vec<u32> = local.keys().copied().collect();
+        let call = |shards: Vec<u32>| NodeCall {
+            shards: shards
+                .into_iter()
+                .filter_map(|shard| Some((shard, local.get(&shard)?.to_vec())))
+                .collect(),
+            results: OnceCell::new(),
+        };
+        let calls = self.store.by_leader(&shards).into_iter().map(call);
+        calls.filter(|call| call.shards.len() > 1).collect()
+    }
+
+    /// The results of a shard's recipients from their node's call, if it has settled all of them.
+    async fn filed_together(
+        &self,
+        letter: &Letter,
+        call: &NodeCall,
+        recipients: &[u32],
+    ) -> Option<Vec<DeliverResult>> {
+        let deliver = || async {
+            let _turn = self.turn(letter).await.ok()?;
+            let mut shards = call.shards.iter();
+            let (shard, first) = shards.next()?;
+            let other = |(shard, recipients): (&u32, &Vec<u32>)| ShardTargets {
+                shard: *shard,
+                targets: targets(letter, recipients),
+            };
+            let begin = DeliverBegin {
+                others: shards.map(other).collect(),
+                ..begin(letter, *shard, first)
+            };
+            self.store.deliver(begin).await.ok()
+        };
+        let results = call.results.get_or_init(deliver).await.as_ref()?;
+        let own = results.iter().filter(|result| {
+            result.status() != DeliverStatus::Moved && recipients.contains(&result.recipient)
+        });
+        Some(own.cloned().collect::<Vec<_>>()).filter(|own| own.len() == recipients.len())
+    }
+
+    /// Waits until a call may be made.
+    async fn turn(&self, letter: &Letter) -> Result<Turn<'_>, CallError> {
+        let closed = |error: AcquireError| CallError::Unavailable(error.to_string());
+        // The memory first: a large letter that waits must not hold up the small ones.
+        let memory = self.memory.take(letter.size).await.map_err(closed)?;
+        Ok((memory, self.permits.acquire().await.map_err(closed)?))
+    }
+
+    /// Files a letter for recipients whose mailboxes live on one shard. If its node's call leaves any of
+    /// them open, the shard gets a call of its own.
     pub(crate) async fn deliver(
         &self,
         letter: &Letter,
         shard: u32,
         recipients: &[u32],
+        calls: &[NodeCall],
     ) -> GroupEnd {
-        // The memory first: a large letter that waits must not hold up the small ones.
-        let Ok(_memory) = self.memory.take(letter.size).await else {
-            return GroupEnd::postponed(Postponed::briefly(self.retry));
+        let together = match calls.iter().find(|call| call.shards.contains_key(&shard)) {
+            Some(call) => self.filed_together(letter, call, recipients).await,
+            None => None,
         };
-        let Ok(_permit) = self.permits.acquire().await else {
-            return GroupEnd::postponed(Postponed::briefly(self.retry));
+        let filed = match together {
+            Some(results) => Ok(results),
+            None => self.file(letter, shard, recipients).await,
         };
-        match self.file(letter, shard, recipients).await {
+        match filed {
             Ok(results) => {
                 let result = |&recipient: &u32| {
                     let found = results.iter().find(|result| result.recipient == recipient);
@@ -117,6 +189,7 @@ impl Local {
         shard: u32,
         recipients: &[u32],
     ) -> Result<Vec<DeliverResult>, CallError> {
+        let _turn = self.turn(letter).await?;
         let mut results = Vec::with_capacity(recipients.len());
         let mut places = BTreeMap::from([(shard, recipients.to_vec())]);
         let mut asked = BTreeSet::new();
@@ -127,14 +200,7 @@ impl Local {
                     let why = "the mailbox moved too many times".to_owned();
                     return Err(CallError::Unavailable(why));
                 }
-                let begin = DeliverBegin {
-                    shard,
-                    queue_id: letter.queue_id.clone(),
-                    targets: targets(letter, &recipients),
-                    email: letter.email.clone(),
-                    size: letter.size,
-                };
-                let filed = match self.store.deliver(begin).await {
+                let filed = match self.store.deliver(begin(letter, shard, &recipients)).await {
                     Err(CallError::Refused(why)) => {
                         let queue_id = &letter.queue_id;
                         tracing::error!(queue_id, why, "the store refused a delivery");
@@ -159,6 +225,18 @@ impl Local {
             }
             places = moved;
         }
+    }
+}
+
+fn begin(letter: &Letter, shard: u32, recipients: &[u32]) -> DeliverBegin {
+    DeliverBegin {
+        shard,
+        queue_id: letter.queue_id.clone(),
+        targets: targets(letter, recipients),
+        email: letter.email.clone(),
+        size: letter.size,
+        parts: letter.parts.clone(),
+        others: Vec::new(),
     }
 }
 

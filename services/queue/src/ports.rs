@@ -64,6 +64,11 @@ pub trait Store: Send + Sync + 'static {
     async fn settle(&self, request: SettleRequest) -> Result<(), CallError>;
     /// Files a letter, whose accepted message is read from its spool.
     async fn deliver(&self, begin: DeliverBegin) -> Result<Vec<DeliverResult>, CallError>;
+    /// Groups shards by the node that leads them. By default each is alone.
+    #[doc(hidden)]
+    fn by_leader(&self, shards: &[u32]) -> Vec<Vec<u32>> {
+        shards.iter().map(|shard| vec![*shard]).collect()
+    }
     /// The delivery state of an account's messages. By default none is known.
     async fn track(
         &self,

@@ -18,7 +18,7 @@ use crate::asked::Asked;
 use crate::backlog::Backlog;
 use crate::group::{Group, GroupEnd, groups, later, recipient};
 use crate::lease::Lease;
-use crate::local::Local;
+use crate::local::{Local, NodeCall};
 use crate::metrics::Metrics;
 use crate::notify::{NotNow, Notifier, Reported};
 use crate::outcome::{Attempted, Decision, decide};
@@ -97,16 +97,17 @@ impl Desk {
             }
         };
         let now = now_ms();
+        let transaction = self.remote.config.recipients;
+        let mut groups = groups(&letter, now, transaction);
         let job = Job {
             id,
             letter: &letter,
             prefetched: content.map(Prefetched::new),
+            node_calls: self.local.node_calls(&letter, &groups),
             asked,
             lease,
             settler,
         };
-        let transaction = self.remote.config.recipients;
-        let mut groups = groups(&letter, now, transaction);
         let mut next = later(&letter, now);
         let is_remote = |group: &Group| matches!(group, Group::Remote { .. });
         if scope == Scope::Local && groups.iter().any(is_remote) {
@@ -205,7 +206,10 @@ impl Desk {
     async fn attempt(&self, job: &Job<'_>, group: &Group) -> GroupEnd {
         match group {
             Group::Local { shard, recipients } => {
-                self.local.deliver(job.letter, *shard, recipients).await
+                let calls = &job.node_calls;
+                self.local
+                    .deliver(job.letter, *shard, recipients, calls)
+                    .await
             }
             Group::Remote { domain, recipients } => {
                 let tenure = &job.lease.tenure;
@@ -388,6 +392,7 @@ struct Job<'a> {
     id: QueueId,
     letter: &'a Letter,
     prefetched: Option<Prefetched>,
+    node_calls: Vec<NodeCall>,
     asked: Option<Asked>,
     lease: &'a Lease,
     settler: &'a Settler,

@@ -576,6 +576,7 @@ async fn a_node_that_stops_waits_for_a_letter_that_is_coming_in() {
     send(Step::Begin(AcceptBegin {
         queue_id: id.to_string(),
         size_hint: 0,
+        shared: false,
     }))
     .await;
     // More than lies on the way: the node has begun to take it in.

@@ -146,7 +146,7 @@ impl Session {
             grant: None,
         };
         Ok(Letter {
-            upload: self.begin_upload(id, transaction.announced),
+            upload: self.begin_upload(id, transaction.announced, transaction),
             scanner: Scanner::new(ScanLimits::default()),
             separator: match self.server.config.syntax {
                 SyntaxMode::Strict if !self.port.is_submission() => Separator::off(),

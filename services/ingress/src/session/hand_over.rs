@@ -29,8 +29,13 @@ const LAST_QUESTION: Duration = Duration::from_secs(2);
 
 impl Session {
     /// Begins an upload. Only a delegated message must keep its id, and so its shard.
-    pub(super) fn begin_upload(&self, id: QueueId, size: u64) -> AcceptUpload {
-        let upload = self.server.clients.store.accept(id, size);
+    pub(super) fn begin_upload(&self, id: QueueId, size: u64, to: &Transaction) -> AcceptUpload {
+        let mut upload = self.server.clients.store.accept(id, size);
+        // A group counts too: it names shard 0, and its members are on any.
+        let mut local = to.targets.iter().filter_map(|target| target.local.as_ref());
+        if local.any(|local| local.shard != id.shard().get()) {
+            upload = upload.shared();
+        }
         match self.delegation {
             Some(_) => upload,
             None => upload.on_any_shard(),
@@ -113,7 +118,9 @@ impl Session {
             _ => None,
         });
         if let Some(body) = body {
-            structure = self.replace_body(&mut letter, &header, body).await?;
+            structure = self
+                .replace_body(&mut letter, transaction, &header, body)
+                .await?;
             summary.size = structure.size;
             eight_bit |= !body.is_ascii();
         }
@@ -213,7 +220,7 @@ impl Session {
                 }
             };
             upload = match tie {
-                Tie::Loose => self.begin_upload(next, size),
+                Tie::Loose => self.begin_upload(next, size, finish.transaction),
                 // The first copy can still be committed, so this one must keep its id.
                 Tie::Tied => store.accept(next, size),
             };

@@ -5,6 +5,7 @@ use postino_types::Reply;
 
 use super::data::Letter;
 use super::hand_over::refusal;
+use super::mail::Transaction;
 use super::{Session, unavailable};
 
 impl Session {
@@ -15,6 +16,7 @@ impl Session {
     pub(super) async fn replace_body(
         &self,
         letter: &mut Letter,
+        transaction: &Transaction,
         header: &[u8],
         body: &[u8],
     ) -> Result<Structure, Reply> {
@@ -26,7 +28,7 @@ impl Session {
                 tracing::warn!(%error, "a replaced body cannot be stored");
                 unavailable()
             })?;
-            (letter.upload, letter.sent) = (self.begin_upload(id, size), 0);
+            (letter.upload, letter.sent) = (self.begin_upload(id, size, transaction), 0);
         }
         let mut scanner = Scanner::new(Limits::default());
         scanner.feed(header);

@@ -375,6 +375,7 @@ impl<K: Kind> Upload<K> {
 pub struct LetterUpload {
     queue_id: QueueId,
     size_hint: u64,
+    shared: bool,
 }
 
 impl Upload<LetterUpload> {
@@ -385,6 +386,7 @@ impl Upload<LetterUpload> {
             LetterUpload {
                 queue_id,
                 size_hint,
+                shared: false,
             },
         )
     }
@@ -396,6 +398,14 @@ impl Upload<LetterUpload> {
     #[must_use]
     pub fn on_any_shard(mut self) -> Self {
         self.gives_up = GivesUp::ForAnotherShard;
+        self
+    }
+
+    /// For a message that other shards will get too. Each node then stores it once for all of them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shared(mut self) -> Self {
+        self.kind.shared = true;
         self
     }
 
@@ -418,6 +428,7 @@ impl Kind for LetterUpload {
         let begin = AcceptBegin {
             queue_id: self.queue_id.to_string(),
             size_hint: self.size_hint,
+            shared: self.shared,
         };
         AcceptRequest {
             step: Some(AcceptStep::Begin(begin)),

@@ -11,7 +11,7 @@ use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::shards_client::ShardsClient;
 use postino_proto::store::v1::{ProposeRequest, ReadIndexRequest, RefusalKind, Refused};
 use postino_proto::{Fault, FaultKind};
-use postino_store_db::{Db, DbError, Snapshot, Space};
+use postino_store_db::{Db, DbError, ShareId, Snapshot, Space};
 use postino_store_raft::{Group, Proposal, RaftNode, applied_index};
 use postino_store_state::command;
 use postino_store_state::levels;
@@ -181,8 +181,21 @@ impl Shards {
         kind: Kind,
         body: Option<Bytes>,
     ) -> Result<Committed, Status> {
+        self.propose_shared(group, kind, body, None).await
+    }
+
+    /// As [`Shards::propose`]. Each node stores the bodies with one `share` id once, so they must be equal.
+    #[doc(hidden)]
+    pub async fn propose_shared(
+        &self,
+        group: &Group,
+        kind: Kind,
+        body: Option<Bytes>,
+        share: Option<ShareId>,
+    ) -> Result<Committed, Status> {
         self.check_level(group.shard(), &kind)?;
-        let answer = propose_to(group, proposal(kind, body)).await?;
+        let share = share.filter(|_| self.level(group.shard()) >= levels::SHARED_BODIES);
+        let answer = commit(group, proposal(kind, body), share).await?;
         let answer = command::decode_answer(answer).map_err(internal)?;
         match answer {
             Answer::Refused(refused) => Err(refusal(refused)),
@@ -199,8 +212,20 @@ impl Shards {
         kind: Kind,
         body: Option<Bytes>,
     ) -> Result<Committed, Status> {
-        let tried = self.propose(group, kind.clone(), body.clone()).await;
-        match tried {
+        self.propose_shared_following(group, kind, body, None).await
+    }
+
+    /// As [`Shards::propose_following`] and [`Shards::propose_shared`]. Another leader does not share the body.
+    #[doc(hidden)]
+    pub async fn propose_shared_following(
+        &self,
+        group: &Group,
+        kind: Kind,
+        body: Option<Bytes>,
+        share: Option<ShareId>,
+    ) -> Result<Committed, Status> {
+        let tried = self.propose_shared(group, kind.clone(), body.clone(), share);
+        match tried.await {
             // Without a quorum, this node learns of no successor.
             Err(status) if is_elsewhere(&status) && !group.has_lost_quorum() => {
                 // Shorter than the caller waits, who can ask elsewhere, too.
@@ -480,6 +505,14 @@ fn proposal(kind: Kind, body: Option<Bytes>) -> Proposal {
 
 /// Proposes a command.
 pub async fn propose_to(group: &Group, proposal: Proposal) -> Result<Bytes, Status> {
+    commit(group, proposal, None).await
+}
+
+async fn commit(
+    group: &Group,
+    proposal: Proposal,
+    share: Option<ShareId>,
+) -> Result<Bytes, Status> {
     use tracing::Instrument;
     use tracing::field::Empty;
     // What the store does for itself is no trace.
@@ -493,7 +526,10 @@ pub async fn propose_to(group: &Group, proposal: Proposal) -> Result<Bytes, Stat
             raft.fsync_us = Empty,
         ),
     };
-    let applied = group.propose(proposal).instrument(span.clone()).await;
+    let applied = group
+        .propose_shared(proposal, share)
+        .instrument(span.clone())
+        .await;
     let applied = applied.map_err(|error| {
         let fault = Fault::from(error);
         if fault.kind == FaultKind::Unknown {

@@ -1,11 +1,15 @@
 //! Writes to several families that happen together or not at all.
 
-use super::{Db, Family, KeyRange};
+use bytes::Bytes;
+
+use super::shared::LinkChange;
+use super::{Db, Family, KeyRange, ShareId};
 
 /// Writes that happen together or not at all.
 pub struct WriteBatch {
     db: Db,
     rocks: rocksdb::WriteBatch,
+    links: Vec<LinkChange>,
 }
 
 impl WriteBatch {
@@ -13,11 +17,23 @@ impl WriteBatch {
         Self {
             db,
             rocks: rocksdb::WriteBatch::default(),
+            links: Vec::new(),
         }
     }
 
     pub(super) fn into_rocks(self) -> rocksdb::WriteBatch {
         self.rocks
+    }
+
+    pub(super) fn take_link_changes(&mut self) -> Vec<LinkChange> {
+        std::mem::take(&mut self.links)
+    }
+
+    /// Sets the row of a body to a link. The bytes are written only if the node lacks them.
+    pub(super) fn link(&mut self, key: Vec<u8>, id: ShareId, bytes: &Bytes) {
+        self.db.keep_recent(id, bytes);
+        self.put(Family::Bodies, &key, b"");
+        self.links.push(LinkChange::Add(key, id, bytes.clone()));
     }
 
     /// Sets a row.
@@ -30,6 +46,9 @@ impl WriteBatch {
     /// Removes a row; one that is not there is no error.
     pub fn delete(&mut self, family: Family, key: impl AsRef<[u8]>) {
         let handle = self.db.handle(family, key.as_ref());
+        if family == Family::Bodies {
+            self.links.push(LinkChange::Remove(key.as_ref().to_vec()));
+        }
         self.rocks.delete_cf(handle, key);
     }
 
@@ -37,6 +56,9 @@ impl WriteBatch {
     /// later reads near it a little: for many rows at once, not for one or two.
     pub fn delete_range(&mut self, family: Family, range: &KeyRange) {
         let end = range.cut_end();
+        if family == Family::Bodies {
+            self.links.push(LinkChange::RemoveRange(range.clone()));
+        }
         for handle in self.db.handles(family) {
             self.rocks.delete_range_cf(handle, &range.start, &end);
         }

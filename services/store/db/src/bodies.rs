@@ -5,8 +5,9 @@
 
 use bytes::Bytes;
 
+use super::shared::Link;
 use super::{
-    DbError, Family, Key, KeyRange, Read, Snapshot, Space, WriteBatch, last_u32, last_u64,
+    DbError, Family, Key, KeyRange, Read, ShareId, Snapshot, Space, WriteBatch, last_u32, last_u64,
 };
 
 /// Names a body within its shard. The body never changes.
@@ -52,6 +53,24 @@ impl Bodies {
     /// Stores a body.
     pub fn put(self, batch: &mut WriteBatch, id: BodyId, body: &[u8]) {
         batch.put(Family::Bodies, self.key(id), body);
+    }
+
+    /// Stores a body that other shards may have too. The node keeps its bytes once.
+    #[doc(hidden)]
+    pub fn link(self, batch: &mut WriteBatch, id: BodyId, share: ShareId, body: &Bytes) {
+        batch.link(self.key(id).into_vec(), share, body);
+    }
+
+    /// The id by which a body is shared, if it is shared and has this length.
+    #[doc(hidden)]
+    pub fn share_id(
+        self,
+        view: &Snapshot<'_>,
+        id: BodyId,
+        length: u64,
+    ) -> Result<Option<ShareId>, DbError> {
+        let link = Link::of(view, self.key(id).as_slice())?;
+        Ok(link.filter(|it| it.length == length).map(|it| it.id))
     }
 
     /// Deletes a body. A missing one is no error.

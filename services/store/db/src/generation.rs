@@ -222,10 +222,13 @@ impl Db {
         self.sync_wal()?;
         let mut swept = 0;
         for space in doomed {
-            // It may have become the current one since the list was made.
+            if !self.may_sweep(&self.inner.generations.read(), space)? {
+                continue;
+            }
+            // Without the lock, since it may take long. No generation is filled or current a second time.
+            self.release_links(space)?;
             let known = self.inner.generations.read();
-            let doomed = self.get(Family::Meta, doomed_key(space))?.is_some();
-            if known.filling.contains(&space) || !doomed || self.is_viewed(&known, space)? {
+            if !self.may_sweep(&known, space)? {
                 continue;
             }
             self.delete(space)?;
@@ -234,6 +237,12 @@ impl Db {
             swept += 1;
         }
         Ok(swept)
+    }
+
+    fn may_sweep(&self, known: &Known, space: Space) -> Result<bool, DbError> {
+        // It may have become the current one since the list was made.
+        let doomed = self.get(Family::Meta, doomed_key(space))?.is_some();
+        Ok(doomed && !known.filling.contains(&space) && !self.is_viewed(known, space)?)
     }
 
     /// Whether somebody may read a generation that is no longer the current one.

@@ -51,6 +51,7 @@ mod read_errors;
 mod remote;
 mod room;
 mod settings;
+mod shared;
 mod space;
 mod synced;
 mod volume;
@@ -84,6 +85,9 @@ use read_errors::ReadErrors;
 pub use remote::{BodyStream, RemoteBodies};
 pub use room::{Disk, Room, RoomSettings, RoomWatch};
 pub use settings::DbSettings;
+#[doc(hidden)]
+pub use shared::ShareId;
+use shared::Sharing;
 pub use space::{Key, Space};
 use synced::Synced;
 #[doc(hidden)]
@@ -103,6 +107,7 @@ struct Inner {
     /// Which generation of each shard is the current one (see [`Space`]).
     generations: Generations,
     deleted: Deleted,
+    sharing: Sharing,
     remote: std::sync::OnceLock<Arc<dyn RemoteBodies>>,
     volume: std::sync::OnceLock<Volume>,
     /// How much room the disk has, as the last look found it.
@@ -165,6 +170,7 @@ impl Db {
                 path: directory.to_owned(),
                 generations: Generations::default(),
                 deleted: Deleted::default(),
+                sharing: Sharing::default(),
                 remote: std::sync::OnceLock::new(),
                 volume: std::sync::OnceLock::new(),
                 room: watch::Sender::new(Room::Ample),
@@ -191,14 +197,16 @@ impl Db {
     }
 
     /// Writes a batch, all of it or nothing, without waiting for the disk.
-    pub fn write(&self, batch: WriteBatch) -> Result<(), DbError> {
+    pub fn write(&self, mut batch: WriteBatch) -> Result<(), DbError> {
+        let _counted = self.count_links(&mut batch)?;
         let _paused = self.pause_conversion();
         self.written(self.inner.rocks.write(batch.into_rocks()))
     }
 
     /// Writes a batch and returns once it is durable, by RocksDB's own means. The store never does
     /// this: it is what the group commit is measured against.
-    pub fn write_synced(&self, batch: WriteBatch) -> Result<(), DbError> {
+    pub fn write_synced(&self, mut batch: WriteBatch) -> Result<(), DbError> {
+        let _counted = self.count_links(&mut batch)?;
         let mut synced = rocksdb::WriteOptions::default();
         synced.set_sync(true);
         let _paused = self.pause_conversion();

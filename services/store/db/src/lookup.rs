@@ -22,6 +22,9 @@ impl Db {
         let mut values = self.step_through(ReadOptions::default(), family, &keys)?;
         let rest = &keys[values.len()..];
         values.extend(self.get_batched(&ReadOptions::default(), family, rest)?);
+        for (key, value) in keys.iter().zip(&mut values) {
+            *value = self.followed(family, key, value.take())?;
+        }
         Ok(values)
     }
 

@@ -37,10 +37,11 @@ impl Db {
         let attempt = |tolerance| {
             mirror(original, overlay, tolerance)?;
             let open = |encryption| open(overlay, tolerance, encryption);
-            match keyring.filter(|_| is_encrypted) {
+            let opened = match keyring.filter(|_| is_encrypted) {
                 Some(keyring) => Self::open_sealed(overlay, keyring, &open),
                 None => open(None),
-            }
+            };
+            opened.inspect(|db| db.inner.sharing.stop_counting())
         };
         let damage = match attempt(Tolerance::None) {
             Ok(db) => return Ok((db, None)),

@@ -5,6 +5,7 @@ use rocksdb::{DBPinnableSlice, DBRawIteratorWithThreadMode, ReadOptions};
 
 use super::budget::Budget;
 use super::encryption::Opener;
+use super::shared::{Link, is_link};
 use super::{Db, DbError, Direction, Family, KeyRange};
 
 /// Reading rows, from the database as it is or from a [`Snapshot`] of it.
@@ -48,6 +49,11 @@ pub type LentRow<'a> = (&'a [u8], &'a [u8]);
 /// iterator it hands out copies.
 pub struct Scan<'a> {
     db: &'a Db,
+    family: Family,
+    /// Where links are followed; `None` for a scan of the database as it is.
+    view: Option<&'a Snapshot<'a>>,
+    /// The last value, if its row was a link.
+    shared: Option<Bytes>,
     opener: Opener<'a>,
     /// The last value, if it was sealed.
     plaintext: Vec<u8>,
@@ -78,6 +84,9 @@ impl<'a> Scan<'a> {
     ) -> Self {
         Self {
             db,
+            family,
+            view: None,
+            shared: None,
             opener: db.opener(family),
             plaintext: Vec::new(),
             columns: db.handles(family).into_iter().map(open).collect(),
@@ -90,6 +99,35 @@ impl<'a> Scan<'a> {
 
     /// The next row, or `None` at the end of the range.
     pub fn advance(&mut self) -> Result<Option<LentRow<'_>>, DbError> {
+        self.shared = None;
+        while self.shared.is_none() {
+            if !self.step()? {
+                return Ok(None);
+            }
+            let row = self.columns[self.current].item();
+            let Some((key, _)) = row.filter(|row| is_link(self.family, Some(row.1))) else {
+                break;
+            };
+            self.shared = match self.view {
+                Some(view) => Some(view.follow(once, key)?),
+                // It may have been deleted since the scan began.
+                None => self.db.snapshot().get_once(self.family, key)?,
+            };
+        }
+        let Some((key, stored)) = self.columns[self.current].item() else {
+            return Ok(None);
+        };
+        if let Some(shared) = &self.shared {
+            return Ok(Some((key, shared)));
+        }
+        spend_octets(self.budget, stored.len())?;
+        let value = self.opener.lend(key, stored, &mut self.plaintext)?;
+        spend_octets(self.budget, value.len().saturating_sub(stored.len()))?;
+        Ok(Some((key, value)))
+    }
+
+    /// Goes to the next row, and returns whether there is one.
+    fn step(&mut self) -> Result<bool, DbError> {
         if let Some(budget) = self.budget {
             budget.spend(1)?;
         }
@@ -103,7 +141,7 @@ impl<'a> Scan<'a> {
             }
             (State::Inside, Direction::Forward) => columns[self.current].next(),
             (State::Inside, Direction::Reverse) => columns[self.current].prev(),
-            (State::End, _) => return Ok(None),
+            (State::End, _) => return Ok(false),
         }
         self.state = State::End;
         // One that failed looks as if it had no more rows.
@@ -118,17 +156,11 @@ impl<'a> Scan<'a> {
             Direction::Reverse => keys.max(),
         };
         let Some((_, column)) = next else {
-            return Ok(None);
+            return Ok(false);
         };
         self.current = column;
         self.state = State::Inside;
-        let Some((key, stored)) = self.columns[column].item() else {
-            return Ok(None);
-        };
-        spend_octets(self.budget, stored.len())?;
-        let value = self.opener.lend(key, stored, &mut self.plaintext)?;
-        spend_octets(self.budget, value.len().saturating_sub(stored.len()))?;
-        Ok(Some((key, value)))
+        Ok(true)
     }
 }
 
@@ -174,7 +206,8 @@ impl Read for Db {
         let handle = self.handle(family, key.as_ref());
         let opener = self.opener(family);
         let row = self.checked(self.inner.rocks.get_pinned_cf(handle, key.as_ref()))?;
-        row.map(|row| opener.copy(key.as_ref(), &row)).transpose()
+        let value = row.map(|row| opener.copy(key.as_ref(), &row)).transpose()?;
+        self.followed(family, key.as_ref(), value)
     }
 
     fn multi_get(
@@ -273,6 +306,29 @@ impl<'a> Snapshot<'a> {
 
     fn get_with(
         &self,
+        options: fn() -> ReadOptions,
+        family: Family,
+        key: &[u8],
+    ) -> Result<Option<Bytes>, DbError> {
+        let value = self.get_row(options(), family, key)?;
+        match is_link(family, value.as_deref()) {
+            true => self.follow(options, key).map(Some),
+            false => Ok(value),
+        }
+    }
+
+    /// The bytes of a body whose row is empty.
+    fn follow(&self, options: fn() -> ReadOptions, key: &[u8]) -> Result<Bytes, DbError> {
+        let Some(link) = Link::of(self, key)? else {
+            return Ok(Bytes::new());
+        };
+        let bytes = self.get_row(options(), Family::Bodies, link.id.key().as_slice())?;
+        // Taken for a deleted body, the loss would spread to other replicas and to backups.
+        bytes.ok_or_else(|| DbError::corrupt("a shared body is missing"))
+    }
+
+    fn get_row(
+        &self,
         options: ReadOptions,
         family: Family,
         key: &[u8],
@@ -298,7 +354,7 @@ impl<'a> Snapshot<'a> {
         family: Family,
         key: impl AsRef<[u8]>,
     ) -> Result<Option<Bytes>, DbError> {
-        self.get_with(once(), family, key.as_ref())
+        self.get_with(once, family, key.as_ref())
     }
 
     fn scan_with(&self, options: fn() -> ReadOptions, family: Family, range: KeyRange) -> Scan<'_> {
@@ -306,14 +362,14 @@ impl<'a> Snapshot<'a> {
             let options = bounded(self.limited(options()), &range);
             self.rocks.raw_iterator_cf_opt(handle, options)
         });
-        scan.budget = self.budget.as_ref();
+        (scan.budget, scan.view) = (self.budget.as_ref(), Some(self));
         scan
     }
 }
 
 impl Read for Snapshot<'_> {
     fn get(&self, family: Family, key: impl AsRef<[u8]>) -> Result<Option<Bytes>, DbError> {
-        self.get_with(ReadOptions::default(), family, key.as_ref())
+        self.get_with(ReadOptions::default, family, key.as_ref())
     }
 
     fn multi_get(
@@ -334,6 +390,11 @@ impl Read for Snapshot<'_> {
         let mut values = self.db.step_through(options(), family, &keys)?;
         let rest = &keys[values.len()..];
         values.extend(self.db.get_batched(&options(), family, rest)?);
+        for (key, value) in keys.iter().zip(&mut values) {
+            if is_link(family, value.as_deref()) {
+                *value = Some(self.follow(ReadOptions::default, key)?);
+            }
+        }
         Ok(values)
     }
 

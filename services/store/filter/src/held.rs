@@ -116,6 +116,7 @@ impl FilterService {
                 }],
                 email: Some(email.clone()),
                 size: command.size,
+                ..DeliverBegin::default()
             };
             Box::pin(self.deliver_copy(begin, &open))
                 .await

@@ -6,7 +6,6 @@ use postino_proto::mail::v1::TraceContext;
 use postino_proto::store::v1::append_request::Step as AppendStep;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::deliver_request::Step as DeliverStep;
 use postino_proto::store::v1::open_mailbox_request::Which;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
@@ -19,9 +18,8 @@ use postino_store_request::{convert, required};
 use postino_store_state::apply;
 use postino_store_state::model::Rows;
 use postino_store_state::model::mailbox::{self, MailboxRow};
-use postino_store_state::model::spool::{self, LetterRow};
+use postino_store_state::model::spool;
 use postino_telemetry::propagate;
-use postino_types::QueueId;
 use prost::Message;
 use tonic::{Status, Streaming};
 
@@ -311,90 +309,6 @@ impl MailboxService {
         });
         check.await
     }
-
-    pub(crate) async fn deliver_letter(
-        &self,
-        mut steps: Streaming<DeliverRequest>,
-    ) -> Result<DeliverResponse, Status> {
-        let _work = self.work.begin();
-        let Some(DeliverStep::Begin(begin)) = steps.message().await?.and_then(|step| step.step)
-        else {
-            return Err(Status::invalid_argument("a delivery starts with begin"));
-        };
-        let group = self.shards.mail(begin.shard)?;
-        let id = convert::queue_id(&begin.queue_id)?;
-        let email = required(begin.email, "the email")?;
-        let span = tracing::Span::current();
-        span.record("mail.queue_id", tracing::field::display(id));
-        span.record("email.message_id", email.message_id.as_str());
-        // A letter of this very shard is here already.
-        let spooled = id.shard() == group.shard() && self.is_spooled(&group, id).await?;
-        let intake = Intake::new(&self.uploads, group.clone(), &format!("d{id}"));
-        let account = match begin.targets.as_slice() {
-            [target] => Some(target.account),
-            _ => None,
-        };
-        let mut intake = intake.accepted(begin.size).of(account);
-        loop {
-            match steps.message().await?.and_then(|request| request.step) {
-                Some(DeliverStep::Chunk(_)) if spooled => {}
-                Some(DeliverStep::Chunk(chunk)) => intake.push(chunk).await?,
-                Some(DeliverStep::Finish(_)) => break,
-                Some(DeliverStep::Begin(_)) => {
-                    return Err(Status::invalid_argument("a second begin"));
-                }
-                None => return Err(Status::cancelled("the message ended without finish")),
-            }
-        }
-        let (source, mut body) = match spooled {
-            true => {
-                let source = BodySource {
-                    spooled_queue_id: id.to_string(),
-                    ..BodySource::default()
-                };
-                (source, None)
-            }
-            false if intake.octets() != begin.size => {
-                return Err(Status::invalid_argument("the message is missing data"));
-            }
-            false => {
-                let taken = intake.finish(Bytes::new()).await?;
-                (taken.source, taken.body)
-            }
-        };
-        let wanted = begin.targets.len();
-        let mut command = DeliverCommand {
-            queue_id: id.to_string(),
-            targets: begin.targets,
-            email_size: email.size,
-            email: email.encode_to_vec().into(),
-            body: Some(source),
-            trace: current_trace(),
-        };
-        self.filter
-            .filter_delivered(group.shard(), id, begin.size, &mut command, &mut body)
-            .await?;
-        let committed = self.shards.propose(&group, Kind::Deliver(command), body);
-        let is_settled = |result: &&DeliverResult| result.status() != DeliverStatus::Unspecified;
-        match committed.await?.answer {
-            Answer::Delivered(done) if done.results.iter().filter(is_settled).count() < wanted => {
-                let why = "the scripts of some recipients have yet to run; try again";
-                Err(Fault::new(FaultKind::Overloaded, why).into())
-            }
-            Answer::Delivered(delivered) => Ok(delivered),
-            answer => unexpected(&answer),
-        }
-    }
-
-    async fn is_spooled(&self, group: &Group, id: QueueId) -> Result<bool, Status> {
-        let row = self.shards.read(group, move |snapshot, space| {
-            let key = spool::letter(space, &id);
-            snapshot
-                .row::<LetterRow>(Family::Spool, key)
-                .map_err(broken)
-        });
-        Ok(row.await?.is_some())
-    }
 }
 
 async fn store_flags(
@@ -517,7 +431,7 @@ async fn expunge(
 }
 
 /// The trace of the call that is being served, encoded; empty if it is not traced.
-fn current_trace() -> Bytes {
+pub(crate) fn current_trace() -> Bytes {
     let (traceparent, tracestate) = propagate::to_record();
     let trace = TraceContext {
         traceparent,

@@ -9,6 +9,7 @@ mod blobs;
 mod catalog;
 mod change;
 mod delegate;
+mod deliver;
 mod details;
 mod documents;
 mod import;

@@ -11,6 +11,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::ClientWriteError;
 use openraft::impls::OneshotResponder;
 use openraft::raft::ClientWriteResult;
+use postino_store_db::ShareId;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::address::AddressBook;
@@ -27,6 +28,8 @@ use super::types::{Batch, Body, Command, Config, Raft};
 /// A proposal that waits for its turn.
 pub(crate) struct Pending {
     pub proposal: Proposal,
+    /// Names its body, if other shards may have it too.
+    pub share: Option<ShareId>,
     pub answer: oneshot::Sender<Result<Applied, ProposeError>>,
     /// Set by the batcher when it submits the proposal, or by the caller when it withdraws it.
     pub claimed: Arc<AtomicBool>,
@@ -133,7 +136,7 @@ impl Batcher {
             commands.push(Command {
                 command: pending.proposal.command,
                 body: match pending.proposal.body {
-                    Some(body) if !body.is_empty() => Body::Inline(body),
+                    Some(body) if !body.is_empty() => Body::of(body, pending.share),
                     _ => Body::None,
                 },
             });

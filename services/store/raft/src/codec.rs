@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use openraft::{BasicNode, EntryPayload};
 use postino_proto::raft::v1 as proto;
+use postino_store_db::ShareId;
 
 use super::types::{
     Batch, Body, Command, CommittedLeaderId, Entry, LogId, Membership, StoredMembership, Vote,
@@ -104,12 +106,17 @@ fn command_out(command: &Command, to: To) -> Result<proto::Command, CodecError> 
         (Body::None, _) => None,
         (Body::Gone(len), _) => Some(Out::Gone(*len)),
         (body, To::Disk) => Some(Out::Stored(body.len())),
-        (Body::Inline(body), To::Peer) => Some(Out::Inline(body.clone())),
+        (Body::Inline(body) | Body::Shared(_, body), To::Peer) => Some(Out::Inline(body.clone())),
         (Body::Stored(_), To::Peer) => return Err(CodecError::BodyNotJoined),
+    };
+    let share_id = match (&command.body, to) {
+        (Body::Shared(id, _), To::Peer) => id.to_bytes(),
+        _ => Bytes::new(),
     };
     Ok(proto::Command {
         command: command.command.clone(),
         body,
+        share_id,
     })
 }
 
@@ -138,7 +145,7 @@ fn command_in(command: proto::Command) -> Command {
             Some(In::Stored(len)) => Body::Stored(len),
             Some(In::Gone(len)) => Body::Gone(len),
             Some(In::Inline(body)) if body.is_empty() => Body::None,
-            Some(In::Inline(body)) => Body::Inline(body),
+            Some(In::Inline(body)) => Body::of(body, ShareId::parse(&command.share_id)),
         },
     }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
-use postino_store_db::Room;
+use postino_store_db::{Room, ShareId};
 use postino_types::{NodeId, Opaque, ShardId};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
@@ -324,8 +324,18 @@ impl Group {
     /// Proposals that wait at the same time share an entry and a sync. Dropping
     /// the future does not take the command back.
     pub async fn propose(&self, proposal: Proposal) -> Result<Applied, ProposeError> {
+        self.propose_shared(proposal, None).await
+    }
+
+    /// As [`Group::propose`]. Each node stores the bodies with one `shared` id once, so they must be equal.
+    #[doc(hidden)]
+    pub async fn propose_shared(
+        &self,
+        proposal: Proposal,
+        shared: Option<ShareId>,
+    ) -> Result<Applied, ProposeError> {
         let began = Instant::now();
-        let outcome = self.submit(proposal).await;
+        let outcome = self.submit(proposal, shared).await;
         self.inner.counters.proposed(&outcome, began);
         outcome
     }
@@ -340,7 +350,11 @@ impl Group {
         self.is_leader() && self.inner.prober.is_disconnected(&self.inner.raft)
     }
 
-    async fn submit(&self, proposal: Proposal) -> Result<Applied, ProposeError> {
+    async fn submit(
+        &self,
+        proposal: Proposal,
+        shared: Option<ShareId>,
+    ) -> Result<Applied, ProposeError> {
         let room = *self.inner.room.borrow();
         if !(room.is_ample() || proposal.urgent && room == Room::Low) {
             return Err(ProposeError::DiskFull);
@@ -375,6 +389,7 @@ impl Group {
         let claimed = Arc::new(AtomicBool::new(false));
         let pending = Pending {
             proposal,
+            share: shared,
             answer,
             claimed: Arc::clone(&claimed),
             budget: (budget, share),

@@ -11,11 +11,12 @@ use std::time::Duration;
 
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
-use postino_store_db::{Bodies, Db, Family, KeyRange, Read, Space, Step};
+use postino_store_db::{Bodies, Db, Family, KeyRange, Read, Space, Step, WriteBatch};
 use postino_types::ShardId;
 
 use super::codec;
 use super::counters::Counters;
+use super::halt::Cure;
 use super::reader::LogReader;
 use super::release::Alive;
 use super::retention::{Extent, Retention};
@@ -96,6 +97,18 @@ impl LogStore {
         })
     }
 
+    /// Writes a batch with bodies. That reads the counts of shared ones, so it can fail as a read does.
+    fn write(&self, step: Step, batch: WriteBatch) -> io::Result<()> {
+        let written = self.db.step(step, |db| db.write(batch));
+        if let Err(error) = &written
+            && error.is_io_failure()
+            && self.db.failure().borrow().is_none()
+        {
+            self.alive.halted.halt(error, Cure::Restart);
+        }
+        Ok(written?)
+    }
+
     /// Where the log lies. It moves when a snapshot is installed, while openraft writes nothing:
     /// the purge of what the snapshot holds waits for it, and all that follows waits for the purge.
     fn space(&self) -> io::Result<Space> {
@@ -143,7 +156,7 @@ impl RaftLogStorage<Config> for LogStore {
             last = entry.log_id.index;
             self.tail.announce(last);
         }
-        self.db.step(Step::Append, |db| db.write(batch))?;
+        self.write(Step::Append, batch)?;
         self.tail.extend(entries);
         self.counters.appended(log.entries, log.bytes + bodies);
         self.retention.appended(last, log);
@@ -168,7 +181,7 @@ impl RaftLogStorage<Config> for LogStore {
         batch.delete_range(Family::Log, &tail);
         // Entries that are truncated were never applied, so nothing refers to their bodies.
         Bodies::of(space).truncate(&mut batch, from);
-        self.db.step(Step::Truncate, |db| db.write(batch))?;
+        self.write(Step::Truncate, batch)?;
         self.retention.truncated(from);
         Ok(())
     }

@@ -48,6 +48,7 @@ pub(crate) async fn run(node: RaftNode) {
         let is_beat = now >= next_beat;
         if is_beat {
             next_beat = now + interval;
+            node.db().age_recent();
         }
         let mut beats = BTreeMap::new();
         let mut wake = next_beat;

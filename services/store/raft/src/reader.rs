@@ -116,14 +116,14 @@ impl LogReader {
             if bytes > self.message_bytes && !entries.is_empty() {
                 break;
             }
-            join_bodies(&view, space, &mut entry)?;
+            join_bodies(&self.db, &view, space, &mut entry)?;
             push_next(&mut entries, first(range), entry)?;
         }
         Ok(entries)
     }
 }
 
-fn join_bodies(view: &Snapshot<'_>, space: Space, entry: &mut Entry) -> io::Result<()> {
+fn join_bodies(db: &Db, view: &Snapshot<'_>, space: Space, entry: &mut Entry) -> io::Result<()> {
     let index = entry.log_id.index;
     let EntryPayload::Normal(batch) = &mut entry.payload else {
         return Ok(());
@@ -131,8 +131,13 @@ fn join_bodies(view: &Snapshot<'_>, space: Space, entry: &mut Entry) -> io::Resu
     for (number, command) in (0_u32..).zip(&mut batch.commands) {
         if let Body::Stored(len) = command.body {
             let id = BodyId::new(index, number);
-            command.body = match Bodies::of(space).get(view, id)? {
-                Some(body) if body.len() as u64 == len => Body::Inline(body),
+            let share = Bodies::of(space).share_id(view, id, len)?;
+            let body = match share.and_then(|share| db.recent(share)) {
+                None => Bodies::of(space).get(view, id)?,
+                recent => recent,
+            };
+            command.body = match body {
+                Some(body) if body.len() as u64 == len => Body::of(body, share),
                 None if applied_index(view, space)? >= index => Body::Gone(len),
                 _ => {
                     let reason = format!("body {number} of entry {index} is damaged");

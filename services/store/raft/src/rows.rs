@@ -120,6 +120,10 @@ pub(crate) fn put_entry(
                     Bodies::of(space).put(batch, BodyId::new(index, number), body);
                     bodies += body.len() as u64;
                 }
+                Body::Shared(id, body) => {
+                    Bodies::of(space).link(batch, BodyId::new(index, number), *id, body);
+                    bodies += body.len() as u64;
+                }
                 // Only the lean reader makes such entries, and it feeds apply alone.
                 Body::Stored(_) => return Err(CodecError::BodyNotJoined),
             }

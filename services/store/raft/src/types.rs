@@ -8,6 +8,7 @@ use openraft::impls::TokioRuntime as Runtime;
 use openraft::impls::{InlineBatch, OneshotResponder};
 use openraft::vote::leader_id_std;
 use openraft::{AnyError, BasicNode, EntryPayload, OptionalSend, RaftTypeConfig};
+use postino_store_db::ShareId;
 
 use super::apply::StateMachine;
 #[cfg(test)]
@@ -70,6 +71,8 @@ pub(crate) enum Body {
     None,
     /// Here it is: proposed, or on its way to a replica.
     Inline(Bytes),
+    /// The same, for bytes that other shards may have too.
+    Shared(ShareId, Bytes),
     /// It lies beside the log and has this length, in bytes.
     Stored(u64),
     /// It had this length, in bytes; a state ahead of this entry let go of it, and
@@ -78,10 +81,17 @@ pub(crate) enum Body {
 }
 
 impl Body {
+    pub(crate) fn of(bytes: Bytes, share: Option<ShareId>) -> Self {
+        match share {
+            Some(id) => Self::Shared(id, bytes),
+            None => Self::Inline(bytes),
+        }
+    }
+
     pub(crate) fn len(&self) -> u64 {
         match self {
             Self::None => 0,
-            Self::Inline(body) => body.len() as u64,
+            Self::Inline(body) | Self::Shared(_, body) => body.len() as u64,
             Self::Stored(len) | Self::Gone(len) => *len,
         }
     }

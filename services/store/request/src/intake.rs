@@ -5,6 +5,7 @@ use bytes::{Bytes, BytesMut};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{BodySource, UploadChunkCommand};
 use postino_proto::{Fault, FaultKind};
+use postino_store_db::ShareId;
 use postino_store_raft::Group;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -30,6 +31,8 @@ pub struct Intake {
     /// Most octets.
     limit: u64,
     chunks: u32,
+    /// Whether other shards will get the same body.
+    is_shared: bool,
     under_way: JoinSet<Result<(), Status>>,
 }
 
@@ -57,6 +60,7 @@ impl Intake {
             octets: 0,
             limit: context.config.message_limit.get(),
             chunks: 0,
+            is_shared: false,
             under_way: JoinSet::new(),
         }
     }
@@ -73,6 +77,42 @@ impl Intake {
     /// The same for one account, which may use a part of the memory only.
     pub fn of(self, account: Option<u64>) -> Self {
         Self { account, ..self }
+    }
+
+    /// The same for a body that other shards will get too.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shared(self) -> Self {
+        Self {
+            is_shared: true,
+            ..self
+        }
+    }
+
+    fn new_share(&self, length: usize) -> Option<ShareId> {
+        (self.is_shared && length >= ShareId::MIN_LENGTH).then(ShareId::random)
+    }
+
+    /// Instead of [`Intake::push`]: takes a part of a queued message as one chunk, so that it can be shared.
+    #[doc(hidden)]
+    pub async fn push_part(&mut self, part: Bytes, share: Option<ShareId>) -> Result<(), Status> {
+        self.octets += part.len() as u64;
+        self.send(part, share).await
+    }
+
+    /// Ends a body of such parts. The message's `first` part goes with the command, unchanged.
+    #[doc(hidden)]
+    pub async fn finish_parts(self, first: Bytes) -> Result<(Taken, Charge), Status> {
+        let (context, account, size) = (self.context.clone(), self.account, first.len());
+        let taken = match self.chunks {
+            0 => Taken::inline(first),
+            _ => self.upload(first).await?,
+        };
+        let charge = match size > UNCHARGED {
+            true => context.charge(account, size).await?,
+            false => Charge::default(),
+        };
+        Ok((taken, charge))
     }
 
     /// Octets so far.
@@ -97,7 +137,8 @@ impl Intake {
         while self.waiting_octets >= chunk_size && (self.chunks > 0 || self.waiting_octets > inline)
         {
             let next = self.cut(chunk_size);
-            self.send(next).await?;
+            let share = self.new_share(next.len());
+            self.send(next, share).await?;
         }
         Ok(())
     }
@@ -127,7 +168,7 @@ impl Intake {
 
     /// Proposes a chunk, and waits for an earlier one if enough are under way.
     #[postino_boxed::boxed]
-    async fn send(&mut self, chunk: Bytes) -> Result<(), Status> {
+    async fn send(&mut self, chunk: Bytes, share: Option<ShareId>) -> Result<(), Status> {
         let window = usize::try_from(self.context.config.upload_window).unwrap_or(usize::MAX);
         while self.under_way.len() >= window {
             self.join_one().await?;
@@ -140,7 +181,7 @@ impl Intake {
         self.chunks += 1;
         let (context, group) = (self.context.clone(), self.group.clone());
         self.under_way.spawn(async move {
-            let sent = send_chunk(&context, &group, command, chunk).await;
+            let sent = send_chunk(&context, &group, command, chunk, share).await;
             drop(charge);
             sent
         });
@@ -189,7 +230,8 @@ impl Intake {
         let uploaded = self.octets;
         while self.waiting_octets > 0 {
             let next = self.cut(self.context.config.chunk_size.as_usize());
-            self.send(next).await?;
+            let share = self.new_share(next.len());
+            self.send(next, share).await?;
         }
         while !self.under_way.is_empty() {
             self.join_one().await?;
@@ -241,13 +283,14 @@ async fn send_chunk(
     group: &Group,
     command: UploadChunkCommand,
     chunk: Bytes,
+    share: Option<ShareId>,
 ) -> Result<(), Status> {
     let deadline = Instant::now() + context.config.upload_patience.get();
     loop {
         let kind = Kind::UploadChunk(command.clone());
         match context
             .shards
-            .propose_following(group, kind, Some(chunk.clone()))
+            .propose_shared_following(group, kind, Some(chunk.clone()), share)
             .await
         {
             Ok(_) => return Ok(()),

@@ -1,16 +1,21 @@
 //! `Dispatch`: a due message with its content, so that relaying a small one takes a single read.
 
+use futures::StreamExt as _;
 use postino_proto::store::v1::dispatch_server::Dispatch;
-use postino_proto::store::v1::{GetDueResponse, GetLetterRequest, Letter, RecipientStatus};
+use postino_proto::store::v1::spool_server::Spool;
+use postino_proto::store::v1::{
+    BodyChunk, GetDueResponse, GetLetterRequest, Letter, ReadLetterBodyRequest, RecipientStatus,
+};
 use postino_store_cluster::shards::broken;
 use postino_store_db::Family;
 use postino_store_request::body::{self, Octets};
 use postino_store_request::convert;
+use postino_store_state::levels;
 use postino_store_state::model::Rows;
 use postino_store_state::model::spool::{self, LetterRow};
 use tonic::{Request, Response, Status};
 
-use super::{SpoolService, letter, outbox, suspensions};
+use super::{SpoolService, letter, outbox, parts, suspensions};
 
 /// The largest content that comes with its envelope, in bytes.
 const SMALL: u64 = 32 << 10;
@@ -23,10 +28,11 @@ impl Dispatch for SpoolService {
     ) -> Result<Response<GetDueResponse>, Status> {
         let id = convert::queue_id(&request.into_inner().queue_id)?;
         let group = self.shards.mail(id.shard().get())?;
+        let may_share = self.shards.level(id.shard()) >= levels::SHARED_BODIES;
         let read = || {
             self.shards.read_small(&group, move |snapshot, space| {
                 let letter = letter::read(snapshot, space, &id).map_err(broken)?;
-                let letter = letter.ok_or_else(super::service::no_letter)?;
+                let mut letter = letter.ok_or_else(super::service::no_letter)?;
                 // Content that cannot be read is left out: `ReadBody` reports the reason.
                 let read = || {
                     let row = snapshot.row::<LetterRow>(Family::Spool, spool::letter(space, &id));
@@ -35,6 +41,9 @@ impl Dispatch for SpoolService {
                 };
                 let content = is_about_to_be_relayed(&letter).then(read).flatten();
                 let suspend = suspensions::to_record(snapshot, space, &letter).map_err(broken)?;
+                if may_share && parts::goes_to_another_shard(&id, &letter) {
+                    letter.parts = parts::name(snapshot, space, &id).unwrap_or_default();
+                }
                 let letter = Some(letter);
                 Ok((GetDueResponse { letter, content }, suspend))
             })
@@ -54,6 +63,18 @@ impl Dispatch for SpoolService {
             explained.map_err(|status| Status::unavailable(status.message()))?;
         }
         Ok(Response::new(due))
+    }
+
+    async fn read_part(
+        &self,
+        request: Request<ReadLetterBodyRequest>,
+    ) -> Result<Response<BodyChunk>, Status> {
+        let length = request.get_ref().length;
+        let mut chunks = Spool::read_body(self, request).await?.into_inner();
+        let first = chunks.next().await.transpose()?;
+        let part = first.filter(|part| part.data.len() as u64 == length);
+        let part = part.ok_or_else(|| Status::invalid_argument("the range is not one part"))?;
+        Ok(Response::new(part))
     }
 }
 

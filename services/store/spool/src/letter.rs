@@ -29,6 +29,7 @@ pub(crate) fn read(
         email: email_content(&row.email)?,
         recipients: spool::recipient_states(rows, space, id)?,
         remote_held: false,
+        parts: Vec::new(),
     };
     restored::show_hold(rows, space, id, &mut letter)?;
     suspensions::mark(&mut letter, &spool::suspension_list(rows, space)?);

@@ -11,6 +11,7 @@ mod letter;
 pub mod letter_filter;
 mod other_shard;
 mod outbox;
+mod parts;
 mod rates;
 mod sending;
 mod service;

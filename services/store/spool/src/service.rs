@@ -9,7 +9,7 @@ use postino_proto::store::v1::spool_server::Spool;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::{broken, unexpected};
-use postino_store_db::{Family, Snapshot, Space};
+use postino_store_db::{Family, ShareId, Snapshot, Space};
 use postino_store_filter::HeldCopies;
 use postino_store_raft::Group;
 use postino_store_request::intake::Intake;
@@ -53,6 +53,9 @@ impl Spool for SpoolService {
         self.check_hint(begin.size_hint)?;
         self.check_minted(&id)?;
         let mut intake = Intake::new(&self.uploads, group.clone(), &format!("a{id}"));
+        if begin.shared {
+            intake = intake.shared();
+        }
         let finish = loop {
             match steps.message().await?.and_then(|request| request.step) {
                 Some(Step::Chunk(chunk)) => intake.push(chunk).await?,
@@ -80,13 +83,18 @@ impl Spool for SpoolService {
         self.filter
             .keep_held(id.shard(), held, &command, taken.body.clone())
             .await?;
+        let length = taken.body.as_ref().map_or(0, Bytes::len);
         let filtered = self
             .filter
             .filter_accepted(id, &mut command, &mut taken.body)
             .await?;
+        // Scripts may have appended replies or headers, which are not for other shards.
+        let is_unchanged = taken.body.as_ref().is_some_and(|it| it.len() == length);
+        let is_shared = begin.shared && is_unchanged && length >= ShareId::MIN_LENGTH;
+        let (kind, share) = (Kind::Accept(command), is_shared.then(ShareId::random));
         let committed = self
             .shards
-            .propose_following(&group, Kind::Accept(command), taken.body);
+            .propose_shared_following(&group, kind, taken.body, share);
         let (committed, ()) =
             tokio::join!(committed, self.filter.record_correspondents(submission));
         match committed?.answer {

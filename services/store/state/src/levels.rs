@@ -93,6 +93,9 @@ pub const GROWTH: u32 = 9;
 pub const PACKS: u32 = 9;
 /// The level at which a body can be recorded as lost, repaired and discarded.
 const LOST_BODIES: u32 = 10;
+/// The level at which the shards of a node can share the bytes of a body.
+#[doc(hidden)]
+pub const SHARED_BODIES: u32 = 10;
 /// The level that keeps the report of a secured account, and can forbid forwarding to outside addresses.
 #[doc(hidden)]
 pub const SECURING: u32 = 10;

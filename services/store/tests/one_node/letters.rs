@@ -221,6 +221,7 @@ async fn a_letter_waits_in_the_spool_until_it_is_settled() {
         }],
         email: letter.email,
         size: letter.size,
+        ..DeliverBegin::default()
     }))];
     steps.extend(
         body.into_iter()
@@ -395,6 +396,7 @@ async fn a_letter_as_large_as_may_be_reaches_a_mailbox_on_another_shard() {
         }],
         email: Some(email(size)),
         size,
+        ..DeliverBegin::default()
     };
     let steps = [
         deliver_request::Step::Begin(begin),

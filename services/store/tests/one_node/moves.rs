@@ -172,6 +172,7 @@ async fn try_deliver(
             }],
             email: Some(email(octets.len() as u64)),
             size: octets.len() as u64,
+            ..DeliverBegin::default()
         })),
         step(deliver_request::Step::Chunk(octets)),
         step(deliver_request::Step::Finish(DeliverFinish {})),

@@ -147,6 +147,7 @@ impl Node {
         let mut steps = vec![step(accept_request::Step::Begin(AcceptBegin {
             queue_id: id.to_string(),
             size_hint: 0,
+            shared: false,
         }))];
         for chunk in rest.chunks(piece) {
             let chunk = Bytes::copy_from_slice(chunk);

@@ -1,5 +1,6 @@
 //! Mailboxes: every call goes to the shard of its account.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::{Stream, StreamExt};
@@ -87,6 +88,19 @@ impl StoreClient {
             Some(_) => Ok(Upload::of_message(self.clone(), begin)),
             None => Err(CallError::invalid("the call names no account")),
         }
+    }
+
+    /// Groups shards by the node that leads them. One without a leader, or whose calls fail, stays alone.
+    #[doc(hidden)]
+    pub fn by_leader(&self, shards: &[u32]) -> Vec<Vec<u32>> {
+        let view = self.lock_view();
+        let mut nodes: BTreeMap<Result<&str, u32>, Vec<u32>> = BTreeMap::new();
+        for &shard in shards {
+            let id = ShardId::new(shard);
+            let leader = view.leader(id).filter(|_| view.is_available(id));
+            nodes.entry(leader.ok_or(shard)).or_default().push(shard);
+        }
+        nodes.into_values().collect()
     }
 
     /// Files a letter for accounts of one shard, exactly once per (queue-id, recipient). `body` is

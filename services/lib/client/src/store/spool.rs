@@ -48,6 +48,9 @@ unary! { SpoolClient, quick:
 unary! { DispatchClient, quick:
     /// A message that is due, with its content if that is small and about to be relayed.
     get_due(GetLetterRequest) -> GetDueResponse, Place::Shard(|r| shard_of(&r.queue_id));
+    /// One part of a queued message.
+    #[doc(hidden)]
+    read_part(ReadLetterBodyRequest) -> BodyChunk, Place::Shard(|r| shard_of(&r.queue_id));
 }
 
 streaming! { SpoolClient:

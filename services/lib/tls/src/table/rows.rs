@@ -396,6 +396,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.store.v1.DirectoryReads/Read", &[STORE, ROUTING, QUEUE, INGRESS, ACCESS]),
     ("/postino.store.v1.DirectoryReads/Probe", &[STORE, ROUTING, QUEUE, INGRESS, ACCESS]),
     ("/postino.store.v1.Dispatch/GetDue", &[QUEUE]),
+    ("/postino.store.v1.Dispatch/ReadPart", &[STORE]),
     ("/postino.store.v1.Documents/GetDocuments", &[ACCESS]),
     ("/postino.store.v1.Documents/WriteDocuments", &[ACCESS]),
     ("/postino.store.v1.Domains/ListHosted", &[ACCESS]),

@@ -34,6 +34,7 @@ fn files_are_golden() {
             rows: vec![postino_proto::raft::v1::snapshot_rows::Row {
                 key: Bytes::from_static(b"k"),
                 value: Bytes::from_static(b"v"),
+                share_id: Bytes::new(),
             }],
         })),
     };

@@ -338,6 +338,10 @@ impl RaftNetworkV2<Config> for Client {
 
 fn refusal(answer: Kind) -> Result<Kind, RPCError<Config>> {
     match answer {
+        // Without a pause: the next attempt has the bytes.
+        Kind::Refused(refusal) if refusal.lacks_body => {
+            Err(RPCError::Network(NetworkError::from_string(refusal.reason)))
+        }
         Kind::Refused(refusal) => Err(RPCError::Unreachable(Unreachable::from_string(
             refusal.reason,
         ))),

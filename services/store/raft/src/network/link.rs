@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use futures::TryStreamExt;
 use postino_proto::raft::v1 as proto;
+use postino_store_db::ShareId;
 use postino_types::{NodeId, ShardId};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use super::Network;
 use super::frame::frames;
+use super::shared::Known;
 use crate::address::AddressBook;
 use crate::runtime::{self, timeout};
 use crate::settings::RaftSettings;
@@ -52,6 +54,7 @@ struct Connection {
     next_id: AtomicU64,
     answers_beats: AtomicBool,
     waiting: Mutex<HashMap<u64, oneshot::Sender<Kind>>>,
+    bodies: Mutex<Known>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -92,6 +95,16 @@ impl Link {
     pub(super) fn note_beats(&self) {
         if let Some(connection) = &*self.connection.borrow() {
             connection.answers_beats.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Records that the peer has these shared bodies.
+    pub(super) fn note_bodies(&self, bodies: Vec<ShareId>) {
+        if let Some(connection) = &*self.connection.borrow() {
+            let mut known = lock(&connection.bodies);
+            for id in bodies {
+                known.insert(id);
+            }
         }
     }
 
@@ -140,7 +153,7 @@ impl Link {
     }
 
     /// Queues a request; its answer, when it comes, is at the receipt.
-    pub(super) async fn send(&self, shard: ShardId, kind: Kind) -> Result<Receipt, LinkError> {
+    pub(super) async fn send(&self, shard: ShardId, mut kind: Kind) -> Result<Receipt, LinkError> {
         let connection = self.connection.borrow().clone();
         let connection = connection.ok_or(LinkError::Down(self.peer))?;
         let id = connection.next_id.fetch_add(1, Ordering::Relaxed);
@@ -153,15 +166,19 @@ impl Link {
             answer,
             connection: Arc::clone(&connection),
         };
-        let message = proto::Message {
+        let place = connection.outgoing.reserve().await;
+        let place = place.map_err(|_| LinkError::Broken(self.peer))?;
+        // Under one lock, so that no id overtakes its bytes.
+        let mut known = lock(&connection.bodies);
+        if let Kind::Append(append) = &mut kind {
+            known.omit_from(append);
+        }
+        place.send(proto::Message {
             id,
             shard: shard.get(),
             kind: Some(kind),
-        };
-        match connection.outgoing.send(message).await {
-            Ok(()) => Ok(receipt),
-            Err(_) => Err(LinkError::Broken(self.peer)),
-        }
+        });
+        Ok(receipt)
     }
 }
 
@@ -247,12 +264,16 @@ async fn serve(network: &Network, link: &Link) -> Result<(), tonic::Status> {
         next_id: AtomicU64::new(1),
         answers_beats: AtomicBool::new(false),
         waiting: Mutex::default(),
+        bodies: Mutex::default(),
     });
     link.connection.send_replace(Some(Arc::clone(&connection)));
     tracing::debug!(peer = %link.peer, "connected to a peer");
     while let Some(frame) = incoming.try_next().await? {
         for message in frame.messages {
             let Some(kind) = message.kind else { continue };
+            if matches!(&kind, Kind::Refused(refusal) if refusal.lacks_body) {
+                *lock(&connection.bodies) = Known::default();
+            }
             let waiting = lock(&connection.waiting).remove(&message.id);
             if let Some(waiting) = waiting {
                 // The asker may have given up.

@@ -4,7 +4,7 @@
 //! says hello; the peer (`service`) refuses one that names another cluster or
 //! another node. Requests carry a number that their answers repeat. What waits
 //! for a peer leaves in one frame (`frame`), and one `beat` covers all shards. Appends that no commit
-//! waits for are merged (`merge`). A `snapshot` goes over a connection of its own,
+//! waits for are merged (`merge`), and a `shared` body crosses once. A `snapshot` goes over a connection of its own,
 //! at the pace that the node allows for all of them (`pacer`). openraft sees a `client` per
 //! shard and peer.
 
@@ -18,6 +18,7 @@ pub(super) mod message;
 mod pacer;
 mod probe;
 mod service;
+mod shared;
 mod snapshot;
 mod spare;
 mod transport;
@@ -29,6 +30,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use postino_client::Channels;
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::raft_client::RaftClient;
+use postino_store_db::ShareId;
 use postino_telemetry::Role;
 use postino_types::NodeId;
 use tokio::sync::{Notify, Semaphore};
@@ -148,6 +150,14 @@ impl Network {
     /// The snapshots that this node is sending.
     pub(crate) fn shipments(&self) -> Arc<Shipments> {
         Arc::clone(&self.shipments)
+    }
+
+    /// Records that a peer has sent these bodies, so that they are not sent back.
+    fn received_from(&self, peer: NodeId, bodies: Vec<ShareId>) {
+        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(link) = links.get(&peer) {
+            link.note_bodies(bodies);
+        }
     }
 
     /// Takes down whether a peer's disk is full.

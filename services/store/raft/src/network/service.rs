@@ -15,7 +15,7 @@ use tokio::task::unconstrained;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::frame::frames;
-use super::{FRAME_LIMIT, Inbound, PROTOCOL, beat, message, probe, snapshot};
+use super::{FRAME_LIMIT, Inbound, PROTOCOL, beat, message, probe, shared, snapshot};
 use crate::beat::hear_append;
 use crate::election;
 use crate::group::Group;
@@ -151,14 +151,36 @@ async fn read(
         let Ok(Some(frame)) = frame else { break };
         let kinds = frame.messages.iter().filter_map(|one| one.kind.as_ref());
         node.expect_appends(kinds.filter(|kind| brings_entries(kind)).count());
-        for message in frame.messages {
-            handle(&node, message, &answers).await;
+        for mut message in frame.messages {
+            if has_bodies(&node, peer, &mut message).await {
+                handle(&node, message, &answers).await;
+                continue;
+            }
+            message.kind = Some(Kind::Refused(proto::Refusal {
+                reason: "this node lacks a shared body".to_owned(),
+                lacks_body: true,
+            }));
+            // Without a receiver the stream is gone, and the peer asks again.
+            let _ = answers.send(message).await;
         }
     }
     for group in node.groups() {
         group.lease().lose(peer);
     }
     node.network().lost.notify_one();
+}
+
+/// Fills in the shared bodies of a message, and returns whether none is missing.
+async fn has_bodies(node: &RaftNode, peer: u64, message: &mut proto::Message) -> bool {
+    let Some(Kind::Append(append)) = &mut message.kind else {
+        return true;
+    };
+    let mut received = Vec::new();
+    let is_whole = shared::fill_in(node.db(), append, &mut received).await;
+    if !received.is_empty() {
+        node.network().received_from(NodeId::new(peer), received);
+    }
+    is_whole
 }
 
 /// Starts on one request; its answer leaves when it is there.
@@ -252,7 +274,10 @@ fn brings_entries(kind: &Kind) -> bool {
 }
 
 pub(super) fn refused(reason: String) -> Kind {
-    Kind::Refused(proto::Refusal { reason })
+    Kind::Refused(proto::Refusal {
+        reason,
+        lacks_body: false,
+    })
 }
 
 async fn ask(group: &Group, room: Room, kind: Kind) -> Result<Kind, String> {

@@ -4,7 +4,7 @@ use std::vec::IntoIter;
 
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::snapshot_part::Part;
-use postino_store_db::{Bodies, DbError, WriteBatch};
+use postino_store_db::{Bodies, BodyId, DbError, ShareId, WriteBatch};
 use postino_store_db::{Db, Family, KeyRange, NewGeneration, Read, Snapshot, SortedFiles, Space};
 use postino_types::ShardId;
 use tokio::sync::mpsc;
@@ -15,7 +15,7 @@ use crate::codec;
 use crate::rows;
 use crate::types::LogId;
 
-/// A snapshot that is here, in files; nothing of it is in the database.
+/// A snapshot that is here, in files. Only its shared bodies are in the database, where nobody looks.
 pub(crate) struct Incoming {
     db: Db,
     // Dropped first: once the generation is, its number may be given again.
@@ -47,7 +47,15 @@ pub(super) fn write_renewed(
         files.write(family, |file| {
             while rows.family()? == Some(family) && !file.is_full() {
                 let Some(row) = rows.rows.next() else { break };
-                file.put(space.key().bytes(&row.key), &row.value)?;
+                match ShareId::parse(&row.share_id).filter(|_| family == Family::Bodies) {
+                    // The write-ahead log has the generation as doomed before it has the link.
+                    Some(share) => {
+                        let (mut batch, id) = (db.batch(), BodyId::of_key(&row.key)?);
+                        Bodies::of(space).link(&mut batch, id, share, &row.value);
+                        db.write(batch)?;
+                    }
+                    None => file.put(space.key().bytes(&row.key), &row.value)?,
+                }
             }
             Ok::<(), SnapshotError>(())
         })?;

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::snapshot_part::Part;
-use postino_store_db::{Bodies, Db, Family, KeyRange, Read, Snapshot, Space};
+use postino_store_db::{Bodies, BodyId, Db, Family, KeyRange, Read, ShareId, Snapshot, Space};
 use postino_types::ShardId;
 use tokio::sync::{mpsc, oneshot};
 
@@ -107,6 +107,7 @@ fn send(
     // Whoever asked may have gone.
     let _ = describe.send(meta);
     let Some(last) = last else { return Ok(()) };
+    let is_backup = go.is_some();
     if go.is_some_and(|go| go.blocking_recv().is_err()) {
         return Ok(());
     }
@@ -123,7 +124,13 @@ fn send(
         let skip = space.key().as_slice().len();
         let mut rows = view.scan_once(family, range);
         while let Some((key, value)) = rows.advance()? {
-            if writer.row(family, &key[skip..], value).is_break() {
+            let share = match family == Family::Bodies && !is_backup {
+                true => {
+                    Bodies::of(space).share_id(&view, BodyId::of_key(key)?, value.len() as u64)?
+                }
+                false => None,
+            };
+            if writer.row(family, &key[skip..], value, share).is_break() {
                 return Ok(());
             }
         }
@@ -167,7 +174,13 @@ impl PartWriter {
         }
     }
 
-    fn row(&mut self, family: Family, key: &[u8], value: &[u8]) -> ControlFlow<()> {
+    fn row(
+        &mut self,
+        family: Family,
+        key: &[u8],
+        value: &[u8],
+        share: Option<ShareId>,
+    ) -> ControlFlow<()> {
         if family != self.family || self.bytes >= PART {
             self.flush()?;
             self.family = family;
@@ -178,6 +191,7 @@ impl PartWriter {
         self.rows.push(proto::snapshot_rows::Row {
             key: Bytes::copy_from_slice(key),
             value: Bytes::copy_from_slice(value),
+            share_id: share.map(ShareId::to_bytes).unwrap_or_default(),
         });
         ControlFlow::Continue(())
     }

@@ -186,7 +186,11 @@ impl Salvaged {
             };
             let key = Bytes::from(Key::new().u64(id.index).u32(id.number).into_vec());
             bytes += key.len() + value.len();
-            rows.push(Row { key, value });
+            rows.push(Row {
+                key,
+                value,
+                ..Row::default()
+            });
             if bytes >= PAGE {
                 bytes = 0;
                 flush(std::mem::take(&mut rows)).map_err(scratch::Failure)?;

@@ -215,7 +215,11 @@ fn copy_readable(replica: &Replica, scratch: &Scratch) -> Result<Shard, BackupEr
                 let (key, value) = (row.key.slice(skip..), row.value);
                 bytes += value.len() + key.len();
                 last = Some(key.clone());
-                rows.push(Row { key, value });
+                rows.push(Row {
+                    key,
+                    value,
+                    ..Row::default()
+                });
                 if bytes >= PAGE {
                     bytes = 0;
                     scratch.put(&state, family, &std::mem::take(&mut rows))?;

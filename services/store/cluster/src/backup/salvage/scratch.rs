@@ -117,6 +117,7 @@ impl StatePages {
                 rows.push(Row {
                     key: Bytes::copy_from_slice(&key[skip..]),
                     value: Bytes::copy_from_slice(value),
+                    ..Row::default()
                 });
             }
             self.rest = KeyRange::prefix(self.space.key());

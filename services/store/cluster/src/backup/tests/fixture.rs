@@ -29,7 +29,14 @@ pub(super) type Stored = (Family, Row);
 
 pub(super) fn row(family: Family, key: &[u8], value: impl Into<Bytes>) -> Stored {
     let (key, value) = (Bytes::copy_from_slice(key), value.into());
-    (family, Row { key, value })
+    (
+        family,
+        Row {
+            key,
+            value,
+            ..Row::default()
+        },
+    )
 }
 
 /// An email that refers to the body of this log entry.

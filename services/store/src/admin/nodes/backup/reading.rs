@@ -256,6 +256,7 @@ fn scan_bodies(
         rows.push(snapshot_rows::Row {
             key: Bytes::copy_from_slice(&key[skip..]),
             value: Bytes::copy_from_slice(value),
+            share_id: Bytes::new(),
         });
     }
     if rows.is_empty() || send_rows(rows) {
