@@ -93,7 +93,11 @@ impl Bodies {
     ) -> Result<(), DbError> {
         let mut rows = view.scan_once(Family::Bodies, self.starting_at(index));
         while let Some((key, body)) = rows.advance()? {
-            to.put(batch, BodyId::of_key(key)?, body);
+            let id = BodyId::of_key(key)?;
+            match self.share_id(view, id, body.len() as u64)? {
+                Some(share) => to.link(batch, id, share, &Bytes::copy_from_slice(body)),
+                None => to.put(batch, id, body),
+            }
         }
         Ok(())
     }

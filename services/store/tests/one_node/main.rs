@@ -11,3 +11,4 @@ mod local;
 mod moves;
 mod node;
 mod read_stream;
+mod shared;

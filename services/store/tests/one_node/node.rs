@@ -10,6 +10,7 @@ use postino_proto::admin::v1::{AddAccountRequest, AddDomainRequest};
 use postino_proto::mail::v1::segment::Piece;
 use postino_proto::mail::v1::{EmailContent, Envelope, LocalTarget, Range, Recipient, Segment};
 use postino_proto::store::v1::directory_client::DirectoryClient;
+use postino_proto::store::v1::dispatch_client::DispatchClient;
 use postino_proto::store::v1::mail_store_client::MailStoreClient;
 use postino_proto::store::v1::mailbox_details_client::MailboxDetailsClient;
 use postino_proto::store::v1::shards_client::ShardsClient;
@@ -28,6 +29,7 @@ pub(crate) struct Node {
     pub(crate) store: Store,
     serving: tokio::task::JoinHandle<()>,
     pub(crate) spool: SpoolClient<Channel>,
+    pub(crate) dispatch: DispatchClient<Channel>,
     pub(crate) mail: MailStoreClient<Channel>,
     pub(crate) details: MailboxDetailsClient<Channel>,
     pub(crate) directory: DirectoryClient<Channel>,
@@ -87,6 +89,7 @@ impl Node {
             store,
             serving,
             spool: SpoolClient::new(channel.clone()),
+            dispatch: DispatchClient::new(channel.clone()),
             mail: MailStoreClient::new(channel.clone()),
             details: MailboxDetailsClient::new(channel.clone()),
             directory: DirectoryClient::new(channel.clone()),

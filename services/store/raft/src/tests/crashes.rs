@@ -12,9 +12,12 @@ use bytes::Bytes;
 use futures::stream;
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
-use postino_store_db::{Db, DbSettings, Family, Image, Key, KeyRange, Point, Read, Space, Step};
+use postino_store_db::{
+    Db, DbSettings, Family, Image, Key, KeyRange, Point, Read, ShareId, Space, Step,
+};
 use tempfile::TempDir;
 
+use super::sharing::stored_once;
 use super::storage::{Guard, SHARD, bodies, build, build_on};
 use super::toy;
 use crate::apply::StateMachine;
@@ -96,9 +99,12 @@ fn command(term: u64, index: u64) -> String {
 }
 
 fn entry(term: u64, index: u64) -> Entry {
+    // Every third body is its entry's own. The others share their bytes with their neighbour.
+    let group = u8::try_from(index / 3).unwrap();
+    let share = ShareId::parse(&[group; 16]).filter(|_| !index.is_multiple_of(3));
     let command = Command {
         command: command(term, index).into(),
-        body: Body::Inline(Bytes::from(vec![b'x'; 300])),
+        body: Body::of(Bytes::from(vec![group; 300]), share),
     };
     Entry {
         log_id: log_id(term, index),
@@ -336,6 +342,15 @@ async fn broken(left: TempDir, known: &Known) -> Vec<String> {
     }
     let there = toy::applied(&guard.db, SHARD);
     hold(there == wanted, format!("swept too much: {there:?}"));
+    let linked = bodies(&guard.db)
+        .into_iter()
+        .filter(|index| !index.is_multiple_of(3));
+    let groups: BTreeSet<u64> = linked.map(|index| index / 3).collect();
+    let shared = stored_once(&guard.db).len();
+    hold(
+        shared == groups.len(),
+        format!("{shared} shared bodies for {groups:?}"),
+    );
     drop((log, state, guard));
     broken
 }

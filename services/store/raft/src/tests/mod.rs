@@ -11,6 +11,7 @@ mod releasing;
 mod repairing;
 mod resuming;
 mod sandbox;
+mod sharing;
 mod snapshots;
 mod storage;
 mod toy;
