@@ -198,6 +198,7 @@ async fn run_smtp(arguments: SmtpArgs) -> Result<()> {
         rate: arguments.rate,
         size,
         has_large: false,
+        teams: 0,
         sender: arguments.from.clone(),
         accounts,
         message: message.map(Into::into),

@@ -159,6 +159,24 @@ impl History {
                 "{other:?} in the mailbox of {address} has not the text that was sent"
             );
         }
+        self.all_or_none()?;
         Ok(verdict)
+    }
+
+    /// A message without a 250 has reached all of its recipients or none.
+    fn all_or_none(&self) -> Result<()> {
+        let mut first = BTreeMap::new();
+        for (address, sent) in &self.letters {
+            let there = self.mailboxes.get(address);
+            for id in sent.keys() {
+                let count = there.and_then(|there| there.get(id)).copied().unwrap_or(0);
+                let (other, expected) = *first.entry(id).or_insert((address, count));
+                ensure!(
+                    count == expected,
+                    "{id} has reached only one of {other} and {address}"
+                );
+            }
+        }
+        Ok(())
     }
 }

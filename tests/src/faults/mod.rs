@@ -9,6 +9,7 @@
 //!
 //! - every letter with a 250 is in its mailbox once, every other one at most once, and each with the text
 //!   that was sent ([`texts`]), large ones too, which travel in pieces;
+//! - a message to several accounts, whose shards share its bytes, is in all their mailboxes or in none;
 //! - a Sieve script files, redirects and answers each message exactly once ([`scripts`]);
 //! - a UID names the same message for ever, also after it was removed, UIDs rise, and mod-sequences do
 //!   ([`uids`]);
@@ -359,6 +360,7 @@ fn letters(plan: &Plan, arena: &Arena, people: &People) -> Result<smtp::Plan> {
         // With the large ones, 6,000 octets a letter.
         size: 5000,
         has_large: true,
+        teams: people.teams(),
         ..smtp::Plan::to_aliases(arena.cluster.smtp()?, people.aliases(), plan.length)
     })
 }

@@ -9,6 +9,7 @@ use super::history::History;
 use super::model;
 use super::register::{Event, Moment, Op};
 use super::uids::{Look, Message, Removal};
+use crate::ALICE;
 use crate::load::journal::Fate;
 use crate::replicas::Replica;
 
@@ -19,7 +20,7 @@ const HISTORIES: u64 = 40;
 type Mutant = fn(&mut History, &mut Rng) -> Option<()>;
 
 /// Every mutant, and what the checker must say of it.
-const MUTANTS: [(&str, Mutant, &str); 22] = [
+const MUTANTS: [(&str, Mutant, &str); 23] = [
     ("a lost letter", lost, "1 lost"),
     ("a doubled letter", doubled, "1 doubled"),
     (
@@ -27,6 +28,7 @@ const MUTANTS: [(&str, Mutant, &str); 22] = [
         doubled_unheard,
         "1 doubled",
     ),
+    ("a partial delivery without a 250", partial, "only one of"),
     ("a letter that nobody sent", strange, "sent by nobody"),
     ("another text", other_text, "has not the text"),
     ("a reused UID", reused, " names "),
@@ -129,6 +131,17 @@ fn doubled(history: &mut History, random: &mut Rng) -> Option<()> {
 fn doubled_unheard(history: &mut History, random: &mut Rng) -> Option<()> {
     *there(history, random, Fate::Unknown)? = 2;
     Some(())
+}
+
+/// A message to two recipients is missing for one of them.
+fn partial(history: &mut History, random: &mut Rng) -> Option<()> {
+    // Each of Alice's messages is Bob's too.
+    let there = history.mailboxes.get_mut(ALICE)?;
+    let id: String = any(random, there.keys().cloned().collect())?;
+    for sent in history.letters.values_mut() {
+        sent.insert(id.clone(), Fate::Unknown);
+    }
+    there.remove(&id).map(drop)
 }
 
 fn strange(history: &mut History, random: &mut Rng) -> Option<()> {

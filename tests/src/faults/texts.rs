@@ -18,9 +18,18 @@ pub type Texts = BTreeMap<String, BTreeMap<String, String>>;
 
 /// Reads every letter in the INBOX of each of these.
 pub async fn read(server: SocketAddr, addresses: impl Iterator<Item = &String>) -> Result<Texts> {
+    read_with(server, PASSWORD, addresses).await
+}
+
+/// The same for accounts with another password.
+pub async fn read_with(
+    server: SocketAddr,
+    password: &str,
+    addresses: impl Iterator<Item = &String>,
+) -> Result<Texts> {
     let mut texts = Texts::new();
     for address in addresses {
-        let mut imap = Imap::login(server, address, PASSWORD).await?;
+        let mut imap = Imap::login(server, address, password).await?;
         let count = imap.count("INBOX").await?;
         imap.ok("EXAMINE INBOX").await?;
         let there = texts.entry(address.clone()).or_default();

@@ -12,8 +12,9 @@ use tokio::task::JoinHandle;
 use super::journal::{Fate, Journal};
 use super::mailboxes::verify;
 use super::smtp;
+use crate::faults::texts;
 use crate::wait::{seconds, until};
-use crate::{BOB, Cluster, PASSWORD};
+use crate::{ALICE, BOB, Cluster, PASSWORD};
 
 /// Letters a second. A bound, since the mailbox that they fill is copied whenever a replica moves: on
 /// a fast disk that would be more the longer the test takes.
@@ -45,8 +46,20 @@ impl Letters {
         Self::to(cluster, &[&[BOB], &[BOB]]).await
     }
 
+    /// The same, with a large message to Bob and Alice now and then. Their shards can share its bytes.
+    pub async fn with_team(cluster: &Cluster) -> Result<Self> {
+        let alias = smtp::team(0);
+        let add = ["alias", "add", alias.as_str(), BOB, ALICE];
+        cluster.command(&add).await?.success()?;
+        Self::send(cluster, &[&[BOB], &[BOB]], 1).await
+    }
+
     /// Starts them, to an alias of each of these groups.
     pub async fn to(cluster: &Cluster, groups: &[&[&str]]) -> Result<Self> {
+        Self::send(cluster, groups, 0).await
+    }
+
+    async fn send(cluster: &Cluster, groups: &[&[&str]], teams: usize) -> Result<Self> {
         for (number, targets) in groups.iter().enumerate() {
             let alias = format!("u{number}@example.org");
             let add = [&["alias", "add", &alias][..], targets].concat();
@@ -57,6 +70,7 @@ impl Letters {
             connections: 4,
             rate: Some(RATE),
             size: 4000,
+            teams,
             ..smtp::Plan::to_aliases(cluster.smtp()?, groups.len(), seconds(2))
         };
         let enough = Arc::new(AtomicBool::new(false));
@@ -104,6 +118,7 @@ impl Letters {
 
     /// Every letter got its 250 at the first try, and is in Bob's mailbox once. `at` is a store node.
     pub async fn end(self, cluster: &Cluster, at: &str) -> Result<()> {
+        let journal = self.journal.clone();
         let (outcome, bob) = self.stop().await?;
         println!("{outcome:?}");
         ensure!(outcome.deferred == 0, "{} deferred", outcome.deferred);
@@ -113,6 +128,21 @@ impl Letters {
         let verdict = verify(cluster.imap()?, PASSWORD, &wanted).await?;
         verdict.check()?;
         ensure!(verdict.found == outcome.accepted, "{verdict:?}");
-        Ok(())
+        match Journal::read(&journal)?.remove(&smtp::team(0)) {
+            Some(sent) => check_team(cluster, sent).await,
+            None => Ok(()),
+        }
     }
+}
+
+/// Each of the team's messages is in Alice's mailbox once, and has its text there and in Bob's.
+async fn check_team(cluster: &Cluster, sent: BTreeMap<String, Fate>) -> Result<()> {
+    let wanted = [(ALICE.to_owned(), sent.clone())].into();
+    verify(cluster.imap()?, PASSWORD, &wanted).await?.check()?;
+    let members = [ALICE, BOB].map(str::to_owned);
+    for (member, found) in texts::read_with(cluster.imap()?, PASSWORD, members.iter()).await? {
+        let changed = sent.keys().find(|id| found.get(*id) != Some(*id));
+        ensure!(changed.is_none(), "{member}: {changed:?} has another text");
+    }
+    Ok(())
 }

@@ -21,6 +21,10 @@ use crate::smtp::Smtp;
 const LARGE_ONE_IN: usize = 199;
 /// Octets of a large one.
 const LARGE: Range<usize> = 100 << 10..300 << 10;
+/// One message in this many goes to a team, if there is one.
+pub const TEAM_ONE_IN: usize = 101;
+/// Its bytes, in turn: the fault runner's stores take the first kind inline, and the second in chunks.
+const TEAM_SIZES: [Range<usize>; 2] = [20 << 10..60 << 10, 60 << 10..300 << 10];
 
 /// What to send.
 #[derive(Debug, Clone)]
@@ -39,6 +43,9 @@ pub struct Plan {
     pub size: usize,
     /// Whether one letter in 199 is of 100 to 300 KiB instead, which the fault runner's stores take in chunks.
     pub has_large: bool,
+    /// Aliases of several accounts each: team0@example.org, team1@example.org … Their messages are large
+    /// enough for the shards of a node to share them.
+    pub teams: usize,
     /// The reverse-path.
     pub sender: String,
     /// The recipients, one a letter, in turn.
@@ -61,6 +68,7 @@ impl Plan {
             rate: None,
             size: 6000,
             has_large: false,
+            teams: 0,
             sender: "load@sender.test".into(),
             accounts: Accounts {
                 pattern: "u{}@example.org".into(),
@@ -79,6 +87,21 @@ impl Plan {
             false => self.size,
         }
     }
+
+    /// The recipient and the size of this message.
+    fn message_of(&self, number: usize) -> (String, usize) {
+        if self.teams == 0 || number % TEAM_ONE_IN != 2 {
+            return (self.accounts.address(number), self.size_of(number));
+        }
+        let turn = number / TEAM_ONE_IN;
+        let sizes = TEAM_SIZES[turn / self.teams % TEAM_SIZES.len()].clone();
+        (team(turn % self.teams), seed::fork().usize(sizes))
+    }
+}
+
+/// The alias of a team.
+pub fn team(number: usize) -> String {
+    format!("team{number}@example.org")
 }
 
 /// What came of it.
@@ -201,10 +224,10 @@ async fn connection(shared: Arc<Shared>) -> Result<Tally> {
             },
         };
         let plan = &shared.plan;
-        let recipient = plan.accounts.address(n);
+        let (recipient, size) = plan.message_of(n);
         let (id, message) = match &plan.message {
             Some(message) => (n.to_string(), message.to_vec()),
-            None => named_letter(&plan.sender, &recipient, plan.size_of(n)),
+            None => named_letter(&plan.sender, &recipient, size),
         };
         let start = Instant::now();
         match session

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use anyhow::{Result, ensure};
 use postino_tests::Cluster;
 use postino_tests::load::letters::Letters;
+use postino_tests::load::smtp::TEAM_ONE_IN;
 use postino_tests::replicas::{Rounds, agree};
 use postino_tests::status::HIGHEST;
 use postino_tests::wait::{seconds, until};
@@ -134,14 +135,14 @@ async fn stores_are_rolled_to_a_higher_level_under_load_and_replicas_stay_equal(
     let is_other = std::env::var_os(OLDER).is_some();
     assert!(is_other || level < HIGHEST, "nothing caps the level");
     risen(&cluster, "store-1", level).await?;
-    let letters = Letters::start(&cluster).await?;
+    let letters = Letters::with_team(&cluster).await?;
     let (stop, seen) = (AtomicBool::new(false), AtomicUsize::new(0));
     let rolled = async {
         roll(&cluster, &letters, level).await?;
         risen(&cluster, "store-3", HIGHEST).await?;
         // A new leader of the control group knows a store's levels only after its next report.
         assert_eq!(highest(&cluster, "store-1").await?, HIGHEST);
-        letters.grow(20).await?;
+        letters.grow(2 * TEAM_ONE_IN).await?;
         let before = seen.load(Ordering::Relaxed);
         let two_rounds = 2 * (SHARDS as usize + 1);
         let more = async || (seen.load(Ordering::Relaxed) > before + two_rounds).then_some(());
