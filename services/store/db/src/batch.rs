@@ -36,6 +36,12 @@ impl WriteBatch {
         self.links.push(LinkChange::Add(key, id, bytes.clone()));
     }
 
+    /// Has the batch's link to `id` replace the node's bytes, if those are missing or wrong.
+    #[doc(hidden)]
+    pub fn repair_shared(&mut self, id: ShareId) {
+        self.links.push(LinkChange::Repair(id));
+    }
+
     /// Sets a row.
     pub fn put(&mut self, family: Family, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
         let handle = self.db.handle(family, key.as_ref());

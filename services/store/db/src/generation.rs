@@ -225,7 +225,7 @@ impl Db {
             if !self.may_sweep(&self.inner.generations.read(), space)? {
                 continue;
             }
-            // Without the lock, since it may take long. No generation is filled or current a second time.
+            // Without the lock, since it may take long. Only a sweep frees the number, and one runs at a time.
             self.release_links(space)?;
             let known = self.inner.generations.read();
             if !self.may_sweep(&known, space)? {

@@ -99,6 +99,8 @@ fn link_range(bodies: &KeyRange) -> KeyRange {
 /// What a batch does to body rows, in order. Keys are those of the bodies.
 pub(super) enum LinkChange {
     Add(Vec<u8>, ShareId, Bytes),
+    /// The bytes of an `Add` replace the stored ones if they differ.
+    Repair(ShareId),
     /// The body is deleted. It need not be a link.
     Remove(Vec<u8>),
     RemoveRange(KeyRange),
@@ -136,6 +138,8 @@ struct Count {
     after: u64,
     /// From a link that the batch adds.
     bytes: Option<Bytes>,
+    /// Whether the stored bytes may be missing or wrong.
+    is_doubted: bool,
 }
 
 impl Tally<'_> {
@@ -149,6 +153,7 @@ impl Tally<'_> {
                     before,
                     after: before,
                     bytes: None,
+                    is_doubted: false,
                 })
             }
         })
@@ -177,6 +182,7 @@ impl Tally<'_> {
                 (count.after, count.bytes) = (count.after + 1, Some(bytes));
                 Ok(())
             }
+            LinkChange::Repair(id) => self.count(id).map(|count| count.is_doubted = true),
             LinkChange::Remove(body) => self.remove(body),
             LinkChange::RemoveRange(range) => {
                 let end = range.cut_end();
@@ -205,7 +211,13 @@ impl Tally<'_> {
                 continue;
             }
             batch.put(Family::Meta, id.count_key(), count.after.to_be_bytes());
-            if let Some(bytes) = count.bytes.filter(|_| count.before == 0) {
+            let differs = |bytes: &Bytes| {
+                let stored = self.db.snapshot().get_once(Family::Bodies, id.key());
+                stored.ok().flatten().as_ref() != Some(bytes)
+            };
+            if let Some(bytes) = count.bytes
+                && (count.before == 0 || (count.is_doubted && differs(&bytes)))
+            {
                 batch.put(Family::Bodies, id.key(), bytes);
             }
         }

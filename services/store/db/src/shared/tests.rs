@@ -182,3 +182,21 @@ fn shards_that_link_and_delete_at_once_never_lose_the_bytes() {
     });
     check(db, &Model::new());
 }
+
+#[test]
+fn missing_bytes_are_an_error_until_a_link_repairs_them() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+    let bodies = Bodies::of(Space::new(ShardId::new(1), 1));
+    let [old, new] = [1, 2].map(|index| BodyId::new(index, 0));
+    let (mut link, mut lose, mut repair) = (db.batch(), db.batch(), db.batch());
+    bodies.link(&mut link, old, id(1), &content(1));
+    db.write(link).unwrap();
+    lose.delete(Family::Bodies, id(1).key());
+    db.write(lose).unwrap();
+    assert!(bodies.get(&db.snapshot(), old).is_err());
+    bodies.link(&mut repair, new, id(1), &content(1));
+    repair.repair_shared(id(1));
+    db.write(repair).unwrap();
+    assert_eq!(bodies.get(&db.snapshot(), old).unwrap(), Some(content(1)));
+}

@@ -52,6 +52,8 @@ pub(super) fn write_renewed(
                     Some(share) => {
                         let (mut batch, id) = (db.batch(), BodyId::of_key(&row.key)?);
                         Bodies::of(space).link(&mut batch, id, share, &row.value);
+                        // The snapshot may be the cure for a replica that differs.
+                        batch.repair_shared(share);
                         db.write(batch)?;
                     }
                     None => file.put(space.key().bytes(&row.key), &row.value)?,
