@@ -16,7 +16,7 @@
 //! until nobody has one that is older than the flip.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use postino_types::ShardId;
 use tokio::sync::Notify;
@@ -32,6 +32,8 @@ pub(super) struct Generations {
     known: RwLock<Known>,
     /// There may be something to sweep.
     sweep: Notify,
+    /// Held during a sweep.
+    sweeping: Mutex<()>,
 }
 
 #[derive(Default)]
@@ -214,6 +216,8 @@ impl Db {
     /// Deletes the rows of generations that are no longer, or never came to be, and that nobody
     /// reads any more. Returns how many there were.
     pub fn sweep(&self) -> Result<usize, DbError> {
+        let sweeping = self.inner.generations.sweeping.lock();
+        let _alone = sweeping.unwrap_or_else(PoisonError::into_inner);
         let doomed = self.doomed()?;
         if doomed.is_empty() {
             return Ok(0);
