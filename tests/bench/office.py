@@ -35,7 +35,7 @@ SIX = {
     "10k-100": Mail(10 * KIB, connections=100, messages=1500),
     "100k": Mail(100 * KIB, connections=20, messages=800),
     "3m": Mail(3 * MIB, connections=8, messages=56),
-    "ten": Mail(100 * KIB, connections=20, messages=160, recipients=10),
+    "ten": Mail(100 * KIB, connections=20, messages=300, recipients=10),
 }
 ROWS = SIX | {"fresh": Mail(3 * MIB, connections=4, messages=12, recipients=50), "plain": SIX["10k-20"]}
 SYNC_US = 2000
