@@ -175,6 +175,8 @@ class Peer(Side):
     def __init__(self, lab: Lab, sync_us: int) -> None:
         self.syncs = {name: SlowSync(lab, name, sync_us) for name in ("Postfix", "Dovecot")}
         postfix = f"in_flow_delay = 0\nimport_environment = MAIL_CONFIG TZ LANG=C {self.syncs['Postfix'].variable}"
+        # Without a log file, Postfix does the least work.
+        postfix += "\nmaillog_file ="
         dovecot = f"import_environment = TZ {self.syncs['Dovecot'].variable}"
         environment = os.environ | {"POSTFIX_SETTINGS": postfix, "DOVECOT_SETTINGS": dovecot}
         script, directory = TOP / "tests/peers.sh", lab.directory / "peer"
