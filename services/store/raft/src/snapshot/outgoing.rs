@@ -107,7 +107,6 @@ fn send(
     // Whoever asked may have gone.
     let _ = describe.send(meta);
     let Some(last) = last else { return Ok(()) };
-    let is_backup = go.is_some();
     if go.is_some_and(|go| go.blocking_recv().is_err()) {
         return Ok(());
     }
@@ -124,7 +123,7 @@ fn send(
         let skip = space.key().as_slice().len();
         let mut rows = view.scan_once(family, range);
         while let Some((key, value)) = rows.advance()? {
-            let share = match family == Family::Bodies && !is_backup {
+            let share = match family == Family::Bodies {
                 true => {
                     Bodies::of(space).share_id(&view, BodyId::of_key(key)?, value.len() as u64)?
                 }

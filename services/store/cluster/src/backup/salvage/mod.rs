@@ -188,8 +188,8 @@ impl Salvaged {
             bytes += key.len() + value.len();
             rows.push(Row {
                 key,
+                share_id: shard.share_id(id, value.len() as u64).unwrap_or_default(),
                 value,
-                ..Row::default()
             });
             if bytes >= PAGE {
                 bytes = 0;

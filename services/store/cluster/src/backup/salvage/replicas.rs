@@ -79,6 +79,13 @@ impl Chosen {
             (body.len() as u64 >= length).then_some(body)
         })
     }
+
+    /// The id by which a body of this length is shared, so that a restore stores it once again.
+    pub(super) fn share_id(&self, id: BodyId, length: u64) -> Option<Bytes> {
+        let own = self.replicas.first()?;
+        let share = Bodies::of(own.space).share_id(&own.db.snapshot(), id, length);
+        Some(share.ok()??.to_bytes())
+    }
 }
 
 pub(super) fn choose(

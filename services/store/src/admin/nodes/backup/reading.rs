@@ -241,7 +241,8 @@ fn scan_bodies(
     let (mut scan, skip) = (view.scan_once(family, range), space.key().as_slice().len());
     let (mut rows, mut bytes, mut last, mut upto) = (Vec::new(), 0, after, applied);
     while let Some((key, value)) = scan.advance()? {
-        let index = BodyId::of_key(key)?.index;
+        let id = BodyId::of_key(key)?;
+        let index = id.index;
         if last > after && index > last && began.elapsed() >= limit {
             upto = last;
             break;
@@ -253,10 +254,11 @@ fn scan_bodies(
             }
         }
         (last, bytes) = (index, bytes + key.len() + value.len());
+        let share = Bodies::of(space).share_id(&view, id, value.len() as u64)?;
         rows.push(snapshot_rows::Row {
             key: Bytes::copy_from_slice(&key[skip..]),
             value: Bytes::copy_from_slice(value),
-            share_id: Bytes::new(),
+            share_id: share.map(|it| it.to_bytes()).unwrap_or_default(),
         });
     }
     if rows.is_empty() || send_rows(rows) {
