@@ -58,6 +58,34 @@ impl WriteBatch {
         self.rocks.delete_cf(handle, key);
     }
 
+    /// Sets or removes rows of one family; `None` removes. Faster than one call for each.
+    #[doc(hidden)]
+    pub fn write_all(
+        &mut self,
+        family: Family,
+        rows: &mut dyn Iterator<Item = (Vec<u8>, Option<Bytes>)>,
+    ) {
+        if family == Family::Bodies {
+            for (key, value) in rows {
+                match value {
+                    Some(value) => self.put(family, key, value),
+                    None => self.delete(family, key),
+                }
+            }
+            return;
+        }
+        let handle = self.db.column(family.name());
+        for (key, value) in rows {
+            match value {
+                Some(value) => {
+                    let value = self.db.seal(family, &key, &value);
+                    self.rocks.put_cf(handle, &key, value);
+                }
+                None => self.rocks.delete_cf(handle, &key),
+            }
+        }
+    }
+
     /// Removes every row of a range. Cheap to write, but each such range costs
     /// later reads near it a little: for many rows at once, not for one or two.
     pub fn delete_range(&mut self, family: Family, range: &KeyRange) {

@@ -5,8 +5,10 @@ use rocksdb::{ErrorKind, ReadOptions};
 
 use super::{Db, DbError, Family};
 
-/// Rows that the iterator passes to reach the next key, before batches take over.
+/// Rows that the iterator passes to reach the next key, before it seeks.
 const STEPS: usize = 24;
+/// Batches take over when more than one in this many keys needs a seek.
+const KEYS_PER_SEEK: usize = 8;
 /// Deleted rows and old versions that one step may pass.
 const SKIPPED: u64 = 256;
 
@@ -47,11 +49,17 @@ impl Db {
         let (column, opener) = (self.column(family.name()), self.opener(family));
         let mut rows = self.inner.rocks.raw_iterator_cf_opt(column, options);
         rows.seek(first);
+        let mut seeks = 0;
         for key in keys {
             let mut steps = 0;
             while rows.key().is_some_and(|found| found < *key) {
                 if steps == STEPS {
-                    return Ok(values);
+                    seeks += 1;
+                    if seeks * KEYS_PER_SEEK > values.len() + KEYS_PER_SEEK * 2 {
+                        return Ok(values);
+                    }
+                    rows.seek(key);
+                    break;
                 }
                 steps += 1;
                 rows.next();

@@ -35,6 +35,7 @@ impl Space {
     }
 
     /// A key in this range, to be continued.
+    #[inline]
     pub fn key(self) -> Key {
         Key(Vec::with_capacity(48))
             .u32(self.shard.get())
@@ -54,6 +55,7 @@ impl Key {
 
     /// Appends one byte, mostly a tag.
     #[must_use]
+    #[inline]
     pub fn u8(mut self, part: u8) -> Self {
         self.0.push(part);
         self
@@ -61,6 +63,7 @@ impl Key {
 
     /// Appends a number, big-endian.
     #[must_use]
+    #[inline]
     pub fn u32(mut self, part: u32) -> Self {
         self.0.extend_from_slice(&part.to_be_bytes());
         self
@@ -68,6 +71,7 @@ impl Key {
 
     /// Appends a number, big-endian.
     #[must_use]
+    #[inline]
     pub fn u64(mut self, part: u64) -> Self {
         self.0.extend_from_slice(&part.to_be_bytes());
         self
@@ -75,6 +79,7 @@ impl Key {
 
     /// Appends bytes as they are: for a fixed length, or as the last part.
     #[must_use]
+    #[inline]
     pub fn bytes(mut self, part: &[u8]) -> Self {
         self.0.extend_from_slice(part);
         self

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{BackfillCatalogCommand, Done, UidRange};
-use postino_store_db::{DbError, Family};
+use postino_store_db::{DbError, Family, Key};
 
 use super::commit::{Commit, Outcome};
 use super::filing::{Opened, read_messages};
@@ -21,7 +21,7 @@ use crate::model::catalog::{
 use crate::model::mailbox::MailboxRow;
 use crate::model::message::{self, MessageRow};
 use crate::model::recovery::KeptRow;
-use crate::model::{RowType, Rows, decode, email, fixed, last_u64, mailbox, spool};
+use crate::model::{RowType, Rows, decode, email, encode, fixed, last_u64, mailbox, spool};
 use crate::notify::Change;
 
 /// Locations that an entry holds itself. A change of this value, or the next, needs a feature level.
@@ -106,14 +106,9 @@ impl Commit<'_> {
                 continue;
             };
             let mut emails = Vec::with_capacity(same.len());
-            let space = self.space();
-            let entries = same
-                .iter()
-                .map(|(_, email, _)| catalog::entry(space, id, *email));
-            self.rows.read_ahead(Family::Mailbox, entries)?;
-            let (mut links, mut sources) = (Vec::new(), RemovalSources::default());
-            for (_, email, location) in same {
-                let removal = self.remove_location(id, *email, *location, &mut links)?;
+            let mut sources = RemovalSources::default();
+            let removals = self.remove_locations(id, same)?;
+            for ((_, email, location), removal) in same.iter().zip(removals) {
                 // During the backfill, any copy may be the last.
                 if removal.is_none_or(|removal| removal.destroyed) {
                     lost.insert(*email);
@@ -123,12 +118,6 @@ impl Commit<'_> {
                 }
                 emails.extend(removal);
             }
-            let keys = links
-                .chunks(LINK_SIZE)
-                .map(|link| catalog::link(space, id, link));
-            self.rows.read_ahead(Family::Mailbox, keys)?;
-            self.release_links(id, &links)?;
-            self.rows.forget_ahead();
             if let Some(state) = row.catalog.filter(|state| state.complete)
                 && !emails.is_empty()
             {
@@ -316,55 +305,93 @@ impl Commit<'_> {
         })
     }
 
-    /// `None` if the backfill never reached the location. The links of a deleted entry are added to
-    /// `released`.
+    /// Takes messages of one account out of their entries, each of which is read and written once.
+    /// `None` for a location that the backfill never reached.
+    fn remove_locations(
+        &mut self,
+        account: u64,
+        removed: &[(u64, u64, Location)],
+    ) -> Result<Vec<Option<Removal>>, DbError> {
+        let mut emails: Vec<u64> = removed.iter().map(|(_, email, _)| *email).collect();
+        emails.sort_unstable();
+        emails.dedup();
+        let key = |email: &u64| catalog::entry(self.space(), account, *email);
+        let keys: Vec<Key> = emails.iter().map(key).collect();
+        // Each with whether it has changed.
+        let mut entries = Vec::with_capacity(keys.len());
+        for row in self.rows.get_all(Family::Mailbox, &keys)? {
+            entries.push((row.map(decode::<EntryRow>).transpose()?, false));
+        }
+        let (mut removals, mut links) = (Vec::with_capacity(removed.len()), Vec::new());
+        for (_, email, location) in removed {
+            let (entry, has_changed) = &mut entries[emails.partition_point(|other| other < email)];
+            let removal = match entry.as_mut() {
+                Some(entry) => self.remove_location(account, *email, entry, *location)?,
+                None => None,
+            };
+            *has_changed |= removal.is_some();
+            if let Some(entry) = entry.take_if(|_| removal.is_some_and(|it| it.destroyed)) {
+                links.extend_from_slice(&entry.links);
+            }
+            removals.push(removal);
+        }
+        let mut writes = Vec::with_capacity(keys.len());
+        for (key, (entry, has_changed)) in keys.into_iter().zip(entries) {
+            if has_changed {
+                writes.push((key, entry.map(|entry| encode(&entry))));
+            }
+        }
+        self.rows.write_all(Family::Mailbox, writes);
+        self.release_links(account, &links)?;
+        Ok(removals)
+    }
+
+    /// `None` if the entry lacks the location. The caller writes the entry.
     fn remove_location(
         &mut self,
         account: u64,
         email: u64,
+        entry: &mut EntryRow,
         location: Location,
-        released: &mut Vec<u8>,
     ) -> Result<Option<Removal>, DbError> {
-        let space = self.space();
-        let Some(mut entry) = catalog::find(&self.rows, space, account, email)? else {
-            return Ok(None);
-        };
         if entry.locations.contains(&location) {
             entry.locations.retain(|other| *other != location);
-        } else if self.overflows(account, email, &entry, location)? {
+        } else if self.overflows(account, email, entry, location)? {
             entry.overflow -= 1;
-            let key = catalog::overflow(space, account, email, location);
+            let key = catalog::overflow(self.space(), account, email, location);
             self.rows.delete(Family::Mailbox, key);
         } else {
             return Ok(None);
-        }
-        let key = catalog::entry(space, account, email);
-        let destroyed = entry.locations.is_empty() && entry.overflow == 0;
-        if destroyed {
-            self.rows.delete(Family::Mailbox, key);
-            released.extend_from_slice(&entry.links);
-        } else {
-            self.put(Family::Mailbox, key, &entry);
         }
         Ok(Some(Removal {
             email,
             thread: entry.thread,
             created_mod_seq: entry.created_mod_seq,
-            destroyed,
+            destroyed: entry.locations.is_empty() && entry.overflow == 0,
         }))
     }
 
+    /// Counts one email less for each link, and deletes the links that have none left.
     fn release_links(&mut self, account: u64, links: &[u8]) -> Result<(), DbError> {
-        for link in links.chunks(LINK_SIZE) {
-            let key = catalog::link(self.space(), account, link);
-            match self.rows.row::<LinkRow>(Family::Mailbox, key.clone())? {
-                Some(mut row) if row.emails > 1 => {
-                    row.emails -= 1;
-                    self.put(Family::Mailbox, key, &row);
+        let mut links: Vec<&[u8]> = links.chunks(LINK_SIZE).collect();
+        links.sort_unstable();
+        let groups = || links.chunk_by(|one, other| one == other);
+        let key = |same: &[&[u8]]| catalog::link(self.space(), account, same[0]);
+        let keys: Vec<Key> = groups().map(key).collect();
+        let rows = self.rows.get_all(Family::Mailbox, &keys)?;
+        let mut writes = Vec::with_capacity(keys.len());
+        for ((key, row), same) in keys.into_iter().zip(rows).zip(groups()) {
+            let released = same.len() as u64;
+            let left = match row.map(decode::<LinkRow>).transpose()? {
+                Some(mut row) if row.emails > released => {
+                    row.emails -= released;
+                    Some(encode(&row))
                 }
-                _ => self.rows.delete(Family::Mailbox, key),
-            }
+                _ => None,
+            };
+            writes.push((key, left));
         }
+        self.rows.write_all(Family::Mailbox, writes);
         Ok(())
     }
 

@@ -79,9 +79,7 @@ pub(super) fn take_out(
         return Ok(());
     }
     let mod_seq = source.next_mod_seq();
-    for (uid, row) in messages {
-        commit.remove(source, *uid, row);
-    }
+    commit.remove_all(source, messages);
     let uids: Vec<u32> = messages.iter().map(|(uid, _)| *uid).collect();
     commit.cut_runs(source, &uids)?;
     let runs = runs_of(uids);

@@ -5,6 +5,7 @@ use postino_proto::store::v1::{RefusalKind, UidRange};
 use postino_store_db::{DbError, Family, Space};
 
 use super::commit::{Commit, Outcome, refuse};
+use super::message_writes::MessageWrites;
 use crate::levels;
 use crate::model::account::AccountRow;
 use crate::model::email::{self, BodyPart, EmailRow};
@@ -158,41 +159,36 @@ impl Commit<'_> {
         old: &MessageRow,
         new: &MessageRow,
     ) {
-        opened.recount(uid, old, new);
-        let (space, account, id) = (self.space(), opened.account_id, opened.id);
-        let key = mailbox::changed(space, account, id, old.mod_seq, uid);
-        self.rows.delete(Family::Change, key);
-        if old.is_deleted() && !new.is_deleted() {
-            let key = mailbox::deleted(space, account, id, uid);
-            self.rows.delete(Family::Mailbox, key);
-        }
-        self.put_message(opened, uid, new);
+        let mut writes = MessageWrites::new(self.space());
+        writes.replace(opened, uid, old, new);
+        writes.flush(&mut self.rows);
     }
 
     /// Takes a message out of a mailbox; its reference to the email is the caller's now. The
     /// tombstone is written by [`Self::bury`], and the runs are cut by [`Self::cut_runs`].
     pub(super) fn remove(&mut self, opened: &mut Opened, uid: u32, row: &MessageRow) {
-        let (space, account, id) = (self.space(), opened.account_id, opened.id);
-        opened.count_out(row);
-        self.catalog_remove(account, id, uid, row.email);
-        let key = message::message(space, account, id, uid);
-        self.rows.delete(Family::Mailbox, key);
-        let key = mailbox::changed(space, account, id, row.mod_seq, uid);
-        self.rows.delete(Family::Change, key);
-        if row.is_deleted() {
-            let key = mailbox::deleted(space, account, id, uid);
-            self.rows.delete(Family::Mailbox, key);
+        self.remove_all(opened, &[(uid, *row)]);
+    }
+
+    /// As [`Self::remove`] for each.
+    pub(super) fn remove_all(&mut self, opened: &mut Opened, messages: &[(u32, MessageRow)]) {
+        let mut writes = MessageWrites::new(self.space());
+        for (uid, row) in messages {
+            opened.count_out(row);
+            self.catalog_remove(opened.account_id, opened.id, *uid, row.email);
+            writes.remove(opened, *uid, row);
         }
+        writes.flush(&mut self.rows);
     }
 
     /// Writes tombstones for UIDs that were removed under this mod-sequence.
     pub(super) fn bury(&mut self, opened: &Opened, mod_seq: u64, runs: &[UidRange]) {
         let (space, account, id) = (self.space(), opened.account_id, opened.id);
-        for run in runs {
+        let tombstones = runs.iter().map(|run| {
             let key = mailbox::expunged(space, account, id, mod_seq, run.first);
-            self.rows
-                .put(Family::Change, key, fixed(&[&run.last.to_be_bytes()]));
-        }
+            (key, Some(fixed(&[&run.last.to_be_bytes()])))
+        });
+        self.rows.write_all(Family::Change, tombstones.collect());
     }
 
     /// Removes tombstones that are old: some more than there are new ones. Whoever comes back after

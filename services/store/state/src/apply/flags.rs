@@ -8,6 +8,7 @@ use super::append::{system_flags, too_many_keywords};
 use super::commit::{Commit, Outcome, refuse};
 use super::delegate::Changeable;
 use super::filing::{read_messages, runs_of};
+use super::message_writes::MessageWrites;
 use crate::model::Rows;
 use crate::model::keywords::KeywordSet;
 use crate::model::mailbox::{self, MailboxRow};
@@ -27,6 +28,7 @@ pub(super) fn store(commit: &mut Commit<'_>, command: &StoreFlagsCommand) -> Out
     let mut mod_seq = None;
     let mut shown = Vec::with_capacity(messages.len());
     let mut modified = Vec::new();
+    let mut writes = MessageWrites::new(commit.space());
     for (uid, old) in messages {
         if command
             .unchanged_since
@@ -45,12 +47,15 @@ pub(super) fn store(commit: &mut Commit<'_>, command: &StoreFlagsCommand) -> Out
                 ..old
             };
             if old.is_deleted() && !row.is_deleted() {
+                // It reads the flags of the email's other messages.
+                writes.flush(&mut commit.rows);
                 commit.catalog_restore(command.account, &row)?;
             }
-            commit.replace(&mut opened, uid, &old, &row);
+            writes.replace(&mut opened, uid, &old, &row);
         }
         shown.push(row.shown(uid, &opened.mailbox));
     }
+    writes.flush(&mut commit.rows);
     if mod_seq.is_some() {
         commit.close(&opened);
     }

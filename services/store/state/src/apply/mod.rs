@@ -48,6 +48,7 @@ mod mailbox;
 mod mailbox_edit;
 #[doc(hidden)]
 pub mod mend;
+mod message_writes;
 mod metadata;
 mod names;
 mod organisations;

@@ -11,6 +11,13 @@ use crate::model::{Flow, Range, RowType, Rows, Visitor};
 /// Fewer rows than this are not read ahead.
 const FEW: usize = 4;
 
+/// Fewer writes than this are inserted one by one. So are those that would add less than this fraction
+/// to the family's writes, since a merge moves them all.
+const MANY: usize = 16;
+
+/// A key with its new value; `None` removes the row.
+pub(crate) type Write = (Key, Option<Bytes>);
+
 /// A row as it will be: `None` is removed.
 type Pending = BTreeMap<Vec<u8>, Option<Bytes>>;
 
@@ -54,6 +61,11 @@ impl<'a> Overlay<'a> {
     }
 
     pub(crate) fn put(&mut self, family: Family, key: Key, value: Bytes) {
+        self.check_kind(family, &key);
+        self.set(family, key.into_vec(), Some(value));
+    }
+
+    fn check_kind(&self, family: Family, key: &Key) {
         debug_assert!(
             {
                 let tail = &key.as_slice()[self.space.key().as_slice().len()..];
@@ -64,7 +76,53 @@ impl<'a> Overlay<'a> {
             },
             "this kind of row is missing in model/kinds.rs: {family:?}, {key:?}"
         );
-        self.set(family, key.into_vec(), Some(value));
+    }
+
+    /// As one `put` or `delete` for each, in order. Fastest for a few stretches of ascending keys, which
+    /// are merged instead of searched.
+    pub(crate) fn write_all(&mut self, family: Family, writes: Vec<Write>) {
+        for (key, _) in writes.iter().filter(|(_, value)| value.is_some()) {
+            self.check_kind(family, key);
+        }
+        let rows = &mut self.families[place(family)];
+        if self.undo.is_some() || writes.len() < MANY.max(rows.len() / MANY) {
+            for (key, value) in writes {
+                self.set(family, key.into_vec(), value);
+            }
+            return;
+        }
+        // Of equal keys, both `collect` and `append` keep the later value.
+        let writes = writes.into_iter();
+        let mut more: Pending = writes.map(|(key, value)| (key.into_vec(), value)).collect();
+        rows.append(&mut more);
+    }
+
+    /// As one `get` for each of these ascending keys.
+    pub(crate) fn get_all(
+        &self,
+        family: Family,
+        keys: &[Key],
+    ) -> Result<Vec<Option<Bytes>>, DbError> {
+        let [first, _, _, .., last] = keys else {
+            return keys
+                .iter()
+                .map(|key| self.get(family, key.clone()))
+                .collect();
+        };
+        let mut values = self.db.get_near(family, keys)?;
+        let bounds = (
+            Bound::Included(first.as_slice()),
+            Bound::Included(last.as_slice()),
+        );
+        let pending = &self.families[place(family)];
+        if pending.range::<[u8], _>(bounds).next().is_some() {
+            for (key, value) in keys.iter().zip(&mut values) {
+                if let Some(written) = pending.get(key.as_slice()) {
+                    value.clone_from(written);
+                }
+            }
+        }
+        Ok(values)
     }
 
     pub(crate) fn delete(&mut self, family: Family, key: Key) {
@@ -140,11 +198,8 @@ impl<'a> Overlay<'a> {
     /// Puts all writes into a batch.
     pub(crate) fn write_into(self, batch: &mut WriteBatch) {
         for (family, rows) in Family::STATE.into_iter().zip(self.families) {
-            for (key, value) in rows {
-                match value {
-                    Some(value) => batch.put(family, key, value),
-                    None => batch.delete(family, key),
-                }
+            if !rows.is_empty() {
+                batch.write_all(family, &mut rows.into_iter());
             }
         }
     }
@@ -224,6 +279,46 @@ mod tests {
         let space = db.space(ShardId::new(1)).unwrap();
         let key = space.key().u64(7).u8(200);
         Overlay::new(&db, space).put(Family::Mailbox, key, Bytes::new());
+    }
+
+    #[test]
+    fn many_writes_and_reads_give_what_each_gives_alone() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let space = db.space(ShardId::new(1)).unwrap();
+        let key = |n: u32| space.key().u8(1).u32(n);
+        let mut batch = db.batch();
+        for n in (0..120).step_by(2) {
+            batch.put(Family::Spool, key(n), b"old");
+        }
+        db.write(batch).unwrap();
+        let keys: Vec<Key> = (0..120).map(key).collect();
+        let (mut merged, mut single) = (Overlay::new(&db, space), Overlay::new(&db, space));
+        for round in 0..4_u32 {
+            // Keys come in no order, and repeat within and across rounds.
+            let writes = (0..60).map(|n| {
+                let value = Bytes::from(format!("{round}.{n}"));
+                let key = key(n * 7 % 50 + round * 20);
+                (key, [0, 1].contains(&(n % 3)).then_some(value))
+            });
+            merged.write_all(Family::Spool, writes.clone().collect());
+            for (key, value) in writes {
+                single.set(Family::Spool, key.into_vec(), value);
+            }
+            for overlay in [&mut merged, &mut single] {
+                match round {
+                    1 => overlay.keep(),
+                    2 => overlay.roll_back(),
+                    _ => {}
+                }
+            }
+            assert_eq!(merged.families, single.families);
+            let each = keys
+                .iter()
+                .map(|key| single.get(Family::Spool, key.clone()));
+            let each: Vec<_> = each.map(Result::unwrap).collect();
+            assert_eq!(merged.get_all(Family::Spool, &keys).unwrap(), each);
+        }
     }
 
     #[test]

@@ -17,7 +17,7 @@ use crate::levels;
 use crate::model::mailbox::MailboxRow;
 use crate::model::message::{DELETED, DRAFT, MessageRow};
 use crate::model::recovery::{self, KeptRow, KeptState};
-use crate::model::{Flow, fixed};
+use crate::model::{Flow, encode, fixed};
 
 /// A message with `\Draft` that is deleted from Drafts at less than this age is taken for an autosave. A
 /// change of this value needs a feature level.
@@ -111,13 +111,15 @@ impl Commit<'_> {
         if state.messages == 0 {
             (state.first_id, state.oldest_ms) = (state.last_id + 1, first.deleted_ms);
         }
+        let mut writes = Vec::with_capacity(rows.len());
         for row in rows {
             state.last_id += 1;
             state.messages += 1;
             state.size = state.size.saturating_add(row.size);
             let key = recovery::kept(self.space(), account, state.last_id);
-            self.put(Family::Mailbox, key, row);
+            writes.push((key, Some(encode(row))));
         }
+        self.rows.write_all(Family::Mailbox, writes);
         self.put_kept_state(account, &old, &state);
         Ok(())
     }

@@ -55,7 +55,9 @@ pub struct MessageRow {
 impl MessageRow {
     pub fn encode(&self) -> Bytes {
         let keywords = self.keywords.words();
-        let mut row = Vec::with_capacity(OTHERS + size_of_val(keywords) + size_of::<i64>());
+        // With spare capacity, `Bytes` would allocate once more.
+        let saved = self.saved_ms.map_or(0, |ms| size_of_val(&ms));
+        let mut row = Vec::with_capacity(OTHERS + size_of_val(keywords) + saved);
         row.push(match keywords.len() {
             1 => NARROW,
             _ => WIDE,

@@ -179,6 +179,9 @@ pub fn decode<M: Message + Default>(row: Bytes) -> Result<M, DbError> {
 
 /// A row of fixed length without content, or with these bytes.
 pub fn fixed(parts: &[&[u8]]) -> Bytes {
+    if parts.is_empty() {
+        return Bytes::from_static(&[FORMAT]);
+    }
     let mut row = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());
     row.push(FORMAT);
     for part in parts {
