@@ -16,6 +16,9 @@ const LONGEST: Duration = Duration::from_millis(8);
 /// How long a node counts as busy after a proposal had to wait.
 const BUSY: Duration = Duration::from_millis(50);
 
+/// A round that begins this soon after the last one has ended follows it back to back.
+const BACK_TO_BACK: Duration = Duration::from_millis(2);
+
 /// The rounds of one node.
 pub(crate) struct Rounds {
     state: Mutex<State>,
@@ -32,6 +35,9 @@ struct State {
     /// Shards that wait for the next round.
     waiting: usize,
     busy_until: Instant,
+    /// Until when a round would follow the last one back to back.
+    follows_until: Instant,
+    serial_until: Instant,
 }
 
 /// An entry's place in a round, until it is dropped.
@@ -50,6 +56,8 @@ impl Rounds {
                 entries: 0,
                 waiting: 0,
                 busy_until: now,
+                follows_until: now,
+                serial_until: now,
             }),
             ended: Notify::new(),
             sync,
@@ -63,6 +71,11 @@ impl Rounds {
     /// Whether proposals have had to wait lately.
     pub(crate) fn is_busy(&self) -> bool {
         runtime::now() < self.state().busy_until
+    }
+
+    /// Whether rounds have followed each other back to back lately, as for one client that does not pause.
+    pub(crate) fn is_serial(&self) -> bool {
+        runtime::now() < self.state().serial_until
     }
 
     /// Waits until an entry may be proposed.
@@ -88,6 +101,9 @@ impl Rounds {
     }
 
     fn begin(&self, state: &mut State, now: Instant) {
+        if now < state.follows_until {
+            state.serial_until = now + BUSY;
+        }
         state.number += 1;
         state.deadline = now + LONGEST;
         state.entries = 0;
@@ -108,6 +124,7 @@ impl Drop for Ticket {
         let mut state = self.rounds.state();
         if state.number == self.number {
             state.entries -= 1;
+            state.follows_until = runtime::now() + BACK_TO_BACK;
             if state.entries == 0 && state.waiting > 0 {
                 self.rounds.ended.notify_waiters();
             }
@@ -120,6 +137,22 @@ mod tests {
     use futures::FutureExt as _;
 
     use super::*;
+
+    #[tokio::test]
+    async fn rounds_are_serial_only_if_one_follows_another_at_once() {
+        let rounds = Arc::new(Rounds::new(SyncQueue::unattended()));
+        let start = rounds.state().serial_until;
+        drop(rounds.join().await);
+        assert!(rounds.state().follows_until > start);
+        assert!(!rounds.is_serial());
+        rounds.state().follows_until = start;
+        drop(rounds.join().await);
+        assert!(!rounds.is_serial());
+        rounds.state().follows_until += Duration::from_secs(3600);
+        drop(rounds.join().await);
+        assert!(rounds.state().serial_until >= start + BUSY);
+        assert!(!rounds.is_busy());
+    }
 
     #[tokio::test]
     async fn entries_that_wait_for_a_round_share_the_next_one() {

@@ -236,7 +236,10 @@ impl RaftNetworkV2<Config> for Client {
         let in_flight = self.network.settings.messages_in_flight;
         let spares = Arc::clone(&self.spares);
         let (ranks, rounds) = (Arc::clone(&spares), Arc::clone(&self.rounds));
-        let is_spare = move |previous| rounds.is_busy() && ranks.is_spare(peer.get(), previous);
+        let is_spare = move |previous| match rounds.is_busy() {
+            true => ranks.is_spare(peer.get(), previous),
+            false => rounds.is_serial() && ranks.is_spare_without_delay(peer.get(), previous),
+        };
         let answers = merge::merged(input, is_spare, spares.awaited())
             .then(move |request| {
                 let (pacing, link) = (Arc::clone(&pacing), Arc::clone(&link));

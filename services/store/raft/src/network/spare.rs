@@ -12,6 +12,8 @@ use crate::types::Membership;
 const PROMPT: Duration = Duration::from_millis(15);
 /// Differences in latency below this are noise.
 const NOISE: Duration = Duration::from_millis(3);
+/// The same for serial commits, each of which waits for the difference.
+const SERIAL_NOISE: Duration = Duration::from_micros(250);
 
 /// The followers of one shard, as its leader sees them.
 #[derive(Default)]
@@ -72,12 +74,27 @@ impl Spares {
     /// Whether the leader has a quorum without this follower: enough higher-ranked followers have acknowledged
     /// `previous`, and are about as quick.
     pub(super) fn is_spare(&self, follower: u64, previous: u64) -> bool {
+        self.is_spare_within(follower, previous, |own| own * 2 + NOISE)
+    }
+
+    /// The same, if relying on the others adds almost nothing to the latency of a commit.
+    pub(super) fn is_spare_without_delay(&self, follower: u64, previous: u64) -> bool {
+        self.is_spare_within(follower, previous, |own| own * 5 / 4 + SERIAL_NOISE)
+    }
+
+    /// `limit` gives the latency that the others may have, from this follower's own.
+    fn is_spare_within(
+        &self,
+        follower: u64,
+        previous: u64,
+        limit: fn(Duration) -> Duration,
+    ) -> bool {
         let followers = self.followers();
         let place = followers.ranked.iter().position(|id| *id == follower);
         let (Some(place), Some((_, own))) = (place, followers.acknowledged.get(&follower)) else {
             return false;
         };
-        let limit = PROMPT.min(*own * 2 + NOISE);
+        let limit = PROMPT.min(limit(*own));
         let before = followers.ranked[..place].iter();
         let before = before.filter_map(|id| followers.acknowledged.get(id));
         let reliable = before.filter(|(index, took)| *index >= previous && *took <= limit);
@@ -117,7 +134,9 @@ mod tests {
         let spares = spares(1, &[1, 2, 3]);
         assert!(!spares.is_spare(3, 11));
         spares.acknowledged(2, 11, Duration::from_millis(1));
-        assert!(spares.is_spare(3, 11));
+        assert!(spares.is_spare(3, 11) && spares.is_spare_without_delay(3, 11));
+        spares.acknowledged(2, 11, Duration::from_millis(5));
+        assert!(spares.is_spare(3, 11) && !spares.is_spare_without_delay(3, 11));
         spares.acknowledged(2, 11, Duration::from_millis(30));
         assert!(!spares.is_spare(3, 11));
     }
