@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
 use postino_telemetry::Role;
-use postino_tls::{BufferedServerStream, MutualTls};
+use postino_tls::{BufferedServerStream, Corked, MutualTls};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_util::either::Either;
@@ -24,7 +24,7 @@ pub(crate) use watched::{Cause, Event, Failure};
 use watched::{Observer, Watched};
 
 /// What TCP gives, or TLS on top of it.
-pub(crate) type Stream = Either<TcpStream, BufferedServerStream>;
+pub(crate) type Stream = Corked<Either<TcpStream, BufferedServerStream>>;
 
 /// How long a server is left alone that let somebody wait in vain. tonic tells only one call that a connection
 /// did not come up, and tries anew for the next: those that had waited together would wait one after another.
@@ -134,5 +134,5 @@ async fn dial(
             Either::Right(stream.map_err(io::Error::other)?)
         }
     };
-    Ok(stream)
+    Ok(Corked::new(stream))
 }

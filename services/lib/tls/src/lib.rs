@@ -12,6 +12,7 @@
 //! what a process is, not where.
 
 mod authority;
+mod cork;
 mod credentials;
 mod error;
 mod expiry;
@@ -24,6 +25,8 @@ mod table;
 mod verifier;
 
 pub use authority::{Authority, Issued, Subject, Validity};
+#[doc(hidden)]
+pub use cork::Corked;
 pub use error::MutualTlsError;
 pub use expiry::expiry;
 pub use files::FileError;

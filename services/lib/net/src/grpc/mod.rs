@@ -10,10 +10,10 @@ mod within;
 
 use std::net::SocketAddr;
 
-use futures::Stream;
+use futures::{Stream, TryStreamExt as _};
 use postino_config::{GrpcConfig, InsecureBind};
 use postino_telemetry::ServerTraceLayer;
-use postino_tls::MutualTls;
+use postino_tls::{Corked, MutualTls};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tonic::service::Routes;
@@ -114,6 +114,7 @@ where
     IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
 {
     let begun = shutdown.clone();
+    let incoming = incoming.map_ok(Corked::new);
     let serve = Server::builder()
         .initial_stream_window_size(config.stream_window.as_u32())
         .initial_connection_window_size(config.connection_window.as_u32())
