@@ -14,9 +14,13 @@ pub struct WriteBatch {
 
 impl WriteBatch {
     pub(super) fn new(db: Db) -> Self {
+        Self::with_capacity(db, 0)
+    }
+
+    pub(super) fn with_capacity(db: Db, bytes: usize) -> Self {
         Self {
             db,
-            rocks: rocksdb::WriteBatch::default(),
+            rocks: rocksdb::WriteBatch::with_capacity_bytes(bytes),
             links: Vec::new(),
         }
     }

@@ -55,6 +55,7 @@ mod shared;
 mod space;
 mod synced;
 mod volume;
+mod wal_cache;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -92,6 +93,7 @@ pub use space::{Key, Space};
 use synced::Synced;
 #[doc(hidden)]
 pub use volume::Volume;
+use wal_cache::WalCache;
 
 /// The node's database. Clones share it; the last one closes it.
 #[derive(Clone)]
@@ -116,6 +118,7 @@ struct Inner {
     damage: watch::Sender<Option<String>>,
     /// How far the write-ahead log is synced.
     synced: Synced,
+    wal_cache: WalCache,
     read_errors: ReadErrors,
     /// Why a write or a sync failed, once one did.
     failure: watch::Sender<Option<String>>,
@@ -176,6 +179,7 @@ impl Db {
                 room: watch::Sender::new(Room::Ample),
                 damage: watch::Sender::new(None),
                 synced,
+                wal_cache: WalCache::default(),
                 read_errors: ReadErrors::default(),
                 failure: watch::Sender::new(None),
                 #[cfg(any(test, feature = "faults"))]
@@ -196,10 +200,17 @@ impl Db {
         WriteBatch::new(self.clone())
     }
 
+    /// The same with room for `bytes`. A batch that grows copies the bodies that it already holds.
+    #[doc(hidden)]
+    pub fn batch_with_capacity(&self, bytes: usize) -> WriteBatch {
+        WriteBatch::with_capacity(self.clone(), bytes)
+    }
+
     /// Writes a batch, all of it or nothing, without waiting for the disk.
     pub fn write(&self, mut batch: WriteBatch) -> Result<(), DbError> {
         let _counted = self.count_links(&mut batch)?;
         let _paused = self.pause_conversion();
+        self.inner.wal_cache.written(batch.size());
         self.written(self.inner.rocks.write(batch.into_rocks()))
     }
 

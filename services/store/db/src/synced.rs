@@ -206,6 +206,7 @@ impl Db {
     /// again, once those that waited know; what is not taken down now is with the next sync.
     pub fn note_sync(&self) {
         self.inner.synced.note();
+        self.inner.wal_cache.synced(self.path());
     }
 }
 

@@ -22,7 +22,7 @@ use super::release::Alive;
 use super::retention::{Extent, Retention};
 use super::rows;
 use super::sync::{SyncOutcome, SyncQueue};
-use super::tail::Tail;
+use super::tail::{self, Tail};
 use super::types::{Config, Entry, LogId, Vote};
 
 /// One shard's log.
@@ -145,9 +145,11 @@ impl RaftLogStorage<Config> for LogStore {
         I::IntoIter: OptionalSend,
     {
         let space = self.space()?;
-        let mut batch = self.db.batch();
         let (mut log, mut bodies, mut last) = (Extent::default(), 0, 0);
         let entries: Vec<Entry> = entries.into_iter().collect();
+        let size: usize = entries.iter().map(tail::size).sum();
+        // The rest is for keys and framing.
+        let mut batch = self.db.batch_with_capacity(size + size / 32 + 256);
         for entry in &entries {
             let written = rows::put_entry(&mut batch, space, entry)?;
             log.entries += 1;
