@@ -124,7 +124,7 @@ impl Default for StoreConfig {
             message_limit: ByteSize::mib(64),
             inline_limit: ByteSize::kib(256),
             chunk_size: ByteSize::kib(256),
-            upload_window: 4,
+            upload_window: 8,
             upload_memory: ByteSize::mib(8),
             upload_account_memory: ByteSize::mib(4),
             upload_patience: Duration::secs(30),
