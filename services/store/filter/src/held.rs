@@ -68,6 +68,12 @@ impl HeldCopies {
             reverse_path,
         }
     }
+
+    /// Whether the message needs no copy.
+    #[doc(hidden)]
+    pub fn is_empty(&self) -> bool {
+        self.copies.is_empty()
+    }
 }
 
 impl FilterService {
@@ -81,7 +87,7 @@ impl FilterService {
         command: &AcceptCommand,
         inline: Option<Bytes>,
     ) -> Result<(), Status> {
-        if held.copies.is_empty() {
+        if held.is_empty() {
             return Ok(());
         }
         let content = Content::new(

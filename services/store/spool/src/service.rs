@@ -67,10 +67,12 @@ impl Spool for SpoolService {
         if finish.chunk_octets != intake.octets() {
             return Err(Status::invalid_argument("the message is missing data"));
         }
-        let (mut taken, _charge) = intake.finish_charged(finish.prefix).await?;
+        let (mut taken, charge) = intake.finish_charged(finish.prefix).await?;
         let mut envelope = required(finish.envelope, "the envelope")?;
         let submission = self.filter.submission(id.shard(), &envelope).await?;
         let held = HeldCopies::take(&mut envelope, submission.as_ref());
+        // The delivery of a copy waits for upload memory too, possibly for this very part of it.
+        let _charge = held.is_empty().then_some(charge);
         let mut command = letter_command(
             self,
             &id,

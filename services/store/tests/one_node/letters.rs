@@ -1,6 +1,6 @@
 //! Letters: accepted, filed, read, settled.
 
-use crate::node::{DEADLINE, Node, RETURN_PATH, email, message, mint, now_ms};
+use crate::node::{DEADLINE, Node, RETURN_PATH, email, envelope, message, mint, now_ms};
 use postino_config::ByteSize;
 use postino_proto::admin::v1::{
     AddAccountRequest, CredentialCost, GetCredentialCostRequest, ListQueueRequest,
@@ -433,6 +433,14 @@ async fn an_inline_body_returns_its_upload_memory_and_may_exceed_it() {
         let whole = [RETURN_PATH, &octets].concat();
         assert_eq!(node.read(alice, INBOX, uid, 0, 0).await, whole);
     }
+
+    // The copy for a legal hold needs all of the memory too, before the message is accepted.
+    let mut forwarded = envelope(&[Some(alice)]);
+    let to = &mut forwarded.recipients[0];
+    to.held.extend(to.local);
+    let (id, octets) = (mint(alice.shard), message(200_000));
+    let accepted = node.accept_with(&id, forwarded, &octets, 7_000);
+    assert!(tokio::time::timeout(DEADLINE, accepted).await.unwrap().filed);
 }
 
 #[tokio::test(flavor = "multi_thread")]

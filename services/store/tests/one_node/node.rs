@@ -145,6 +145,17 @@ impl Node {
         message: &[u8],
         piece: usize,
     ) -> AcceptResponse {
+        self.accept_with(id, envelope(to), message, piece).await
+    }
+
+    /// The same with any envelope.
+    pub(crate) async fn accept_with(
+        &mut self,
+        id: &QueueId,
+        envelope: Envelope,
+        message: &[u8],
+        piece: usize,
+    ) -> AcceptResponse {
         let (prefix, rest) = message.split_at(10.min(message.len()));
         let step = |step| AcceptRequest { step: Some(step) };
         let mut steps = vec![step(accept_request::Step::Begin(AcceptBegin {
@@ -157,7 +168,7 @@ impl Node {
             steps.push(step(accept_request::Step::Chunk(chunk)));
         }
         steps.push(step(accept_request::Step::Finish(AcceptFinish {
-            envelope: Some(envelope(to)),
+            envelope: Some(envelope),
             prefix: Bytes::copy_from_slice(prefix),
             chunk_octets: rest.len() as u64,
             trace: None,
