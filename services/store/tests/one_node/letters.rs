@@ -440,7 +440,12 @@ async fn an_inline_body_returns_its_upload_memory_and_may_exceed_it() {
     to.held.extend(to.local);
     let (id, octets) = (mint(alice.shard), message(200_000));
     let accepted = node.accept_with(&id, forwarded, &octets, 7_000);
-    assert!(tokio::time::timeout(DEADLINE, accepted).await.unwrap().filed);
+    assert!(
+        tokio::time::timeout(DEADLINE, accepted)
+            .await
+            .unwrap()
+            .filed
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
