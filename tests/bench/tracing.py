@@ -127,6 +127,7 @@ def compare(row: str, options: argparse.Namespace, endpoint: str) -> None:
             seconds = dict(zip(order, measure(systems, options.bursts), strict=True))
             traced = systems[order.index("on")]
             spans += traced.exported_spans() / traced.sent
+            list(threads.map(Lab.close, (one, other)))
         for side in sides:
             cpu[side].update(seconds[side])
         off, on = (sum(seconds[side].values()) * 1e6 / messages for side in sides)
