@@ -94,7 +94,8 @@ impl Observation<'_> {
             Verdict::Refuse(_) => "reject",
         };
         if verdict != Verdict::Pass {
-            tracing::debug!(parent: &self.span, "{} check: {result}", self.check);
+            self.span
+                .in_scope(|| tracing::debug!("{} check: {result}", self.check));
         }
         self.finish(result);
         verdict
@@ -107,7 +108,8 @@ impl Observation<'_> {
 
     /// The check has failed. Returns the verdict that `on_failure` prescribes.
     pub(crate) fn failed(self, error: impl Display, on_failure: OnFailure) -> Verdict {
-        tracing::warn!(parent: &self.span, %error, "{} check failed", self.check);
+        self.span
+            .in_scope(|| tracing::warn!(%error, "{} check failed", self.check));
         mark::failed(&self.span, "the check failed");
         self.finish("error");
         match on_failure {

@@ -51,7 +51,7 @@ impl Exporters {
         Ok(Self { undecided, health })
     }
 
-    /// The layer that records spans for these exporters.
+    /// The recorder of spans for these exporters.
     pub(crate) fn recorder(&self, sampling: f64, config: &TelemetryConfig) -> Recorder {
         Recorder {
             share: Share::new(sampling),

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use postino_config::{Duration, SettingError};
 use serde::{Deserialize, Serialize};
 use tracing::{Level, Metadata};
-use tracing_subscriber::filter::{EnvFilter, FilterExt, FilterFn, filter_fn};
+use tracing_subscriber::filter::{EnvFilter, FilterExt, filter_fn};
 use tracing_subscriber::fmt::format;
 use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 use tracing_subscriber::layer::SubscriberExt;
@@ -18,13 +18,12 @@ use crate::current::span_of;
 use crate::export::{Exporters, environment};
 use crate::json::Traced;
 use crate::metrics::Registry;
+use crate::recording::{Recording, UNLOGGED};
 use crate::role::Role;
 use crate::subscriber::Layers;
 
 /// The target of the audit log.
 const AUDIT: &str = "audit=info";
-/// Spans that exist only for export. Log lines do not name them, so their fields are not formatted.
-const UNLOGGED: [&str; 2] = ["rpc", "raft.commit"];
 
 /// Whether a [`Quiet`] exists.
 static IS_QUIET: AtomicBool = AtomicBool::new(false);
@@ -178,43 +177,27 @@ impl Guard {
 /// Spans that belong to no role are exported under the first one.
 pub fn init(roles: &[Role], config: &TelemetryConfig) -> Result<Guard, InitError> {
     let (target, warnings) = environment::read(config, |name| std::env::var(name).ok());
-    let (mut exporters, mut spans) = (None, None);
+    let (mut exporters, mut recorder) = (None, None);
     if let Some(target) = target.filter(|_| !roles.is_empty()) {
         let made = Exporters::new(&target, roles, config).map_err(|error| InitError::Export {
             endpoint: target.url.clone(),
             error,
         })?;
-        // A layer without a filter would have every event of every crate made.
-        spans = Some(
-            made.recorder(target.sampling, config)
-                .with_filter(exported()),
-        );
+        recorder = Some(made.recorder(target.sampling, config));
         exporters = Some(made);
     }
-    // With an absent layer in the stack, spans and events that no layer wants would still be made.
-    let registry = tracing_subscriber::registry();
-    let layers = match spans {
-        Some(spans) => Layers::new(registry.with(spans).with(logs(config)?), &config.log),
-        None => Layers::new(registry.with(logs(config)?), &config.log),
-    };
-    layers.try_init()?;
+    let log = Layers::new(
+        tracing_subscriber::registry().with(logs(config)?),
+        &config.log,
+    );
+    match recorder {
+        Some(recorder) => Recording::new(recorder, log).try_init()?,
+        None => log.try_init()?,
+    }
     for warning in warnings {
         tracing::warn!("{warning}");
     }
     Ok(Guard { exporters })
-}
-
-/// Our own spans, and our warnings as events in them. Other crates' spans stay out: those of the
-/// exporter's own connection would export themselves without end.
-fn exported() -> FilterFn<impl Fn(&Metadata<'_>) -> bool> {
-    let exported = filter_fn(|metadata| {
-        let level = match metadata.is_span() {
-            true => Level::INFO,
-            false => Level::WARN,
-        };
-        metadata.target().starts_with("postino") && *metadata.level() <= level
-    });
-    exported.with_max_level_hint(Level::INFO)
 }
 
 type BoxedLayer<S> = Box<dyn Layer<S> + Send + Sync>;

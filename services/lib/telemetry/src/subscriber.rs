@@ -1,6 +1,6 @@
-//! The `tracing` subscriber of a process.
+//! The `tracing` subscriber that writes the log.
 //!
-//! A task enters and leaves its span at each poll. No layer of ours acts on that, but each would look the span up
+//! A task enters and leaves its span at each poll. The log's layer does not act on that, but would look the span up
 //! to ask its filter. This subscriber therefore tells only the registry.
 
 use tracing::level_filters::LevelFilter;
@@ -10,13 +10,11 @@ use tracing::{Dispatch, Event, Metadata, Subscriber};
 use tracing_core::span::Current;
 use tracing_subscriber::Registry;
 
-use crate::recorder::Recorder;
-
 /// A registry with its layers.
 pub(crate) struct Layers {
     inner: Box<dyn Subscriber + Send + Sync>,
     /// Whether the log filter names spans, as in `[smtp.session]=debug`. It then needs to know the entered ones.
-    filters_by_span: bool,
+    pub(crate) filters_by_span: bool,
 }
 
 impl Layers {
@@ -35,12 +33,6 @@ impl Layers {
             false => self.inner.downcast_ref(),
         }
     }
-}
-
-/// The recorder and the spans; `None` if spans are not exported.
-pub(crate) fn recording(dispatch: &Dispatch) -> Option<(&Recorder, &Registry)> {
-    let inner = &dispatch.downcast_ref::<Layers>()?.inner;
-    Some((inner.downcast_ref()?, inner.downcast_ref()?))
 }
 
 impl Subscriber for Layers {

@@ -10,9 +10,11 @@ use postino_types::Reply;
 use tracing::Span;
 use tracing::subscriber::DefaultGuard;
 use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::{EnvFilter, Layer as _, fmt};
 
 use super::*;
 use crate::recorder::with_record;
+use crate::recording::Recording;
 use crate::subscriber::Layers;
 use crate::{MetricsFormat, mark, propagate};
 
@@ -30,10 +32,25 @@ impl SpanExporter for Seen {
     }
 }
 
+#[derive(Clone, Default)]
+struct Log(Arc<Mutex<Vec<u8>>>);
+
+impl std::io::Write for Log {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        self.0.lock().expect("no panic").extend_from_slice(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
 /// Records the spans of this thread.
 struct Process {
     exporters: Exporters,
     seen: Seen,
+    log: Log,
     _subscriber: DefaultGuard,
 }
 
@@ -57,10 +74,21 @@ impl Process {
         let exporter = |_: &Arc<Health>| Ok::<_, Infallible>(seen.clone());
         let exporters = Exporters::through(exporter, roles, config).expect("it cannot fail");
         let recorder = exporters.recorder(config.sampling, config);
-        let subscriber = Layers::new(tracing_subscriber::registry().with(recorder), "");
+        let log = Log::default();
+        let writer = log.clone();
+        let layer = fmt::layer()
+            .without_time()
+            .with_level(false)
+            .with_target(false)
+            .with_ansi(false)
+            .with_writer(move || writer.clone())
+            .with_filter(EnvFilter::new(&config.log));
+        let layers = Layers::new(tracing_subscriber::registry().with(layer), &config.log);
+        let subscriber = Recording::new(recorder, layers);
         Self {
             exporters,
             seen,
+            log,
             _subscriber: tracing::subscriber::set_default(subscriber),
         }
     }
@@ -324,6 +352,67 @@ fn a_call_carries_the_current_span_with_its_trace_state() {
         assert_eq!(header("tracestate"), (!state.is_empty()).then_some(state));
         assert_eq!(propagate::span_to_record(&span), (own, state.to_owned()));
     }
+}
+
+#[test]
+fn the_log_filter_changes_the_log_and_not_the_trace() {
+    let scope = "session{client=7 user=8}:check:other: ";
+    for (filter, expected) in [
+        ("info", format!("{scope}slow\noutside\n")),
+        (
+            "info,[session]=debug",
+            format!("{scope}detail\n{scope}slow\noutside\n"),
+        ),
+        ("error", String::new()),
+        ("error,other=info", String::new()),
+    ] {
+        let config = TelemetryConfig {
+            log: filter.to_owned(),
+            ..TelemetryConfig::default()
+        };
+        let process = Process::with(&[Role::Queue], &config);
+        {
+            let session = tracing::info_span!("session", client = 7, user = tracing::field::Empty);
+            let _session = session.enter();
+            Span::current().record("user", 8);
+            let _call = tracing::info_span!("rpc").entered();
+            let _check = tracing::info_span!("check").entered();
+            let _other = tracing::info_span!(target: "other", "other").entered();
+            tracing::debug!("detail");
+            tracing::warn!("slow");
+        }
+        tracing::info!("outside");
+        let log = process.log.0.lock().expect("no panic").clone();
+        assert_eq!(String::from_utf8_lossy(&log), expected, "{filter}");
+        let spans = process.spans();
+        let names: Vec<_> = spans.iter().map(|span| span.name.to_string()).collect();
+        assert_eq!(names, ["check", "rpc", "session"], "{filter}");
+        assert_eq!(spans[0].events[0].name, "slow");
+        for child in [0, 1] {
+            let parent = spans[child + 1].span_context.span_id();
+            assert_eq!(spans[child].parent_span_id, parent);
+        }
+    }
+}
+
+#[test]
+fn each_of_many_open_spans_keeps_its_record_and_its_parent() {
+    let process = Process::with(&[Role::Queue], &TelemetryConfig::default());
+    let mut expected = Vec::new();
+    // The second round reuses the slots of the first.
+    for round in 0..2 {
+        let parent = root("parent");
+        let names: Vec<_> = (0..500).map(|n| format!("{round}-{n}")).collect();
+        let children: Vec<_> = names.iter().map(|name| begin(name, &parent)).collect();
+        drop(parent);
+        assert_eq!(process.spans().len(), expected.len());
+        drop(children);
+        expected.extend(names);
+        expected.push("parent".to_owned());
+    }
+    let spans = process.spans();
+    let names: Vec<_> = spans.iter().map(|span| span.name.to_string()).collect();
+    assert_eq!(names, expected);
 }
 
 #[test]
