@@ -8,11 +8,11 @@ use postino_proto::raft::v1 as proto;
 use postino_proto::raft::v1::command::Body;
 use postino_store_db::{Db, ShareId};
 
-use crate::runtime::{self, timeout};
+use crate::runtime::{self, Instant, timeout_at};
 
 /// Ids that a connection remembers.
 const KNOWN: usize = 4096;
-/// How long a peer's other messages wait while a body is read from the disk.
+/// How long a peer's other messages wait while the bodies of an append are read from the disk.
 const READ: Duration = Duration::from_millis(100);
 
 /// The shared bodies that a peer probably has. If it lacks one, it refuses the append.
@@ -68,7 +68,7 @@ pub(super) async fn fill_in(
     append: &mut proto::AppendRequest,
     received: &mut Vec<ShareId>,
 ) -> bool {
-    let mut is_whole = true;
+    let (mut is_whole, deadline) = (true, runtime::now() + READ);
     let bodies: Vec<_> = shared(append).collect();
     for (id, body) in bodies {
         match body {
@@ -76,7 +76,7 @@ pub(super) async fn fill_in(
                 db.keep_recent(id, bytes);
                 received.push(id);
             }
-            Body::Stored(length) if is_whole => match find(db, id).await {
+            Body::Stored(length) if is_whole => match find(db, id, deadline).await {
                 Some(bytes) if bytes.len() as u64 == *length => *body = Body::Inline(bytes),
                 _ => is_whole = false,
             },
@@ -86,14 +86,14 @@ pub(super) async fn fill_in(
     is_whole
 }
 
-async fn find(db: &Db, id: ShareId) -> Option<Bytes> {
+async fn find(db: &Db, id: ShareId, deadline: Instant) -> Option<Bytes> {
     if let Some(bytes) = db.recent(id) {
         return Some(bytes);
     }
     let db = db.clone();
     let read = runtime::spawn_blocking(move || db.shared(id));
     // After any failure the sender has the bytes.
-    timeout(READ, read).await.ok()?.ok()?.ok()?
+    timeout_at(deadline, read).await.ok()?.ok()?.ok()?
 }
 
 #[cfg(test)]
