@@ -46,7 +46,8 @@ def budgets(objects: Objects, role: str) -> int:
     if role == "store":
         bucket = total("object_storage.cache_size") + 150 * MIB if "object_storage" in rendered else 0
         database = total("store.database.block_cache", "store.database.write_buffer")
-        return hashes + search + bucket + database + total("store.upload_memory")
+        shared = min(total("store.database.block_cache") // 4, 32 * MIB)
+        return hashes + search + bucket + shared + database + total("store.upload_memory")
     large = total(f"{role}.message_memory")
     messages = large + min(large // 2, 128 * MIB)
     if role == "ingress":

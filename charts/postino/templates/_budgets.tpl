@@ -34,9 +34,9 @@ resolved aliases. The caller lets them win, and the caches of access take the me
 {{- end -}}
 {{- if not $limit -}}
 {{- else if eq $role "store" -}}
-{{- /* The search cache and uploads take 72, and writing an object to the bucket 150. */ -}}
+{{- /* The search cache and uploads take 72, and writing an object to the bucket 150. Shared bodies take a quarter share. */ -}}
 {{- $bucket := ne $.Values.objectStorage.url "" -}}
-{{- $share := div (sub $free (ternary 222 72 $bucket)) (ternary 3 2 $bucket) | min (div $limit 16) | max 8 -}}
+{{- $share := div (mul 4 (sub $free (ternary 222 72 $bucket))) (ternary 13 9 $bucket) | min (div $limit 16) | max 8 -}}
 {{- if $bucket }}{{- $budgets = set $budgets "object_storage" (dict "cache_size" (printf $mib $share)) }}{{- end -}}
 {{- /* The default write buffer is the most: the disk reserve must hold two. */ -}}
 {{- $budgets = set $budgets "store" (dict "database" (dict "block_cache" (printf $mib $share) "write_buffer" (printf $mib (min 64 $share)))) -}}

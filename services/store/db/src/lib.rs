@@ -157,7 +157,9 @@ impl Db {
         encryption: Option<Encryption>,
     ) -> Result<Self, DbError> {
         let rocks = open_rocks(directory, settings, merging, encryption.as_ref())?;
-        Self::around(rocks, directory, encryption)
+        let db = Self::around(rocks, directory, encryption)?;
+        db.inner.sharing.cache_beside(settings.block_cache);
+        Ok(db)
     }
 
     fn around(

@@ -117,6 +117,10 @@ pub(super) struct Sharing {
 }
 
 impl Sharing {
+    pub(super) fn cache_beside(&self, block_cache: usize) {
+        *lock(&self.recent) = Recent::beside(block_cache);
+    }
+
     pub(super) fn stop_counting(&self) {
         self.is_uncounted.store(true, Ordering::Relaxed);
     }

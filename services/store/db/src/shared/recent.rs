@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::ShareId;
 
+/// The most that it holds, however large the block cache is.
 const BYTES: usize = 32 << 20;
 /// Calls of [`Recent::age`] that a body outlasts.
 const TICKS: u64 = 5;
@@ -17,10 +18,19 @@ pub(super) struct Recent {
     /// Oldest first, each with the tick at which it came.
     order: VecDeque<(ShareId, u64)>,
     bytes: usize,
+    limit: usize,
     tick: u64,
 }
 
 impl Recent {
+    /// Takes up to a quarter of the block cache's size, in addition to it.
+    pub(super) fn beside(block_cache: usize) -> Self {
+        Self {
+            limit: BYTES.min(block_cache / 4),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn get(&self, id: ShareId) -> Option<Bytes> {
         self.bodies.get(&id).cloned()
     }
@@ -40,7 +50,7 @@ impl Recent {
 
     fn trim(&mut self) {
         while let Some(&(id, came)) = self.order.front()
-            && (self.bytes > BYTES || came + TICKS < self.tick)
+            && (self.bytes > self.limit || came + TICKS < self.tick)
         {
             self.order.pop_front();
             self.bytes -= self.bodies.remove(&id).map_or(0, |bytes| bytes.len());
@@ -54,7 +64,7 @@ mod tests {
 
     #[test]
     fn bodies_go_by_size_and_age() {
-        let (mut recent, half) = (Recent::default(), Bytes::from(vec![0; BYTES / 2]));
+        let (mut recent, half) = (Recent::beside(usize::MAX), Bytes::from(vec![0; BYTES / 2]));
         let ids = [1, 2, 3].map(|byte| ShareId([byte; 16]));
         for id in [ids[0], ids[1], ids[1], ids[2]] {
             recent.insert(id, &half);

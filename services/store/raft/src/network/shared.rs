@@ -1,6 +1,6 @@
 //! Shared bodies cross a connection once. Later commands name them by id, and the receiver fills them in.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -69,17 +69,26 @@ pub(super) async fn fill_in(
     received: &mut Vec<ShareId>,
 ) -> bool {
     let (mut is_whole, deadline) = (true, runtime::now() + READ);
+    // A repeated append must succeed however small the cache is.
+    let mut own: HashMap<ShareId, Bytes> = HashMap::new();
     let bodies: Vec<_> = shared(append).collect();
     for (id, body) in bodies {
         match body {
             Body::Inline(bytes) => {
                 db.keep_recent(id, bytes);
                 received.push(id);
+                own.insert(id, bytes.clone());
             }
-            Body::Stored(length) if is_whole => match find(db, id, deadline).await {
-                Some(bytes) if bytes.len() as u64 == *length => *body = Body::Inline(bytes),
-                _ => is_whole = false,
-            },
+            Body::Stored(length) if is_whole => {
+                let found = match own.get(&id) {
+                    Some(bytes) => Some(bytes.clone()),
+                    None => find(db, id, deadline).await,
+                };
+                match found.filter(|bytes| bytes.len() as u64 == *length) {
+                    Some(bytes) => *body = Body::Inline(bytes),
+                    None => is_whole = false,
+                }
+            }
             Body::Stored(_) | Body::Gone(_) => {}
         }
     }
@@ -124,7 +133,12 @@ mod tests {
     #[tokio::test]
     async fn a_body_is_sent_once_and_a_receiver_without_it_refuses() {
         let directory = tempfile::tempdir().unwrap();
-        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        // No body fits into its cache.
+        let settings = DbSettings {
+            block_cache: 0,
+            ..DbSettings::default()
+        };
+        let db = Db::open(directory.path(), &settings).unwrap();
         let [one, other, lost] = [(); 3].map(|()| ShareId::random());
         let (mut known, mut received) = (Known::default(), Vec::new());
         let mut sent = append(&[one, one, other]);
