@@ -16,8 +16,9 @@ const LONGEST: Duration = Duration::from_millis(8);
 /// How long a node counts as busy after a proposal had to wait.
 const BUSY: Duration = Duration::from_millis(50);
 
-/// A round that begins this soon after the last one has ended follows it back to back.
-const BACK_TO_BACK: Duration = Duration::from_millis(2);
+/// A round that begins this soon after the last one has ended follows it back to back. The messages of one
+/// SMTP client go to all leaders in turn, so each node sees pauses of several commits.
+const BACK_TO_BACK: Duration = Duration::from_millis(25);
 
 /// The rounds of one node.
 pub(crate) struct Rounds {
