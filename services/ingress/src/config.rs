@@ -244,9 +244,9 @@ impl Default for IngressConfig {
             session_timeout: Duration::mins(30),
             write_timeout: Duration::mins(1),
             hand_over_timeout: Duration::secs(60),
-            chunk: ByteSize::kib(64),
+            chunk: ByteSize::kib(256),
             // A quarter of what the chart gives a pod: strangers may fill it with letters that do not end,
-            // and small ones take half as much beside it. Half is enough for some 400 large ones of one
+            // and small ones take half as much beside it. Half is enough for some 250 large ones of one
             // network.
             letter_memory: ByteSize::mib(256),
             from_check: FromCheck::default(),
