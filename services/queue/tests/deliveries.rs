@@ -880,15 +880,10 @@ async fn outcomes_that_follow_each_other_share_commits() {
 #[tokio::test]
 async fn a_holder_that_lost_its_lease_records_nothing() {
     let store = MemoryStore::new();
-    let settle_delay = postino_config::Duration::millis(300);
-    let config = postino_queue::QueueConfig {
-        settle_delay,
-        ..config()
-    };
-    let queue = start_one(config, &store, &MemoryRouting::to(&[]));
+    store.state().steals_before_settle = true;
+    let queue = start_one(config(), &store, &MemoryRouting::to(&[]));
     let id = store.spool("a@example.org", &["7:x@example.org"], LETTER);
     until("it is filed", || store.state().mailboxes.contains_key(&7)).await;
-    store.steal_lease();
     until("the stale write is refused", || {
         store.state().refused_settles > 0
     })

@@ -295,11 +295,8 @@ async fn a_large_letter_flows_in_chunks_and_comes_whole() {
     assert!(letter.message().ends_with(&body));
     assert!(letter.finish.prefix.ends_with(b"\r\nSubject: large\r\n"));
     assert_eq!(letter.finish.chunk_octets, letter.body.len() as u64);
-    assert!(
-        (20..60).contains(&letter.chunks),
-        "{} chunks",
-        letter.chunks
-    );
+    let chunk = IngressConfig::default().chunk.as_usize();
+    assert_eq!(letter.chunks, letter.body.len().div_ceil(chunk));
     // The store gives up in the middle of a letter.
     talk.envelope("carol@example.com", &["alice@example.org"])
         .await;

@@ -132,7 +132,13 @@ async fn no_wrong_and_expired_certificates_open_no_method() {
         for path in methods() {
             let status = call(&channels, server, Role::Store, path).await;
             let codes = [Code::Unavailable, Code::Unknown, Code::Cancelled];
-            assert!(codes.contains(&status.code()), "{path}: {status:?}");
+            // A client without TLS reads the server's alert as an invalid HTTP/2 frame.
+            let is_alert = std::error::Error::source(&status)
+                .is_some_and(|error| format!("{error:?}").contains("FRAME_SIZE_ERROR"));
+            assert!(
+                is_alert || codes.contains(&status.code()),
+                "{path}: {status:?}"
+            );
             assert!(status.message().contains(said), "{said}: {status:?}");
         }
     }

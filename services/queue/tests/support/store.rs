@@ -41,6 +41,8 @@ pub(crate) struct State {
     pub(crate) mailboxes: HashMap<u64, Vec<Bytes>>,
     pub(crate) filed: HashSet<(String, u32)>,
     pub(crate) refused_settles: u32,
+    /// Another process takes the lease just before the next `Settle` arrives.
+    pub(crate) steals_before_settle: bool,
     pub(crate) settles: u32,
     pub(crate) idle_renewals: u32,
     /// If set, renewals that need a quorum fail, and are counted.
@@ -426,6 +428,10 @@ impl Store for MemoryStore {
     }
 
     async fn settle(&self, request: SettleRequest) -> Result<(), CallError> {
+        let steals = std::mem::take(&mut self.state().steals_before_settle);
+        if steals {
+            self.steal_lease();
+        }
         let mut state = self.state();
         if state.epoch != request.lease_epoch {
             state.refused_settles += 1;
