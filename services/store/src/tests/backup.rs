@@ -1,6 +1,7 @@
 //! Real stores on real ports: what is in a backup, and what becomes of it.
 
 mod reading;
+mod sharing;
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
