@@ -89,10 +89,6 @@ impl Intake {
         }
     }
 
-    fn new_share(&self, length: usize) -> Option<ShareId> {
-        (self.is_shared && length >= ShareId::MIN_LENGTH).then(ShareId::random)
-    }
-
     /// Instead of [`Intake::push`]: takes a part of a queued message as one chunk, so that it can be shared.
     #[doc(hidden)]
     pub async fn push_part(&mut self, part: Bytes, share: Option<ShareId>) -> Result<(), Status> {
@@ -108,11 +104,7 @@ impl Intake {
             0 => Taken::inline(first),
             _ => self.upload(first).await?,
         };
-        let charge = match size > UNCHARGED {
-            true => context.charge(account, size).await?,
-            false => Charge::default(),
-        };
-        Ok((taken, charge))
+        Ok((taken, charge_inline(&context, account, size).await?))
     }
 
     /// Octets so far.
@@ -136,9 +128,7 @@ impl Intake {
         // Past the inline limit nothing is kept for the command.
         while self.waiting_octets >= chunk_size && (self.chunks > 0 || self.waiting_octets > inline)
         {
-            let next = self.cut(chunk_size);
-            let share = self.new_share(next.len());
-            self.send(next, share).await?;
+            self.send_next().await?;
         }
         Ok(())
     }
@@ -164,6 +154,13 @@ impl Intake {
         }
         self.waiting.drain(..used);
         piece.freeze()
+    }
+
+    /// Proposes the next chunk of the waiting bytes.
+    async fn send_next(&mut self) -> Result<(), Status> {
+        let chunk = self.cut(self.context.config.chunk_size.as_usize());
+        let is_shared = self.is_shared && chunk.len() >= ShareId::MIN_LENGTH;
+        self.send(chunk, is_shared.then(ShareId::random)).await
     }
 
     /// Proposes a chunk, and waits for an earlier one if enough are under way.
@@ -200,8 +197,8 @@ impl Intake {
     #[doc(hidden)]
     pub async fn finish_charged(self, prefix: Bytes) -> Result<(Taken, Charge), Status> {
         let size = prefix.len() + self.waiting_octets;
-        let charge = match self.is_inline(&prefix) && size > UNCHARGED {
-            true => self.context.charge(self.account, size).await?,
+        let charge = match self.is_inline(&prefix) {
+            true => charge_inline(&self.context, self.account, size).await?,
             false => Charge::default(),
         };
         Ok((self.finish(prefix).await?, charge))
@@ -229,9 +226,7 @@ impl Intake {
         let octets = self.octets + prefix.len() as u64;
         let uploaded = self.octets;
         while self.waiting_octets > 0 {
-            let next = self.cut(self.context.config.chunk_size.as_usize());
-            let share = self.new_share(next.len());
-            self.send(next, share).await?;
+            self.send_next().await?;
         }
         while !self.under_way.is_empty() {
             self.join_one().await?;
@@ -274,6 +269,18 @@ impl Taken {
             body: (!body.is_empty()).then_some(body),
             octets,
         }
+    }
+}
+
+/// Waits for the upload memory of a body that goes with its command.
+async fn charge_inline(
+    context: &Uploads,
+    account: Option<u64>,
+    size: usize,
+) -> Result<Charge, Status> {
+    match size > UNCHARGED {
+        true => context.charge(account, size).await,
+        false => Ok(Charge::default()),
     }
 }
 
