@@ -92,7 +92,7 @@ pub use snapshot::{
 };
 pub use status::{GroupStatus, Leadership, MemberProgress};
 #[doc(hidden)]
-pub use stopped::{Replayed, replay, term_at};
+pub use stopped::{Replayed, have_forked, replay, term_at};
 
 #[cfg(test)]
 mod simulation;

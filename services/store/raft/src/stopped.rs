@@ -115,3 +115,71 @@ pub fn term_at(db: &Db, space: Space, index: u64) -> Option<u64> {
     let row = db.get(Family::Log, rows::log_key(space, index)).ok()??;
     Some(Place::from(rows::decode_entry(&row).ok()?.log_id).term)
 }
+
+/// Whether two logs have different entries of the same term at one index, up to `upto`. Raft rules that out, but a
+/// cluster that was rolled back uses its terms again. The stamp of the last batch that both have tells them apart.
+pub fn have_forked(logs: [(&Db, Space); 2], upto: u64) -> bool {
+    let stamp = |(db, space): (&Db, Space), index| {
+        let row = db.get(Family::Log, rows::log_key(space, index)).ok()??;
+        let entry = rows::decode_entry(&row).ok()?;
+        let time_ms = match entry.payload {
+            EntryPayload::Normal(batch) => Some(batch.time_ms),
+            EntryPayload::Membership(_) | EntryPayload::Blank => None,
+        };
+        Some((entry.log_id, time_ms))
+    };
+    (0..=upto)
+        .rev()
+        .map_while(|index| stamp(logs[0], index).zip(stamp(logs[1], index)))
+        .filter(|(one, other)| one.0 == other.0)
+        .find(|(one, other)| one.1.or(other.1).is_some())
+        .is_some_and(|(one, other)| one != other)
+}
+
+#[cfg(test)]
+mod tests {
+    use postino_proto::raft::v1::entry::{Blank, Payload};
+    use postino_proto::raft::v1::{Batch, Entry};
+    use postino_store_db::DbSettings;
+
+    use super::*;
+
+    /// Takes the term of each entry, and its stamp unless it is blank.
+    fn forked(one: &[(u64, Option<u64>)], other: &[(u64, Option<u64>)]) -> bool {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let spaces = [1, 2].map(|shard| Space::new(ShardId::new(shard), 1));
+        let mut batch = db.batch();
+        for (space, log) in spaces.into_iter().zip([one, other]) {
+            for (index, &(term, time_ms)) in (1..).zip(log) {
+                let payload = time_ms.map_or(Payload::Blank(Blank {}), |time_ms| {
+                    Payload::Batch(Batch {
+                        time_ms,
+                        ..Batch::default()
+                    })
+                });
+                let entry = Entry {
+                    term,
+                    index,
+                    payload: Some(payload),
+                };
+                let key = rows::log_key(space, index);
+                batch.put(Family::Log, key, rows::encode(&entry));
+            }
+        }
+        db.write(batch).unwrap();
+        let upto = one.len().min(other.len()) as u64;
+        have_forked(spaces.map(|space| (&db, space)), upto)
+    }
+
+    #[test]
+    fn a_rollback_that_repeats_its_terms_is_a_fork() {
+        let (first, blank) = ((1, Some(10)), (2, None));
+        let log = [first, blank, (2, Some(20)), (3, None)];
+        assert!(forked(&log, &[first, blank, (2, Some(30)), (3, None)]));
+        assert!(forked(&log, &[first, (2, Some(30))]));
+        assert!(!forked(&log, &log) && !forked(&log, &log[..2]));
+        // An entry that was never committed.
+        assert!(!forked(&log, &[first, (1, Some(11))]));
+    }
+}

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use postino_proto::raft::v1::snapshot_rows::Row;
 use postino_store_db::{Bodies, BodyId, Db, Family, KeyRange, Read, Space};
-use postino_store_raft::{Place, Replayed, replay, term_at};
+use postino_store_raft::{Place, Replayed, have_forked, replay, term_at};
 use postino_store_state::apply::mend::{Gap, Shard};
 use postino_store_state::levels::{self, Levels};
 use postino_types::ShardId;
@@ -53,9 +53,11 @@ impl Replica {
         let (own, applied) = (self.log.applied, other.log.applied);
         let overtakes = |place: Place| place.index <= own.index && place.term > own.term;
         let differs = |term: u64| term > own.term || term < own.term && applied.index >= own.index;
+        let logs = [self, other].map(|it| (&it.db, it.space));
         overtakes(applied)
             || overtakes(other.log.end)
             || term_at(&other.db, other.space, own.index).is_some_and(differs)
+            || have_forked(logs, self.log.end.index.min(other.log.end.index))
     }
 
     /// Whether both have the same log entry at an index. Uncommitted entries may differ.
