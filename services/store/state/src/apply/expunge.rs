@@ -2,12 +2,12 @@
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{ExpungeAnswer, ExpungeCommand, UidRange};
-use postino_store_db::{DbError, Family};
+use postino_store_db::{DbError, Family, Key};
 
 use super::commit::{Commit, Outcome};
 use super::copy::take_out;
 use super::filing::{Opened, is_among, runs_of, spans};
-use crate::model::message::MessageRow;
+use crate::model::message::{self, MessageRow};
 use crate::model::{Flow, Rows, last_u32, mailbox};
 
 /// Removes the messages asked for that are \Deleted, or whatever their flags if asked so.
@@ -72,6 +72,19 @@ fn deleted(
             break;
         }
     }
-    let (messages, _) = commit.messages(opened, &runs_of(uids), u32::MAX)?;
+    // `get_all` needs ascending keys, and apply does not check the order of the command's ranges.
+    if !uids.is_sorted() {
+        let (messages, _) = commit.messages(opened, &runs_of(uids), u32::MAX)?;
+        return Ok((messages, next));
+    }
+    let key = |uid: &u32| message::message(space, account, id, *uid);
+    let keys: Vec<Key> = uids.iter().map(key).collect();
+    let rows = commit.rows.get_all(Family::Mailbox, &keys)?;
+    let mut messages = Vec::with_capacity(uids.len());
+    for (uid, row) in uids.into_iter().zip(rows) {
+        if let Some(row) = row {
+            messages.push((uid, MessageRow::decode(&row)?));
+        }
+    }
     Ok((messages, next))
 }

@@ -55,6 +55,7 @@ mod organisations;
 mod overlay;
 mod packs;
 mod past_holders;
+mod pending;
 mod placement;
 mod reap;
 mod records;

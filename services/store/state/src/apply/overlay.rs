@@ -1,11 +1,12 @@
 //! What a batch of entries will have written, readable before it is.
 
-use std::collections::{BTreeMap, HashMap};
-use std::ops::Bound;
+use std::collections::HashMap;
+use std::{panic, thread};
 
 use bytes::Bytes;
 use postino_store_db::{Db, DbError, Direction, Family, Key, Space, WriteBatch};
 
+use super::pending::PendingRows;
 use crate::model::{Flow, Range, RowType, Rows, Visitor};
 
 /// Fewer rows than this are not read ahead.
@@ -15,18 +16,18 @@ const FEW: usize = 4;
 /// to the family's writes, since a merge moves them all.
 const MANY: usize = 16;
 
+/// From this many keys on, a second thread reads half of them. Shorter reads do not repay its start.
+const PARALLEL_KEYS: usize = 1024;
+
 /// A key with its new value; `None` removes the row.
 pub(crate) type Write = (Key, Option<Bytes>);
-
-/// A row as it will be: `None` is removed.
-type Pending = BTreeMap<Vec<u8>, Option<Bytes>>;
 
 /// The rows of one shard with the writes of this batch on top. A command that is refused is
 /// rolled back to where it started.
 pub(crate) struct Overlay<'a> {
     db: &'a Db,
     space: Space,
-    families: [Pending; Family::STATE.len()],
+    families: [PendingRows; Family::STATE.len()],
     /// `None` while no write has been kept: rolling back then drops them all.
     undo: Option<Vec<Undo>>,
     /// Rows of the database that were read ahead. Nothing else writes them during a batch.
@@ -43,6 +44,27 @@ struct Undo {
 fn place(family: Family) -> usize {
     let place = Family::STATE.iter().position(|state| *state == family);
     place.expect("state lies in these families alone")
+}
+
+/// As [`Db::get_near`]. The shard's other commands wait for apply, so a long read uses two cores. Both
+/// threads see the same rows, because nothing else writes them during a batch.
+fn get_near(db: &Db, family: Family, keys: &[Key]) -> Result<Vec<Option<Bytes>>, DbError> {
+    if keys.len() < PARALLEL_KEYS {
+        return db.get_near(family, keys);
+    }
+    let (low, high) = keys.split_at(keys.len() / 2);
+    thread::scope(|scope| {
+        let reader = thread::Builder::new().name("apply-read".to_owned());
+        let Ok(reader) = reader.spawn_scoped(scope, move || db.get_near(family, high)) else {
+            return db.get_near(family, keys);
+        };
+        let mut values = db.get_near(family, low)?;
+        match reader.join() {
+            Ok(rest) => values.extend(rest?),
+            Err(payload) => panic::resume_unwind(payload),
+        }
+        Ok(values)
+    })
 }
 
 impl<'a> Overlay<'a> {
@@ -85,16 +107,14 @@ impl<'a> Overlay<'a> {
             self.check_kind(family, key);
         }
         let rows = &mut self.families[place(family)];
-        if self.undo.is_some() || writes.len() < MANY.max(rows.len() / MANY) {
+        if self.undo.is_some() || writes.len() < MANY.max(rows.count() / MANY) {
             for (key, value) in writes {
                 self.set(family, key.into_vec(), value);
             }
             return;
         }
-        // Of equal keys, both `collect` and `append` keep the later value.
         let writes = writes.into_iter();
-        let mut more: Pending = writes.map(|(key, value)| (key.into_vec(), value)).collect();
-        rows.append(&mut more);
+        rows.insert_all(writes.map(|(key, value)| (key.into_vec(), value)).collect());
     }
 
     /// As one `get` for each of these ascending keys.
@@ -109,13 +129,9 @@ impl<'a> Overlay<'a> {
                 .map(|key| self.get(family, key.clone()))
                 .collect();
         };
-        let mut values = self.db.get_near(family, keys)?;
-        let bounds = (
-            Bound::Included(first.as_slice()),
-            Bound::Included(last.as_slice()),
-        );
+        let mut values = get_near(self.db, family, keys)?;
         let pending = &self.families[place(family)];
-        if pending.range::<[u8], _>(bounds).next().is_some() {
+        if pending.touches(first.as_slice(), last.as_slice()) {
             for (key, value) in keys.iter().zip(&mut values) {
                 if let Some(written) = pending.get(key.as_slice()) {
                     value.clone_from(written);
@@ -159,7 +175,7 @@ impl<'a> Overlay<'a> {
         }
         keys.sort_unstable();
         keys.dedup();
-        let values = self.db.get_near(family, &keys)?;
+        let values = get_near(self.db, family, &keys)?;
         self.ahead[place(family)].extend(keys.into_iter().map(Key::into_vec).zip(values));
         Ok(())
     }
@@ -181,25 +197,21 @@ impl<'a> Overlay<'a> {
             return;
         };
         while let Some(undo) = undos.pop() {
-            let rows = &mut self.families[undo.family];
-            match undo.before {
-                Some(before) => rows.insert(undo.key, before),
-                None => rows.remove(&undo.key),
-            };
+            self.families[undo.family].undo(undo.key, undo.before);
         }
     }
 
     /// The keys and new values of the directory rows that this batch writes.
     pub(crate) fn directory_writes(&self) -> impl Iterator<Item = (&[u8], Option<&Bytes>)> {
-        let rows = self.families[place(Family::Directory)].iter();
+        let rows = self.families[place(Family::Directory)].rows();
         rows.map(|(key, value)| (key.as_slice(), value.as_ref()))
     }
 
     /// Puts all writes into a batch.
     pub(crate) fn write_into(self, batch: &mut WriteBatch) {
         for (family, rows) in Family::STATE.into_iter().zip(self.families) {
-            if !rows.is_empty() {
-                batch.write_all(family, &mut rows.into_iter());
+            if rows.count() > 0 {
+                batch.write_all(family, &mut rows.into_rows());
             }
         }
     }
@@ -219,16 +231,9 @@ impl Rows for Overlay<'_> {
         if range.is_empty() {
             return Ok(());
         }
-        let bounds = (
-            Bound::Included(range.start.as_slice()),
-            Bound::Excluded(range.end.as_slice()),
-        );
-        let pending = self.families[place(family)].range::<[u8], _>(bounds);
+        let pending = &self.families[place(family)];
+        let mut pending = pending.range(&range.start, &range.end, range.direction);
         let forward = range.direction == Direction::Forward;
-        let mut pending: Box<dyn Iterator<Item = _>> = match forward {
-            true => Box::new(pending),
-            false => Box::new(pending.rev()),
-        };
         let mut next = pending.next();
         let mut ended = false;
         Rows::visit(self.db, family, range, &mut |key, value| {
@@ -312,13 +317,33 @@ mod tests {
                     _ => {}
                 }
             }
-            assert_eq!(merged.families, single.families);
+            let at = place(Family::Spool);
+            assert!(merged.families[at].rows().eq(single.families[at].rows()));
             let each = keys
                 .iter()
                 .map(|key| single.get(Family::Spool, key.clone()));
             let each: Vec<_> = each.map(Result::unwrap).collect();
             assert_eq!(merged.get_all(Family::Spool, &keys).unwrap(), each);
         }
+    }
+
+    #[test]
+    fn a_read_on_two_threads_keeps_the_order_of_its_keys() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &DbSettings::default()).unwrap();
+        let space = db.space(ShardId::new(1)).unwrap();
+        let key = |n: usize| space.key().u8(1).u64(n as u64);
+        let keys: Vec<Key> = (0..=PARALLEL_KEYS).map(key).collect();
+        let mut batch = db.batch();
+        for key in keys.iter().step_by(3) {
+            batch.put(Family::Spool, key, key);
+        }
+        db.write(batch).unwrap();
+        let mut overlay = Overlay::new(&db, space);
+        overlay.delete(Family::Spool, key(900));
+        let get = |key: &Key| overlay.get(Family::Spool, key.clone()).unwrap();
+        let each: Vec<_> = keys.iter().map(get).collect();
+        assert_eq!(overlay.get_all(Family::Spool, &keys).unwrap(), each);
     }
 
     #[test]
