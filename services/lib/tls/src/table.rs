@@ -101,7 +101,8 @@ mod tests {
         only("/postino.admin.v1.Formation/Init", &[ADMIN]);
         only("/postino.admin.v1.Nodes/Remove", &[ADMIN]);
         only("/postino.cluster.v1.Placement/Remove", &[STORE]);
-        only("/postino.admin.v1.Backup/Read", &[ADMIN]);
+        only("/postino.admin.v1.Backup/Read", &[ADMIN, STORE]);
+        only("/postino.admin.v1.Backup/Restore", &[ADMIN]);
         only("/postino.admin.v1.Admin/SetPassword", &[ADMIN, STORE]);
         only("/postino.account.v1.Account/SetPassword", &[ACCESS]);
         only("/postino.store.v1.Directory/Announce", &[QUEUE]);

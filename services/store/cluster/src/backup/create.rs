@@ -208,6 +208,7 @@ async fn complete(nodes: &Nodes, backup: &Source) -> Result<(), Status> {
         let request = asked(CompleteRequest {
             taken_ms: manifest.taken_ms,
             bytes: manifest.total().1 + manifest.earlier_bytes(),
+            archive: false,
         });
         async move { BackupClient::new(channel).complete(request).await.map(drop) }.boxed()
     };

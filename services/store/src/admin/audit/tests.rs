@@ -244,6 +244,7 @@ async fn who_looks_at_a_letter_or_reports_a_backup_is_recorded() {
     let backup = CompleteRequest {
         taken_ms: 7,
         bytes: 9,
+        archive: false,
     };
     admin.complete(Request::new(backup)).await.unwrap();
     let log = bench.log_of(6).await;

@@ -103,7 +103,12 @@ impl Backup for Backups {
         &self,
         request: Request<CompleteRequest>,
     ) -> Result<Response<CompleteResponse>, Status> {
-        let CompleteRequest { taken_ms, .. } = request.into_inner();
+        let CompleteRequest {
+            taken_ms, archive, ..
+        } = request.into_inner();
+        if archive {
+            return Ok(Response::new(CompleteResponse {}));
+        }
         let record = Kind::RecordBackup(RecordBackupCommand { taken_ms });
         let recorded = self.shards.propose_anywhere(ShardId::CONTROL, record);
         recorded.await?;
