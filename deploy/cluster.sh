@@ -3,7 +3,7 @@
 # role.
 #
 # usage: cluster.sh up DIR [--stores 3] [--routings 1] [--queues 1] [--ingresses 1] [--accesses 1]
-#                          [--hosts FILE] [--restore BACKUP [--skip-damaged]] [--tls]
+#                          [--hosts FILE] [--restore BACKUP [--skip-damaged | --at TIME] [--key-file FILE]] [--tls]
 #                          [-- flags of "postino serve" for every process]
 #        cluster.sh down DIR          ends all processes; the data stays
 #        cluster.sh kill DIR NODE     kill -9
@@ -212,8 +212,8 @@ show() {
 postino() { "$POSTINO_BIN" "$@" --endpoint "http://$(address store-1 admin)" >/dev/null; }
 
 up() {
-    local stores=3 routings=1 queues=1 ingresses=1 accesses=1 hosts= backup= damaged= tls= n name address
-    local others=()
+    local stores=3 routings=1 queues=1 ingresses=1 accesses=1 hosts= backup= damaged= at= tls= n name address
+    local others=() keys=()
     if [ -e "$dir/nodes.down" ]; then
         resume "$@"
         return
@@ -228,6 +228,8 @@ up() {
             --hosts) hosts=$2; shift 2 ;;
             --restore) backup=$2; shift 2 ;;
             --skip-damaged) damaged=yes; shift ;;
+            --at) at=$2; shift 2 ;;
+            --key-file) keys=(--key-file "$2"); shift 2 ;;
             --tls) tls=yes; shift ;;
             --) shift; break ;;
             *) usage ;;
@@ -252,10 +254,15 @@ up() {
     done
     if [ -n "$backup" ] && [ -n "$damaged" ]; then
         # It exits with 1 if it has restored the rest, too.
-        postino restore "$backup" "${others[@]}" --skip-damaged ||
+        postino restore "$backup" "${others[@]}" "${keys[@]}" --skip-damaged ||
             until_true "$patience" "the rest of the backup is restored" any_store_ready
+    elif [ -n "$backup" ] && [ -n "$at" ]; then
+        # It also exits with 1 if it has restored the cluster and lists losses.
+        "$POSTINO_BIN" restore "$backup" "${others[@]}" "${keys[@]}" --at "$at" --json \
+            --endpoint "http://$(address store-1 admin)" >"$dir/restore.json" ||
+            grep -q '"reached_ms"' "$dir/restore.json" || fail "the restore failed: $(cat "$dir/restore.json")"
     elif [ -n "$backup" ]; then
-        postino restore "$backup" "${others[@]}"
+        postino restore "$backup" "${others[@]}" "${keys[@]}"
     else
         postino cluster init "${others[@]}"
     fi

@@ -54,6 +54,8 @@ pub struct Builder {
     hosts: String,
     directory: Option<TempDir>,
     restore: Option<PathBuf>,
+    restore_at: Option<String>,
+    restore_key: Option<PathBuf>,
     skips_damage: bool,
     tls: bool,
 }
@@ -125,6 +127,19 @@ impl Builder {
         self
     }
 
+    /// Takes the backup for a log archive, and restores it at this time, or at `latest`. The command's report is
+    /// then in [`Cluster::restore_report`].
+    pub fn restore_at(mut self, time: &str) -> Self {
+        self.restore_at = Some(time.to_owned());
+        self
+    }
+
+    /// Opens the backup or the archive with this master key.
+    pub fn restore_key(mut self, key_file: &Path) -> Self {
+        self.restore_key = Some(key_file.to_owned());
+        self
+    }
+
     /// Restores what is intact of a damaged backup.
     pub fn skipping_damage(mut self) -> Self {
         self.skips_damage = true;
@@ -170,6 +185,12 @@ impl Builder {
                 backup.to_string_lossy().into_owned(),
             ]);
         }
+        if let Some(time) = self.restore_at {
+            arguments.extend(["--at".to_owned(), time]);
+        }
+        if let Some(key) = self.restore_key {
+            arguments.extend(["--key-file".to_owned(), key.to_string_lossy().into_owned()]);
+        }
         if self.skips_damage {
             arguments.push("--skip-damaged".to_owned());
         }
@@ -211,6 +232,8 @@ impl Cluster {
             hosts: String::new(),
             directory: None,
             restore: None,
+            restore_at: None,
+            restore_key: None,
             skips_damage: false,
             tls: false,
         }
@@ -230,6 +253,12 @@ impl Cluster {
         output
             .success()
             .with_context(|| format!("cluster.sh {verb}{}", self.logs()))
+    }
+
+    /// What `postino restore --at --json` has printed, if the cluster began so.
+    pub fn restore_report(&self) -> Result<serde_json::Value> {
+        let report = fs::read(self.path().join("restore.json"))?;
+        Ok(serde_json::from_slice(&report)?)
     }
 
     /// The cluster's directory.
