@@ -279,7 +279,7 @@ impl Spool for SpoolService {
         if held {
             self.leases.renew(group.shard(), term, row.epoch, ttl, now);
         }
-        Ok(Response::new(RenewLeaseResponse { held }))
+        Ok(Response::new(RenewLeaseResponse { held, closing }))
     }
 
     async fn release_lease(
