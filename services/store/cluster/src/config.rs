@@ -161,6 +161,14 @@ impl Default for StoreConfig {
 }
 
 impl StoreConfig {
+    /// The bytes of a body that may travel with its command. The default of `inline_limit` gives way to a small
+    /// `raft.proposal_size`.
+    #[doc(hidden)]
+    pub fn largest_inline(&self) -> usize {
+        let space = self.raft.proposal_size.as_usize().saturating_sub(1 << 20);
+        self.inline_limit.as_usize().min(space)
+    }
+
     /// Checks what the types cannot: how the settings fit together.
     pub fn check(&self) -> Result<(), SettingError> {
         let proposal = self.raft.proposal_size.get();
@@ -578,6 +586,14 @@ impl DatabaseConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_inline_body_leaves_a_mebibyte_for_its_command() {
+        let mut config = StoreConfig::default();
+        assert_eq!(config.largest_inline(), 256 << 10);
+        config.raft.proposal_size = ByteSize::kib(1024 + 100);
+        assert_eq!(config.largest_inline(), 100 << 10);
+    }
 
     #[test]
     fn the_defaults_fit_together() {

@@ -378,7 +378,7 @@ async fn send_body(
     row: &EmailRow,
     octets: u64,
 ) -> Result<(Option<Bytes>, BodySource), Status> {
-    if octets <= context.config.inline_limit.get() {
+    if octets <= context.config.largest_inline() as u64 {
         let body = read_body(context, from, request, row, 0, octets).await?;
         let source = BodySource {
             length: octets,

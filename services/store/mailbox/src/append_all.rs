@@ -186,7 +186,7 @@ impl<'a> Batch<'a> {
         };
         self.command_size += message.encoded_len() + OVERHEAD;
         let config = &self.context.config;
-        let size = self.command_size + config.inline_limit.as_usize();
+        let size = self.command_size + config.largest_inline();
         if count > 0 && size > config.raft.proposal_size.as_usize() {
             return Err(too_many());
         }

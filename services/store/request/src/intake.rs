@@ -123,7 +123,7 @@ impl Intake {
         }
         self.waiting_octets += chunk.len();
         self.waiting.push(chunk);
-        let inline = self.context.config.inline_limit.as_usize();
+        let inline = self.context.config.largest_inline();
         let chunk_size = self.context.config.chunk_size.as_usize();
         // Past the inline limit nothing is kept for the command.
         while self.waiting_octets >= chunk_size && (self.chunks > 0 || self.waiting_octets > inline)
@@ -205,13 +205,13 @@ impl Intake {
     }
 
     fn is_inline(&self, prefix: &[u8]) -> bool {
-        let limit = self.context.config.inline_limit.as_usize();
+        let limit = self.context.config.largest_inline();
         self.chunks == 0 && prefix.len() + self.waiting_octets <= limit
     }
 
     /// Ends the body, with `prefix` put in front of it.
     pub async fn finish(mut self, prefix: Bytes) -> Result<Taken, Status> {
-        let inline = self.context.config.inline_limit.as_usize();
+        let inline = self.context.config.largest_inline();
         if self.is_inline(&prefix) {
             return Ok(Taken::inline(self.joined(prefix)));
         }
