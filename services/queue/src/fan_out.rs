@@ -91,6 +91,7 @@ impl Desk {
         let progress = |state: &RecipientState| RecipientOutcome {
             recipient: state.recipient,
             attempt: state.attempts.saturating_add(1),
+            cause: None,
             outcome: Some(Outcome::Deferred(Deferred {
                 next_attempt_ms: state.next_attempt_ms,
                 reply: format!("more members follow; {QUEUED_AS}{}", page.queue_id),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use postino_proto::mail::v1::Recipient;
-use postino_proto::store::v1::{FilterReport, Letter, RecipientState, RecipientStatus};
+use postino_proto::store::v1::{Cause, FilterReport, Letter, RecipientState, RecipientStatus};
 use postino_types::{Domain, EmailAddress};
 
 use crate::metrics::To;
@@ -66,6 +66,8 @@ pub(crate) struct GroupEnd {
     pub(crate) postponed: Option<Postponed>,
     /// What the scripts of local recipients did.
     pub(crate) filtered: Vec<FilterReport>,
+    /// By local recipient, the log entry that has its delivery.
+    pub(crate) causes: BTreeMap<u32, Cause>,
 }
 
 impl GroupEnd {
@@ -75,6 +77,7 @@ impl GroupEnd {
             results,
             postponed: None,
             filtered: Vec::new(),
+            causes: BTreeMap::new(),
         }
     }
 
@@ -84,6 +87,7 @@ impl GroupEnd {
             results: Vec::new(),
             postponed: Some(postponed),
             filtered: Vec::new(),
+            causes: BTreeMap::new(),
         }
     }
 

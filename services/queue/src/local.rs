@@ -166,6 +166,8 @@ impl Local {
                     Attempted::ours(recipient, &reply)
                 };
                 let mut end = GroupEnd::results(recipients.iter().map(result).collect());
+                let cause = |result: &DeliverResult| Some((result.recipient, result.cause?));
+                end.causes.extend(results.iter().filter_map(cause));
                 end.filtered
                     .extend(results.into_iter().filter_map(|result| result.filter));
                 end

@@ -2,7 +2,7 @@
 
 use postino_proto::store::v1::recipient_outcome::Outcome;
 use postino_proto::store::v1::{
-    Bounced, Deferred, Delivered, Letter, RecipientOutcome, RecipientState,
+    Bounced, Cause, Deferred, Delivered, Letter, RecipientOutcome, RecipientState,
 };
 
 use crate::outcome::{Attempted, Decision};
@@ -13,6 +13,11 @@ use crate::state::{Commit, Event, State};
 pub(crate) fn state_of(letter: &Letter, recipient: u32) -> Option<&RecipientState> {
     let mut states = letter.recipients.iter();
     states.find(|state| state.recipient == recipient)
+}
+
+/// Whether a restore or promotion has made a settled recipient pending again. Its sender has had any DSN.
+pub(crate) fn is_repeated(letter: &Letter, recipient: u32) -> bool {
+    state_of(letter, recipient).is_some_and(|state| state.repeated)
 }
 
 /// The history of a recipient that is being tried.
@@ -55,6 +60,7 @@ pub(crate) fn outcome_of(
     letter: &Letter,
     result: &Attempted,
     decision: &Decision,
+    cause: Option<Cause>,
 ) -> RecipientOutcome {
     let (reply, remote) = (result.reply.clone(), result.remote.clone());
     let outcome = match decision {
@@ -75,6 +81,7 @@ pub(crate) fn outcome_of(
         recipient: result.recipient,
         outcome: Some(outcome),
         attempt: attempt(letter, result.recipient),
+        cause,
     }
 }
 

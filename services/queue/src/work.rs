@@ -23,7 +23,7 @@ use crate::metrics::Metrics;
 use crate::notify::{NotNow, Notifier, Reported};
 use crate::outcome::{Attempted, Decision, decide};
 use crate::ports::Store;
-use crate::record::{all_legal, history, outcome_of, worst};
+use crate::record::{all_legal, history, is_repeated, outcome_of, worst};
 use crate::remote::{Prefetched, Remote};
 use crate::resubmit::resubmit;
 use crate::schedule::{Notice, Schedule, millis};
@@ -247,6 +247,7 @@ impl Desk {
         let GroupEnd {
             mut results,
             filtered,
+            causes,
             ..
         } = end;
         let now = now_ms();
@@ -298,7 +299,10 @@ impl Desk {
             recipients: results
                 .iter()
                 .zip(&decisions)
-                .map(|(result, decision)| outcome_of(job.letter, result, decision))
+                .map(|(result, decision)| {
+                    let cause = causes.get(&result.recipient).copied();
+                    outcome_of(job.letter, result, decision, cause)
+                })
                 .collect(),
             notifications,
         };
@@ -348,7 +352,7 @@ impl Desk {
                 attempted,
                 decision,
             })
-            .filter(Reported::is_wanted)
+            .filter(|it| it.is_wanted() && !is_repeated(job.letter, it.attempted.recipient))
             .collect();
         if pairs.is_empty() {
             return Ok(Vec::new());

@@ -17,7 +17,7 @@ use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self, ShardRow, UploadRow};
-use postino_store_state::model::{Rows, decode, scheduling};
+use postino_store_state::model::{Rows, archive, decode, scheduling};
 use tokio::time::Instant;
 use tonic::Status;
 
@@ -149,6 +149,9 @@ fn is_due(
     let (accepted, filed) = (shard.accepted_floor_ms, shard.filed_floor_ms);
     let furthest = accepted.max(filed).max(shard.filed_forgotten_ms);
     if furthest > now_ms && shard.level() >= levels::SOUND_TIME {
+        return Ok(true);
+    }
+    if archive::has_leftovers(rows, space)? {
         return Ok(true);
     }
     let ranges = [

@@ -255,9 +255,8 @@ impl Remote {
             slot.learn(Signal::Answered);
         }
         GroupEnd {
-            results: course.break_off(),
             postponed: Some(self.soon()),
-            filtered: Vec::new(),
+            ..GroupEnd::results(course.break_off())
         }
     }
 }

@@ -204,11 +204,8 @@ fn end_of(parcel: &Parcel, response: AttemptResponse) -> GroupEnd {
             remote,
         })
     };
-    GroupEnd {
-        results: parcel.recipients.iter().filter_map(result).collect(),
-        postponed,
-        filtered: Vec::new(),
-    }
+    let end = GroupEnd::results(parcel.recipients.iter().filter_map(result).collect());
+    GroupEnd { postponed, ..end }
 }
 
 fn response_of(end: GroupEnd) -> AttemptResponse {

@@ -496,6 +496,7 @@ impl Store for MemoryStore {
                     status: DeliverStatus::Moved.into(),
                     shard,
                     filter: None,
+                    cause: None,
                 });
                 continue;
             }
@@ -516,6 +517,7 @@ impl Store for MemoryStore {
                 status: status.into(),
                 shard: 0,
                 filter: None,
+                cause: None,
             });
         }
         Ok(results)

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use postino_store_db::{BodyId, DbError, Family, Snapshot, Space};
 use postino_store_raft::applied_index;
 use postino_store_state::model::account::{self, Standing};
+use postino_store_state::model::archive::{self, UndoRow};
 use postino_store_state::model::email::{self, BodyPart};
 use postino_store_state::model::message::{self, MessageRow};
 use postino_store_state::model::recovery::{self, KeptRow};
@@ -66,6 +67,12 @@ impl Walk {
         view.visit(Family::Spool, &spool::letters(space), &mut |_, row| {
             let row: LetterRow = decode(row.to_vec().into())?;
             queued.extend(row.body.iter().map(id_of));
+            Ok(Flow::Continue(()))
+        })?;
+        // A restore or promotion queues these again.
+        view.visit(Family::Spool, &archive::undos(space), &mut |_, row| {
+            let row: UndoRow = decode(row.to_vec().into())?;
+            queued.extend(row.letter.iter().flat_map(|it| &it.body).map(id_of));
             Ok(Flow::Continue(()))
         })?;
         let chunks = Range::prefix(space.key().u8(spool::CHUNK));

@@ -288,6 +288,7 @@ fn settle(id: &QueueId) -> Kind {
                 recipient: 0,
                 outcome: Some(delivered),
                 attempt: 1,
+                cause: None,
             }],
             notifications: Vec::new(),
         }],

@@ -7,7 +7,7 @@ use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::lost_body_command::Step as LostStep;
-use postino_proto::store::v1::{Command, CommandAnswer, DeliverTarget};
+use postino_proto::store::v1::{Cause, Command, CommandAnswer, DeliverTarget};
 use prost::Message;
 
 /// The version in front of each command. A change that an older replica would misread raises it.
@@ -18,6 +18,9 @@ const CHUNK: [u8; 2] = [VERSION, 0x32];
 
 /// What a mark for checksums starts with: the version, and the key of the field.
 const MARK: [u8; 3] = [VERSION, 0x82, 0x04];
+
+/// What `Archived` starts with.
+const ARCHIVED: [u8; 3] = [VERSION, 0xc2, 0x25];
 
 /// What the commands start with that accept a letter, and file it.
 const LETTERS: [&[u8]; 2] = [&[VERSION, 0x0a], &[VERSION, 0x82, 0x01]];
@@ -166,6 +169,8 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::Checksum(_)
         | Kind::RaiseLevel(_)
         | Kind::SetEpoch(_)
+        | Kind::Archived(_)
+        | Kind::Closed(_)
         | Kind::CallOffAccountMove(_)
         | Kind::RecordQuota(_)
         | Kind::SetDomainLimits(_)
@@ -286,6 +291,8 @@ pub fn account(kind: &Kind) -> Option<u64> {
         | Kind::Checksum(_)
         | Kind::RaiseLevel(_)
         | Kind::SetEpoch(_)
+        | Kind::Archived(_)
+        | Kind::Closed(_)
         | Kind::CallOffAccountMove(_)
         | Kind::RecordQuota(_)
         | Kind::SetDomainLimits(_)
@@ -330,6 +337,21 @@ pub fn account(kind: &Kind) -> Option<u64> {
 /// applied is asked.
 pub(crate) fn is_mark(bytes: &[u8]) -> bool {
     bytes.starts_with(&MARK)
+}
+
+/// Whether a command is `Archived`, by its first bytes.
+#[doc(hidden)]
+pub fn is_archived(bytes: &[u8]) -> bool {
+    bytes.starts_with(&ARCHIVED)
+}
+
+/// The entries of other shards that a restore must include if it includes this command.
+#[doc(hidden)]
+pub fn needs(bytes: &Bytes) -> Vec<Cause> {
+    match is_archived(bytes).then(|| decode(bytes.clone())) {
+        Some(Ok(Kind::Archived(command))) if !command.off => command.known,
+        _ => Vec::new(),
+    }
 }
 
 /// Whether a command is applied in some tens of microseconds: it brings a letter for a few, or a chunk. Told

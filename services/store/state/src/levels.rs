@@ -126,6 +126,9 @@ pub const SOURCE_GROUPS: u32 = 10;
 /// The level that brings the rows of a restore, and lost bodies.
 #[doc(hidden)]
 pub const RESTORES: u32 = 10;
+/// The level that brings the log archive, and closed shards.
+#[doc(hidden)]
+pub const ARCHIVE: u32 = 10;
 
 /// The level that brings shared records.
 pub const RECORDS: u32 = 8;
@@ -256,6 +259,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::Checksum(mark) if mark.bodies_upto > 0 => PARTIAL_MARKS,
         Kind::Checksum(_) | Kind::RaiseLevel(_) => MARKS,
         Kind::SetEpoch(_) => RESTORES,
+        Kind::Archived(_) | Kind::Closed(_) => ARCHIVE,
         Kind::Hold(_) | Kind::EndHold(_) | Kind::ReleaseRemote(_) => BACKUPS,
         Kind::CloseForMove(close) if close.for_good => EARLY_REOPENING,
         Kind::ReopenAccount(reopen) if reopen.unless_for_good => EARLY_REOPENING,

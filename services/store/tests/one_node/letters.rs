@@ -246,6 +246,7 @@ async fn a_letter_waits_in_the_spool_until_it_is_settled() {
         recipient,
         outcome: Some(Outcome::Delivered(Delivered::default())),
         attempt: 1,
+        cause: None,
     };
     let settle = |lease_epoch, recipients| SettleRequest {
         shard,

@@ -11,7 +11,8 @@
 //! | messages in INBOX            | store the POP3 UIDLs that they had                             |
 //! | counters of ids and states   | jump ahead, and earlier states are no longer valid: see `ids`  |
 //! | queued messages              | on hold until released                                         |
-//! | the shard                    | a new epoch; no hold for a backup                              |
+//! | doomed bodies                | left out: the new cluster's log starts after them              |
+//! | the shard                    | a new epoch; no hold for a backup; open, and not archived      |
 //!
 //! All else stays as it is: marks of accepted and of filed letters above all, so that what comes a
 //! second time is known.
@@ -24,7 +25,9 @@ use bytes::Bytes;
 use postino_store_db::{Db, DbError, Family};
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self, BodyPart, LeaseRow, ShardRow};
-use postino_store_state::model::{Rows, decode, directory, encode, layout, packs, restored};
+use postino_store_state::model::{
+    Rows, archive, decode, directory, encode, layout, packs, restored,
+};
 use postino_types::ShardId;
 
 use super::aftermath;
@@ -40,7 +43,7 @@ pub(crate) struct Renewal {
     shard: ShardId,
     now_ms: u64,
     ids: Ids,
-    /// Bodies of uploads.
+    /// Bodies of uploads, and doomed ones.
     dropped: HashSet<(u64, u32)>,
 }
 
@@ -106,6 +109,10 @@ impl Renewal {
                 self.dropped.insert((part.index, part.number));
                 Ok(None)
             }
+            (Family::Spool, Some(&archive::DOOMED_BODY)) => {
+                self.dropped.insert(place(key)?);
+                Ok(None)
+            }
             (Family::Spool, Some(&spool::LEASE)) => {
                 let lease = LeaseRow {
                     holder: String::new(),
@@ -116,6 +123,7 @@ impl Renewal {
             (Family::Spool, Some(&spool::SHARD)) => {
                 let (mut row, mut extension) = spool::decode_shard(value)?;
                 self.ids.shard(&mut row, &mut extension);
+                archive::end_in(&mut extension);
                 if self.ids.epoch != 0 {
                     (extension.marks_restored, extension.released_ms) = (true, 0);
                 }
@@ -161,6 +169,39 @@ mod tests {
         };
         assert!(is_kept(packs::PACK) && is_kept(packs::PACKED));
         assert!(!is_kept(packs::ADOPTED));
+    }
+
+    #[test]
+    fn a_restored_shard_is_open_and_not_archived_and_has_no_doomed_body() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Db::open(directory.path(), &Default::default()).unwrap();
+        let space = db.space(ShardId::new(1)).unwrap();
+        let mut renewal = Renewal::new(space.shard(), 0);
+        let mut put = |row: Bytes| {
+            let mut batch = db.batch();
+            batch.put(Family::Spool, spool::shard(space), &row);
+            db.write(batch).unwrap();
+            assert!(archive::state(&db, space).unwrap().is_on());
+            let mut batch = db.batch();
+            let row = renewal.row(Family::Spool, &[spool::SHARD], row);
+            batch.put(Family::Spool, spool::shard(space), row.unwrap().unwrap());
+            db.write(batch).unwrap();
+        };
+        // Archived under the history "h", and sealed.
+        put(Bytes::from_static(
+            b"\x01\xc2\x25\x03\x0a\x01h\xca\x25\x02\x08\x01",
+        ));
+        assert!(archive::has_leftovers(&db, space).unwrap());
+        assert_eq!(archive::closed(&db, space).unwrap(), None);
+
+        let mut is_kept = |family, key: &[u8]| {
+            let row = renewal.row(family, key, Bytes::from_static(b"\x01"));
+            row.unwrap().is_some()
+        };
+        let doomed = [&[archive::DOOMED_BODY][..], &[1; 12]].concat();
+        assert!(!is_kept(Family::Spool, &doomed));
+        assert!(!is_kept(Family::Bodies, &[1; 12]));
+        assert!(is_kept(Family::Bodies, &[2; 12]));
     }
 
     #[test]

@@ -154,8 +154,10 @@ impl<'a> Commit<'a> {
     pub(super) fn finish_command(&mut self) -> Result<(), DbError> {
         self.count_own_body();
         self.release_packed()?;
+        for (index, number) in std::mem::take(&mut self.freed) {
+            self.delete_body(BodyId::new(index, number));
+        }
         self.rows.keep();
-        self.gone.append(&mut self.freed);
         self.number += 1;
         let touched = self.touched.iter().map(|it| (it.0, Change::Any, 0));
         for (account, change, mod_seq) in touched.chain(self.changes.drain(..)) {

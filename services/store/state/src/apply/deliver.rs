@@ -6,8 +6,9 @@ use bytes::Bytes;
 use postino_proto::mail::v1::EmailContent;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    AcceptCommand, BodySource, DeliverCommand, DeliverResponse, DeliverResult, DeliverStatus,
-    DeliverTarget, FilterPlan, FilterReport, HeldCopy, KeptReason, PlannedMessage, RefusalKind,
+    AcceptCommand, BodySource, Cause, DeliverCommand, DeliverResponse, DeliverResult,
+    DeliverStatus, DeliverTarget, FilterPlan, FilterReport, HeldCopy, KeptReason, PlannedMessage,
+    RefusalKind,
 };
 use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
@@ -507,6 +508,10 @@ fn result(
 ) -> Result<DeliverResult, DbError> {
     let key = spool::filed(commit.space(), id, target.recipient);
     let mark = commit.rows.get(Family::Dedupe, key)?;
+    let cause = mark.is_some().then(|| Cause {
+        shard: commit.space().shard().get(),
+        index: commit.index,
+    });
     let filter = mark.and_then(|mark| sieve::report(&mark));
     let status = match &filter {
         Some(report) if !report.rejection.is_empty() => DeliverStatus::NoAccount,
@@ -517,5 +522,6 @@ fn result(
         status: status.into(),
         shard,
         filter,
+        cause,
     })
 }

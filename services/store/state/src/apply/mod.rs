@@ -11,11 +11,13 @@ mod acls;
 mod aliases;
 mod append;
 mod append_all;
+mod archived;
 mod audit;
 mod blobs;
 mod body;
 mod bulk_audit;
 mod catalog;
+mod closed;
 mod collections;
 mod commit;
 mod control;
@@ -80,6 +82,8 @@ mod spool;
 mod story;
 mod targets;
 mod tracking;
+mod undo;
+mod undo_delivery;
 mod upload;
 mod web_logins;
 
@@ -147,8 +151,11 @@ impl Machine for Applier {
             let mut entry_answers = Vec::with_capacity(entry.commands.len());
             for command in entry.commands {
                 commit.take_body(command.body.index, command.body.number, command.body_len);
+                let bytes = command.command.len() as u64 + command.body_len;
                 let kind = command::decode(command.command).map_err(ApplyHalt::new)?;
+                commit.count_backlog(&kind, bytes);
                 let allowed = level::check(&commit, self.levels, &kind);
+                let allowed = allowed.and_then(|()| closed::check(&commit, &kind));
                 let outcome = allowed.and_then(|()| dispatch(&mut commit, kind));
                 let answer = match outcome {
                     Ok(answer) => {
@@ -332,6 +339,8 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::Checksum(_) => level::mark(commit),
         Kind::RaiseLevel(command) => level::raise(commit, &command),
         Kind::SetEpoch(command) => Ok(epoch::set(commit, &command)),
+        Kind::Archived(command) => archived::archived(commit, &command),
+        Kind::Closed(command) => closed::set(commit, &command),
         Kind::AppendEvents(command) => tracking::append(commit, command),
         Kind::AddSamples(command) => samples::add(commit, command),
         Kind::ForgetSamples(command) => samples::forget(commit, &command),

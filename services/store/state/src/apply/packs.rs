@@ -92,7 +92,7 @@ fn take_from_source(commit: &mut Commit<'_>, body: &Body, into: u64) -> Result<b
             if !parts.any(|part| (part.index, part.number) == (id.index, id.number)) {
                 return Ok(false);
             }
-            commit.gone.push((id.index, id.number));
+            commit.delete_body(id);
             commit.deleted += body.place.map_or(0, |place| u64::from(place.length));
             Ok(true)
         }

@@ -26,6 +26,7 @@ pub(super) fn reap(commit: &mut Commit<'_>, command: &ReapCommand) -> Outcome {
         accepted(commit, command.accepted_before_ms, limit)?,
         filed(commit, command.filed_before_ms, limit)?,
         appended(commit, command.appended_before_ms, limit)?,
+        super::archived::reap(commit, limit)?,
         doomed(commit, limit)?,
         super::scheduling::expire(commit, command.filed_before_ms, limit)?,
     ];

@@ -5,12 +5,12 @@ use postino_proto::store::v1::recipient_outcome::Outcome as Attempt;
 use postino_proto::store::v1::{
     Done, RecipientOutcome, RecipientState, RecipientStatus, SettleCommand, SettledLetter,
 };
-use postino_store_db::Family;
+use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
 
 use super::commit::{Commit, Outcome};
 use super::spool::{accept_letter, put_progress, queue_id};
-use super::{control, hold, lease, restored, story};
+use super::{control, hold, lease, restored, story, undo_delivery};
 use crate::model::Rows;
 use crate::model::spool::{self, LetterRow, ProgressRow, StoryRow};
 
@@ -50,9 +50,18 @@ fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> Outcome<()>
         // Settled before, with its notifications; this is a repetition.
         return Ok(());
     };
-    let mut moved = Vec::new();
+    let (mut moved, mut causes) = (Vec::new(), Vec::new());
     for outcome in &settled.recipients {
-        moved.extend(settle_recipient(commit, &id, outcome)?);
+        let Some(state) = settle_recipient(commit, &id, outcome)? else {
+            continue;
+        };
+        if commit.is_archived() && state.status() != RecipientStatus::Pending {
+            causes.extend(outcome.cause.map(|cause| (cause, outcome.recipient)));
+        }
+        moved.push(state);
+    }
+    if !causes.is_empty() {
+        undo_delivery::keep(commit, &id, &causes)?;
     }
     // A repetition must not notify twice. Notifications have their own queue-ids, but a repeated
     // settle may come with new ones.
@@ -173,11 +182,10 @@ fn remove(
     let space = commit.space();
     let key = || spool::letter(space, id);
     let letter: Option<LetterRow> = commit.rows.row(Family::Spool, key())?;
-    if let Some(letter) = &letter {
-        match commit.now_ms().saturating_sub(id.unix_millis()) > IN_FILES {
-            true => commit.drop_old_body(&letter.body)?,
-            false => commit.drop_body(&letter.body)?,
-        }
+    if let Some(letter) = &letter
+        && !undo_delivery::hide(commit, id, letter, old, states)?
+    {
+        drop_letter_body(commit, id, letter)?;
     }
     commit.rows.delete(Family::Spool, key());
     for state in states {
@@ -191,4 +199,16 @@ fn remove(
         .rows
         .delete(Family::Spool, spool::due(space, old.due_ms, id));
     Ok(letter)
+}
+
+/// Drops a message's reference to its body.
+pub(super) fn drop_letter_body(
+    commit: &mut Commit<'_>,
+    id: &QueueId,
+    letter: &LetterRow,
+) -> Result<(), DbError> {
+    match commit.now_ms().saturating_sub(id.unix_millis()) > IN_FILES {
+        true => commit.drop_old_body(&letter.body),
+        false => commit.drop_body(&letter.body),
+    }
 }

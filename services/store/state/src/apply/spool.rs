@@ -16,7 +16,7 @@
 //!
 //! A letter without PENDING recipients has no rows but its mark and its story (`story`). A letter that
 //! was filed for all recipients never had others than the mark. DELIVERED, BOUNCED and REMOVED are final:
-//! later outcomes change nothing.
+//! later outcomes change nothing. Only a restore or promotion makes a recipient PENDING again (`undo_delivery`).
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
@@ -71,7 +71,8 @@ pub(super) fn mark_of(commit: &Commit<'_>, id: &QueueId) -> Outcome<Option<MarkR
         return Ok(mark);
     }
     let letter = commit.rows.get(Family::Spool, spool::letter(space, id))?;
-    Ok(letter.map(|_| mark_now(commit, false)))
+    let is_here = letter.is_some() || super::undo_delivery::find(commit, id)?.is_some();
+    Ok(is_here.then(|| mark_now(commit, false)))
 }
 
 pub(super) fn accept_letter(commit: &mut Commit<'_>, command: AcceptCommand) -> Outcome<MarkRow> {

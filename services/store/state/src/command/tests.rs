@@ -70,6 +70,7 @@ fn settled() -> proto::SettledLetter {
         recipient: 1,
         outcome: Some(outcome),
         attempt: 5,
+        cause: None,
     };
     proto::SettledLetter {
         queue_id: ID.into(),
@@ -649,6 +650,23 @@ fn golden() -> Vec<(Kind, &'static str)> {
         (
             Kind::SetEpoch(proto::SetEpochCommand { epoch: 7 }),
             "01d214020807",
+        ),
+        (
+            Kind::Archived(proto::ArchivedCommand {
+                history: "h".into(),
+                upto: 2,
+                known: vec![Cause { shard: 3, index: 4 }],
+                gap: true,
+                off: true,
+            }),
+            "01c2250f0a016810021a040803100420012801",
+        ),
+        (
+            Kind::Closed(proto::ClosedCommand {
+                closure: proto::Closure::Sealed.into(),
+                fenced_by: 3,
+            }),
+            "01ca250408021003",
         ),
         (
             Kind::RaiseLevel(proto::RaiseLevelCommand { level: 2 }),
@@ -1454,6 +1472,8 @@ fn marks_and_brief_commands_are_told_by_their_first_bytes() {
     for (kind, hex) in golden() {
         let is_mark = matches!(kind, Kind::Checksum(_));
         assert_eq!(super::is_mark(&from_hex(hex)), is_mark, "{kind:?}");
+        let is_archived = matches!(kind, Kind::Archived(_));
+        assert_eq!(super::is_archived(&from_hex(hex)), is_archived, "{kind:?}");
         let is_brief = matches!(
             kind,
             Kind::Accept(_) | Kind::Deliver(_) | Kind::UploadChunk(_)

@@ -121,6 +121,10 @@ row_kinds! {
     ItipState: Mailbox, super::scheduling::STATE, Catalog;
     ItipByAge: Spool, super::scheduling::BY_AGE, Shard;
     ShardHistory: Email, super::lineage::HISTORY, Shard;
+    DoomedBody: Spool, super::archive::DOOMED_BODY, Shard;
+    Awaited: Spool, super::archive::AWAITED, Shard;
+    Undo: Spool, super::archive::UNDO, Shard;
+    Wait: Spool, super::archive::WAIT, Shard;
 }
 
 impl RowType {

@@ -26,6 +26,7 @@
 //! | `collections` | Mailbox           | calendars and address books, with their deleted objects |
 //! | `scheduling` | Mailbox, Spool     | incoming invitations that wait to be processed          |
 //! | `epoch`     | Spool               | the random number of the last restore                   |
+//! | `archive`   | Spool               | doomed bodies and undo rows, kept for the log archive   |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
 //! | `restored`  | Spool, Directory    | the queue's hold and the pause of erasure after a restore |
@@ -45,6 +46,8 @@ pub mod account;
 pub mod account_status;
 pub mod acls;
 pub mod aliases;
+#[doc(hidden)]
+pub mod archive;
 pub mod blobs;
 pub mod catalog;
 pub mod collections;

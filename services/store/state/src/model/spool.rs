@@ -187,6 +187,12 @@ pub struct ShardExtension {
     /// When `remote_held` ended, Unix milliseconds; feature level 10.
     #[prost(uint64, tag = "18")]
     pub released_ms: u64,
+    /// Feature level 10.
+    #[prost(message, optional, tag = "600")]
+    pub(crate) archive: Option<super::archive::ArchiveState>,
+    /// Feature level 10.
+    #[prost(message, optional, tag = "601")]
+    pub(crate) closed: Option<super::archive::ClosedRow>,
 }
 
 /// Encodes both parts of the shard's row.

@@ -106,6 +106,7 @@ impl World {
                 recipient: 0,
                 outcome: Some(Outcome::Delivered(Delivered::default())),
                 attempt: 1,
+                cause: None,
             };
             let settle = Kind::Settle(SettleCommand {
                 holder: id.to_owned(),

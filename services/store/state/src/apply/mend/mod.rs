@@ -4,12 +4,14 @@
 //!
 //! | step                   | module      | when                                       |
 //! |------------------------|-------------|--------------------------------------------|
+//! | undo rows, doomed bodies | `archive` | the shard was archived, or closed        |
 //! | the directory's rows   | `directory` | shard 0 has a [`Gap`]                      |
 //! | a mail shard's rows    | `mailboxes`, `queue`, `counts` | it has a gap            |
 //! | accounts across shards | `accounts`, `entries` | always                           |
 //! | missing bodies         | `bodies`    | the caller has found some                  |
 
 mod accounts;
+mod archive;
 mod bodies;
 mod counts;
 mod directory;
@@ -184,6 +186,7 @@ pub fn mend(shards: &[Shard], scratch: &Db) -> Result<Findings, DbError> {
     }
     for shard in shards {
         shard.prepare(&newest)?;
+        shard.repair_archive(&mut findings)?;
     }
     if !directory.gaps.is_empty() {
         directory::repair(directory, &mut findings)?;

@@ -78,6 +78,7 @@ fn put_off_and_deliver(bench: &mut Bench) {
             recipient: 2,
             outcome: Some(outcome),
             attempt: 0,
+            cause: None,
         };
         bench.done(Kind::Settle(SettleCommand {
             holder: "q".into(),

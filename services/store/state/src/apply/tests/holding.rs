@@ -26,6 +26,7 @@ fn settle(number: u64, outcome: Outcome) -> Kind {
                 recipient: 0,
                 outcome: Some(outcome),
                 attempt: 1,
+                cause: None,
             }],
             notifications: Vec::new(),
         }],

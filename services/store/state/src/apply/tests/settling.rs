@@ -19,6 +19,7 @@ pub(super) fn settle(epoch: u64, number: u64, outcomes: &[(u32, Outcome)]) -> Se
         recipient: *recipient,
         outcome: Some(outcome.clone()),
         attempt: 0,
+        cause: None,
     };
     SettleCommand {
         holder: "q".into(),

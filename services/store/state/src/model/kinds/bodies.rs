@@ -4,6 +4,7 @@ use bytes::Bytes;
 use postino_store_db::DbError;
 
 use super::RowType;
+use crate::model::archive::UndoRow;
 use crate::model::decode;
 use crate::model::email::EmailRow;
 use crate::model::spool::{BodyPart, LetterRow};
@@ -15,6 +16,12 @@ impl RowType {
             Self::Letter => decode::<LetterRow>(value.clone())?.body,
             Self::Chunk => vec![decode(value.clone())?],
             Self::Email => decode::<EmailRow>(value.clone())?.body,
+            Self::Undo => {
+                let letter = decode::<UndoRow>(value.clone())?.letter;
+                letter.map(|letter| letter.body).unwrap_or_default()
+            }
+            // Only the log needs a doomed body, so a backup may drop it.
+            Self::DoomedBody | Self::Awaited | Self::Wait => Vec::new(),
             Self::Credential
             | Self::Name
             | Self::Subscription
