@@ -418,6 +418,7 @@ impl MailAccount {
             mailbox,
             uids,
             ignore_deleted_flag: false,
+            copied: None,
         };
         Ok(self.store.expunge(request).await?)
     }
@@ -433,6 +434,7 @@ impl MailAccount {
             mailbox,
             uids,
             ignore_deleted_flag: true,
+            copied: None,
         };
         Ok(self.store.expunge(request).await?)
     }

@@ -192,6 +192,7 @@ impl Faults {
             mailbox,
             uids,
             ignore_deleted_flag: true,
+            copied: None,
         };
         self.client.expunge(expunge).await.expect("expunged");
     }

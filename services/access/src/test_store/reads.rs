@@ -97,6 +97,7 @@ impl Inbox {
             mailbox: 1,
             uids: uid_set::to_ranges(uids),
             ignore_deleted_flag: true,
+            copied: None,
         };
         self.client.expunge(request).await.unwrap()
     }

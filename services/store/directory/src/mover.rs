@@ -291,6 +291,7 @@ async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
         account: id,
         r#move: moving.id,
         to: moving.to,
+        arrived_index: 0,
     };
     propose(context, moving.from, Kind::LeaveAccount(command)).await?;
     clear_away(context, moving.from).await?;

@@ -185,6 +185,7 @@ impl MailboxService {
             uids: convert::uid_ranges(request.uids),
             ignore_deleted_flag: request.ignore_deleted_flag,
             limit: self.config.messages_page,
+            copied: None,
         };
         if none && command.uids.is_empty() {
             return Err(Status::invalid_argument("the UIDs are not valid"));
@@ -397,6 +398,7 @@ async fn take_back(
         uids: convert::uid_ranges(done.pairs.iter().map(uid).collect()),
         ignore_deleted_flag: true,
         limit: command.limit,
+        copied: None,
     };
     steps.renew();
     steps.act_as_owner();

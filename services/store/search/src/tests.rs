@@ -349,6 +349,7 @@ async fn the_index_follows_the_mailbox_and_survives_damage() {
         mailbox: mailbox::INBOX,
         uids: vec![UidRange { first: 1, last: 1 }],
         ignore_deleted_flag: true,
+        copied: None,
     };
     let mut client = MailStoreClient::new(store.routes(&AuthConfig::default(), 16 << 20));
     client.expunge(expunge).await.unwrap();

@@ -30,6 +30,7 @@ pub(crate) fn read(
         recipients: spool::recipient_states(rows, space, id)?,
         remote_held: false,
         parts: Vec::new(),
+        filed_ttl_ms: 0,
     };
     restored::show_hold(rows, space, id, &mut letter)?;
     suspensions::mark(&mut letter, &spool::suspension_list(rows, space)?);

@@ -493,6 +493,7 @@ fn expunge(uid: u32) -> Kind {
         }],
         ignore_deleted_flag: true,
         limit: 1,
+        copied: None,
     })
 }
 

@@ -546,6 +546,7 @@ async fn changes_reach_who_watches() {
         mailbox: INBOX,
         uids: vec![UidRange { first: 3, last: 9 }],
         ignore_deleted_flag: false,
+        copied: None,
     };
     let expunged = node.mail.expunge(expunge).await.unwrap().into_inner();
     let expunged: Vec<_> = expunged

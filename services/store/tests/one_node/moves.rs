@@ -267,6 +267,7 @@ async fn live(node: &mut Node, account: Account) {
         mailbox: INBOX,
         uids: Vec::new(),
         ignore_deleted_flag: false,
+        copied: None,
     };
     node.mail.expunge(expunge).await.unwrap();
     let subscribe = SetSubscriptionRequest {

@@ -460,6 +460,7 @@ impl Folder<'_> {
                 mailbox: self.mailbox,
                 uids: ranges(uids),
                 ignore_deleted_flag: true,
+                copied: None,
             };
             let done = patiently(ANSWER, request, async |request| {
                 self.sink.imports.clone().expunge(request).await

@@ -86,6 +86,7 @@ pub(super) fn answer(mark: &AppendMarkRow) -> Answer {
         mailbox: mark.mailbox,
         uid_validity: mark.uid_validity,
         uid: mark.uid,
+        entry: None,
     })
 }
 

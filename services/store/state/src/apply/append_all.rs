@@ -19,6 +19,7 @@ pub(super) fn append_all(commit: &mut Commit<'_>, command: AppendAllCommand) -> 
             }],
             ignore_deleted_flag: true,
             limit: 1,
+            copied: None,
         };
         expunge::expunge(commit, &replaced)?;
     }

@@ -56,6 +56,7 @@ pub(super) fn open(commit: &mut Commit<'_>, command: &OpenImportCommand) -> Outc
         Answer::Imported(ImportAnswer {
             finished,
             more: false,
+            index: 0,
         })
     };
     let moved_to = match account::row(&commit.rows, commit.space(), id)? {
@@ -218,6 +219,7 @@ pub(super) fn finish(commit: &mut Commit<'_>, command: &FinishImportCommand) -> 
     Ok(Answer::Imported(ImportAnswer {
         finished: true,
         more,
+        index: 0,
     }))
 }
 
@@ -231,6 +233,7 @@ pub(super) fn abandon(commit: &mut Commit<'_>, command: &AbandonImportCommand) -
         return answer(ImportAnswer {
             finished: true,
             more: false,
+            index: 0,
         });
     }
     if row.coming != by && row.last_move >= by {
@@ -241,6 +244,7 @@ pub(super) fn abandon(commit: &mut Commit<'_>, command: &AbandonImportCommand) -
         return answer(ImportAnswer {
             finished: false,
             more: true,
+            index: 0,
         });
     }
     let names = mailbox::names(space, id);

@@ -220,6 +220,7 @@ async fn delete(
             uids,
             ignore_deleted_flag: true,
             limit: PAGE,
+            copied: None,
         });
         admin.shards.propose(group, expunge, None).await?;
         sleep(began.elapsed() * PAUSE).await;

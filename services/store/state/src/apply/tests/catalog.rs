@@ -46,6 +46,7 @@ fn expunge(mailbox: u64, uids: UidRange) -> Kind {
         uids: vec![uids],
         ignore_deleted_flag: true,
         limit: 3000,
+        copied: None,
     })
 }
 

@@ -223,6 +223,7 @@ fn a_deleted_message_keeps_its_body_until_it_is_processed_or_its_account_is_eras
             uids: vec![range(1, 2)],
             ignore_deleted_flag: true,
             limit: 1,
+            copied: None,
         }));
     }
     bench.done(super::recovery::PURGE);

@@ -64,6 +64,7 @@ fn expunge(uids: Vec<UidRange>) -> Kind {
         uids,
         ignore_deleted_flag: false,
         limit: 100,
+        copied: None,
     })
 }
 
@@ -408,6 +409,7 @@ fn copies_share_the_email_and_moves_keep_it() {
         uids: vec![range(1, u32::MAX)],
         ignore_deleted_flag: true,
         limit: 100,
+        copied: None,
     });
     bench.done(rest);
     assert_eq!((bench.emails(), bench.gone()), (0, 300));

@@ -221,6 +221,7 @@ fn the_mail_of_a_move_that_only_its_old_shard_has_finished_is_kept() {
         account: 1,
         r#move: 1,
         to: 2,
+        arrived_index: 0,
     }));
     assert_eq!(world.mend(None).losses[0].account, "a@example.org");
     let salvaged = world.0[2].named(1, "Salvaged").unwrap();
@@ -291,6 +292,7 @@ fn an_account_keeps_the_messages_that_any_row_still_locates() {
             uids: vec![range(2, 2)],
             ignore_deleted_flag: true,
             limit: 10,
+            copied: None,
         }));
         world.lose(1, Family::Mailbox, Key::new().u64(1).u8(tag).as_slice());
         let bench = &mut world.0[1];
@@ -332,6 +334,7 @@ fn messages_without_their_emails_are_listed_as_what_they_were() {
             uids: vec![range(2, 2)],
             ignore_deleted_flag: true,
             limit: 10,
+            copied: None,
         }));
         let findings = world.lose(1, Family::Email, &[email::EMAIL]);
         let kinds = findings.messages.iter().map(|it| it.kind);

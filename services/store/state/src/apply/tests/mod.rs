@@ -346,6 +346,7 @@ fn expunge_first(account: u64) -> Kind {
         uids: vec![range(1, 1)],
         ignore_deleted_flag: true,
         limit: 10,
+        copied: None,
     })
 }
 

@@ -56,6 +56,7 @@ fn erase(bench: &mut Bench, uid: u32) {
         uids: vec![range(uid, uid)],
         ignore_deleted_flag: true,
         limit: 10,
+        copied: None,
     }));
     bench.done(recovery::PURGE);
 }
@@ -270,6 +271,7 @@ fn discarded_messages_are_not_recoverable() {
         uids: vec![range(2, 2)],
         ignore_deleted_flag: true,
         limit: 10,
+        copied: None,
     }));
     for _ in 0..2 {
         bench.done(discard(emails[0], 1, &[]));

@@ -33,6 +33,7 @@ fn expunge(bench: &mut Bench, mailbox: &str, uids: UidRange) {
         uids: vec![uids],
         ignore_deleted_flag: true,
         limit: 100,
+        copied: None,
     }));
 }
 
@@ -325,6 +326,7 @@ fn kept_mail_moves_with_its_account() {
         account,
         r#move,
         to: 2,
+        arrived_index: 0,
     }));
     reap(&mut from);
     assert!(!expire(&mut from, u64::MAX, 1) && expire(&mut to, u64::MAX, 0));

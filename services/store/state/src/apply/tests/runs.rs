@@ -14,6 +14,7 @@ fn expunge_some(bench: &mut Bench, seed: u32, share: u32) {
         uids: crate::apply::filing::runs_of(chosen),
         ignore_deleted_flag: true,
         limit: u32::MAX,
+        copied: None,
     }));
     let after = bench.messages(1, INBOX).into_iter().map(|(uid, _)| uid);
     assert_eq!(after.collect::<Vec<_>>(), kept);

@@ -201,6 +201,7 @@ fn a_repeated_delivery_stores_and_sends_nothing_twice() {
             uids,
             ignore_deleted_flag: true,
             limit: 9,
+            copied: None,
         };
         bench.apply(Kind::Expunge(expunge));
     }
@@ -301,6 +302,7 @@ fn an_edited_body_outlives_the_accepted_one() {
                 uids: vec![range(1, 1)],
                 ignore_deleted_flag: true,
                 limit: 9,
+                copied: None,
             }));
             bench.done(recovery::PURGE);
             assert_eq!(bench.gone(), gone, "{name}, spooled: {is_spooled}");
