@@ -3,11 +3,13 @@
 mod account_status;
 mod accounts;
 mod aliases;
+mod archiving;
 mod auditing;
 mod blobs;
 mod catalog;
 mod collections;
 mod controlling;
+mod cuts;
 mod determinism;
 mod directory;
 mod documents;

@@ -102,6 +102,25 @@ fn a_pack_replaces_its_bodies_and_dies_with_the_last() {
 }
 
 #[test]
+fn a_packed_body_stays_local_until_its_entry_is_archived() {
+    let (mut bench, mut bodies) = filled(1);
+    let level = crate::levels::ARCHIVE;
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level }));
+    bench.done(Kind::Archived(archiving::archived(0, &[])));
+    bench.apply_with_body(accept(1, &[(0, 1)], 1), 100);
+    bodies.push(Body {
+        index: bench.index,
+        source: Some(Source::Email(bench.messages(1, INBOX)[1].1.email)),
+        ..bodies[0]
+    });
+    let id = begin(&mut bench, 100);
+    bench.done(commit(id, &bodies));
+    assert_eq!((bench.gone(), pack_of(&bench, &bodies[1])), (100, Some(id)));
+    bench.done(Kind::Archived(archiving::archived(bench.index, &[])));
+    assert_eq!(bench.gone(), 200);
+}
+
+#[test]
 fn a_body_that_was_deleted_or_packed_during_the_upload_is_garbage() {
     let (mut bench, bodies) = filled(3);
     let (first, second) = (begin(&mut bench, 150), begin(&mut bench, 50));
