@@ -26,7 +26,7 @@ use postino_net::NetConfig;
 use postino_queue::QueueSection;
 use postino_routing::RoutingConfig;
 use postino_store::{
-    BalancerConfig, EncryptionConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig,
+    ArchiveConfig, BalancerConfig, EncryptionConfig, ObjectStorageConfig, QuotaConfig, ReadsConfig,
     RecoveryConfig, StoreConfig,
 };
 use postino_telemetry::TelemetryConfig;
@@ -57,6 +57,7 @@ pub(crate) struct Config {
     pub(crate) store: StoreConfig,
     pub(crate) store_reads: ReadsConfig,
     pub(crate) object_storage: ObjectStorageConfig,
+    pub(crate) archive: ArchiveConfig,
     pub(crate) encryption: EncryptionConfig,
     pub(crate) quota: QuotaConfig,
     pub(crate) recovery: RecoveryConfig,
@@ -162,6 +163,7 @@ impl Config {
         self.name()?;
         self.store.check()?;
         self.object_storage.check()?;
+        self.archive.check()?;
         self.encryption.check()?;
         self.quota.check()?;
         self.balancer.check()?;

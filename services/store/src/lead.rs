@@ -36,6 +36,7 @@ pub(crate) struct Jobs {
     pub(crate) census: Arc<Census>,
     pub(crate) leases: Arc<Leases>,
     pub(crate) packs: postino_store_packs::Packs,
+    pub(crate) archiver: postino_store_archive::Archiver,
     pub(crate) placement: Arc<Placement>,
     pub(crate) placer: placement::Context,
     pub(crate) reaper: Arc<Notify>,
@@ -66,6 +67,7 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
     if group.shard().is_control() {
         tokio::join!(
             complete(context),
+            context.archiver.lead(group),
             postino_store_directory::index_aliases(&context.shards, group),
             crate::domain_usage::keep(&context.shards, group, context.config.census_interval.get()),
             end_holds(context, group),
@@ -99,6 +101,7 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
         counting,
         upkeep,
         context.packs.run(group),
+        context.archiver.lead(group),
         postino_store_mailbox::expire_kept(&context.shards, group),
         waking
     );

@@ -2,7 +2,7 @@
 //!
 //! This crate has the admin services, the background jobs (`lead`) and the wiring (`service`). The
 //! layers below it are crates of their own, bottom first: `postino-store-db`, `-raft`, `-state`,
-//! `-cluster`, `-placement`, `-request` and `-packs`, then the service groups `-search`, `-filter`, `-identity`,
+//! `-cluster`, `-placement`, `-request`, `-packs` and `-archive`, then the service groups `-search`, `-filter`, `-identity`,
 //! `-directory`, `-spool` and `-mailbox`. They are internal; the public API is what this crate exports.
 //!
 //! How a call travels: a service checks it and proposes a command to the group of its shard; [`raft`]
@@ -31,6 +31,7 @@ mod upkeep;
 pub use admin::console::AdminConsole;
 pub use exported::{OwnAccounts, Rehasher, SameCluster};
 pub use postino_seal::{EncryptionConfig, Keyring};
+pub use postino_store_archive::ArchiveConfig;
 pub use postino_store_cluster::BalancerConfig;
 pub use postino_store_cluster::config::{
     DatabaseConfig, PlacementConfig, RaftConfig, ReadsConfig, RecoveryConfig, StoreConfig,

@@ -25,6 +25,7 @@ pub(crate) fn write(services: &Services, to: &mut Exposition) {
     services.search.write_metrics(to);
     services.filter.write_metrics(to);
     context.packs.write_metrics(to);
+    context.archiver.write_metrics(to);
     let used = services.uploads.used_memory();
     gauges(
         to,

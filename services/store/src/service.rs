@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use postino_config::AuthConfig;
+use postino_store_archive::{Archiver, Opened};
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
 use postino_store_collections::{CollectionService, Scheduler};
@@ -52,6 +53,7 @@ impl Services {
         shards: Shards,
         notifier: Arc<Notifier>,
         checksummer: Arc<Checksummer>,
+        archive: Opened,
     ) -> Self {
         let everywhere = shards.client();
         let (reaper, placement) = (Arc::<Notify>::default(), Arc::<Placement>::default());
@@ -65,6 +67,7 @@ impl Services {
             checksummer,
         };
         let packs = Packs::new(shards.clone());
+        let archiver = Archiver::new(shards.clone(), archive);
         let client = everywhere.clone();
         let accounts = Accounts::new(config.clone(), shards.clone(), reaper.clone())
             .with_departures(move |departure| {
@@ -113,6 +116,7 @@ impl Services {
             placer: placer.clone(),
             comparer: comparer.clone(),
             packs: packs.clone(),
+            archiver: archiver.clone(),
             accounts: accounts.clone(),
             spool: spool.clone(),
             identity: identity.clone(),
@@ -128,6 +132,7 @@ impl Services {
                 census: Arc::default(),
                 leases: spool.leases(),
                 packs,
+                archiver,
                 placement,
                 placer: placer.clone(),
                 reaper,
@@ -156,6 +161,7 @@ impl Services {
         let mut router = Router::new(shards.cluster(), max_message);
         propose::add_routes(&mut router, shards);
         postino_store_request::samples::add_routes(&mut router, shards);
+        self.jobs.archiver.add_routes(&mut router);
         self.search.add_routes(&mut router);
         self.filter.add_routes(&mut router);
         self.identity.add_routes(&mut router, &auth.throttle);

@@ -3,7 +3,7 @@
 use postino_seal::Keyring;
 use postino_store_db::KeyError;
 
-use crate::{RecoveryConfig, StoreError};
+use crate::{ArchiveConfig, RecoveryConfig, StoreError};
 
 /// What a store starts with, beside its [`crate::StoreConfig`].
 #[derive(Debug, Clone, Default)]
@@ -13,6 +13,8 @@ pub struct StartOptions {
     pub keyring: Option<Keyring>,
     /// How long deleted mail and removed accounts are kept.
     pub recovery: RecoveryConfig,
+    /// The log archive.
+    pub archive: ArchiveConfig,
 }
 
 /// Why the store could not start.
@@ -22,6 +24,9 @@ pub enum StartError {
     /// The keys do not open the database. No file was changed.
     #[error(transparent)]
     Key(#[from] KeyError),
+    /// The keys or credentials of the log archive cannot be read.
+    #[error("archive: {0}")]
+    Archive(crate::backup::BackupError),
     /// Any other reason.
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -19,6 +19,7 @@ use postino_proto::console::v1::scim_server::ScimServer;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{AllocateNodeCommand, NodeState};
+use postino_store_archive::Opened;
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::Shards;
 use postino_store_cluster::{
@@ -144,7 +145,13 @@ impl Store {
     ) -> Result<Self, StartError> {
         Db::check_key(&directory.join(DATABASE), options.keyring.as_ref())?;
         let levels = Levels::of_this_process();
-        Ok(Self::assemble(levels, config, directory, endpoint, channels, options).await?)
+        options.archive.check().map_err(StoreError::from)?;
+        let archive = Opened::new(options.archive.clone(), options.keyring.as_ref());
+        let archive = archive.map_err(StartError::Archive)?;
+        Ok(Self::assemble(
+            levels, config, directory, endpoint, channels, options, archive,
+        )
+        .await?)
     }
 
     /// As [`Self::start`], with these feature levels.
@@ -156,8 +163,11 @@ impl Store {
         channels: Channels,
     ) -> Result<Self, StoreError> {
         Db::check_key(&directory.join(DATABASE), None).map_err(DbError::from)?;
-        let options = StartOptions::default();
-        Self::assemble(levels, config, directory, endpoint, channels, options).await
+        let (options, archive) = (StartOptions::default(), Opened::default());
+        Self::assemble(
+            levels, config, directory, endpoint, channels, options, archive,
+        )
+        .await
     }
 
     /// The caller has checked the key, so that a damaged database is not replaced under a wrong one.
@@ -169,6 +179,7 @@ impl Store {
         endpoint: String,
         channels: Channels,
         options: StartOptions,
+        archive: Opened,
     ) -> Result<Self, StoreError> {
         config.check()?;
         let config = Arc::new(config);
@@ -232,7 +243,8 @@ impl Store {
             config.forward_patience.get(),
         );
         shards.configure_recovery(options.recovery);
-        let services = Services::new(config, shards, notifier, checksummer);
+        let services = Services::new(config, shards, notifier, checksummer, archive);
+        tokio::spawn(services.jobs.archiver.clone().run(stop.clone()));
         services.search.start_sweeping();
         let expiring = services.admin.clone().expire();
         tokio::spawn(stop.clone().run_until_cancelled_owned(expiring));
@@ -524,6 +536,7 @@ impl Store {
         self.services.search.shutdown().await;
         if let Some(node) = self.cluster.node() {
             node.transfer_leaderships(deadline).await;
+            self.services.jobs.archiver.finish().await;
             node.shutdown().await;
         }
         self.shards().db().break_off_merge();

@@ -39,7 +39,7 @@ const SERVICES: [&str; 6] = [
     "postino-web",
 ];
 /// The crates of the store, bottom first.
-const STORE: [&str; 15] = [
+const STORE: [&str; 16] = [
     "postino-store-db",
     "postino-store-raft",
     "postino-store-state",
@@ -47,6 +47,7 @@ const STORE: [&str; 15] = [
     "postino-store-placement",
     "postino-store-request",
     "postino-store-packs",
+    "postino-store-archive",
     "postino-store-search",
     "postino-store-filter",
     "postino-store-identity",

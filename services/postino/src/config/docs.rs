@@ -12,6 +12,7 @@ const SOURCES: &[&str] = &[
     include_str!("../../../store/cluster/src/config/recovery.rs"),
     include_str!("../../../store/cluster/src/balancer.rs"),
     include_str!("../../../store/packs/src/config.rs"),
+    include_str!("../../../store/archive/src/config.rs"),
     include_str!("../../../lib/seal/src/config.rs"),
     include_str!("../../../store/src/quota_warning/config.rs"),
     include_str!("../../../routing/src/config.rs"),

@@ -12,11 +12,13 @@ use super::Config;
 
 /// Directories that appear only when the server starts: the systemd unit creates the first, Compose
 /// mounts the second, and the Helm chart the others. Settings are checked before that, or elsewhere.
-const PROVIDED_AT_START: [&str; 10] = [
+const PROVIDED_AT_START: [&str; 12] = [
     "/var/lib/postino/certificates",
     "/etc/postino/certificates",
     "/etc/postino/grpc",
     "/etc/postino/object-storage",
+    "/etc/postino/archive",
+    "/etc/postino/archive-key",
     "/etc/postino/tls",
     "/etc/postino/smart-host",
     "/etc/postino/socks",
@@ -53,6 +55,19 @@ pub(super) fn check(config: &Config) -> Result<Vec<PathBuf>> {
             config.object_storage.open()?;
             Ok(())
         });
+    }
+    let bucket = config.archive.bucket_files();
+    if !bucket.is_empty() {
+        report.open("archive", &bucket, || {
+            config.archive.bucket()?;
+            Ok(())
+        });
+    }
+    let key = config.archive.key_file.as_path();
+    let key = Some(key).filter(|path| !path.as_os_str().is_empty());
+    report.file("archive.key_file", key, master_key);
+    for key in &config.archive.previous_key_files {
+        report.file("archive.previous_key_files", Some(key), master_key);
     }
     let outbound = &config.outbound;
     report.file("acme.ca_file", config.acme.ca_file.as_deref(), ca);
@@ -168,6 +183,12 @@ mod tests {
             "object_storage.url=s3://mail object_storage.access_key_id_file=FILE \
              object_storage.secret_access_key_file=FILE",
         ),
+        (
+            "archive",
+            "archive.url=s3://mail archive.access_key_id_file=FILE \
+             archive.secret_access_key_file=FILE",
+        ),
+        ("archive.key_file", "archive.key_file=FILE"),
         ("encryption.key_file", "encryption.key_file=FILE"),
         ("acme.ca_file", "acme.ca_file=FILE"),
         ("web_egress.ca_file", "web_egress.ca_file=FILE"),

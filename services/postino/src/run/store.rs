@@ -45,6 +45,7 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
     let mut options = StartOptions::default();
     options.keyring = process.keyring.clone();
     options.recovery = process.config.recovery.clone();
+    options.archive = process.config.archive.clone();
     let store = Store::start_with(config, &directory, endpoint, channels, options).await?;
     store.configure_reads(&process.config.store_reads);
     store.use_routing(process.routing.clone());

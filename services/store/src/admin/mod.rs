@@ -83,6 +83,7 @@ pub(crate) struct AdminParts {
     pub(crate) comparer: Comparer,
     pub(crate) packs: Packs,
     pub(crate) accounts: Accounts,
+    pub(crate) archiver: postino_store_archive::Archiver,
     pub(crate) spool: SpoolService,
     pub(crate) identity: IdentityService,
     pub(crate) filter: FilterService,

@@ -226,6 +226,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.Usage/SetDomainLimits", &[ADMIN, STORE]),
     ("/postino.admin.v1.Usage/GetDomainLimits", &[ADMIN, STORE]),
     ("/postino.admin.v1.Web/GetSite", &[ADMIN, STORE]),
+    ("/postino.cluster.v1.ArchiveProgress/GetProgress", &[STORE]),
     ("/postino.cluster.v1.Balancer/MeasureShard", &[STORE]),
     ("/postino.cluster.v1.Cluster/Status", &[STORE]),
     ("/postino.cluster.v1.Cluster/Adopt", &[STORE]),

@@ -24,6 +24,7 @@ mod catalog;
 mod chunked;
 mod chunks;
 mod codec;
+mod connections;
 mod create;
 mod cut;
 mod damaged;
@@ -58,6 +59,8 @@ mod verify;
 mod writer;
 
 pub use catalog::{Listed, State, list};
+#[doc(hidden)]
+pub use connections::connect_with;
 pub use create::{create, create_at, create_with};
 #[doc(hidden)]
 pub use damaged::Skipped;

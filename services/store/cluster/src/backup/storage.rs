@@ -42,7 +42,10 @@ impl Storage {
             Location::Bucket(url) => url.clone(),
         };
         let whole = format!("s3://{}", url.bucket()).parse();
-        let bucket = whole.and_then(|whole| Bucket::open(&whole, &Access::from_environment()));
+        let bucket = match super::connections::find(&url) {
+            Some(bucket) => Ok(bucket),
+            None => whole.and_then(|whole| Bucket::open(&whole, &Access::from_environment())),
+        };
         Ok(Self::Bucket {
             bucket: bucket.map_err(|error| BackupError::Refused(error.to_string()))?,
             url,
