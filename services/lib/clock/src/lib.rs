@@ -6,7 +6,6 @@
 //! flows along. One that has jumped is believed after [`BELIEVED`], if it has kept to its new time; or
 //! at once, if that is what most nodes of the cluster say ([`agree`]).
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -18,7 +17,6 @@ const TOLERANCE: u64 = 60_000;
 const BELIEVED: u64 = 5 * 60_000;
 
 static FLOW: Mutex<Option<Flow>> = Mutex::new(None);
-static IS_AGREED: AtomicBool = AtomicBool::new(false);
 
 /// Now.
 pub fn now_ms() -> u64 {
@@ -42,13 +40,6 @@ pub fn uptime() -> Duration {
 /// that says otherwise is not believed meanwhile.
 pub fn agree(ms: u64) {
     with_flow(|flow, now| flow.agree(ms, now));
-    IS_AGREED.store(true, Ordering::Release);
-}
-
-/// Whether [`agree`] has been called. Until then, the time is only this machine's.
-#[doc(hidden)]
-pub fn is_agreed() -> bool {
-    IS_AGREED.load(Ordering::Acquire)
 }
 
 fn with_flow<T>(act: impl FnOnce(&mut Flow, Moment) -> T) -> T {

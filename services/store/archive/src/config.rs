@@ -1,7 +1,6 @@
 //! Section `[archive]`.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use postino_bucket::{Access, Bucket, BucketError, BucketUrl};
 use postino_config::{ByteSize, Duration, SettingError};
@@ -187,7 +186,7 @@ impl ArchiveConfig {
         if let (Location::Bucket(url), Some(bucket)) = (&location, bucket) {
             connect_with(url, bucket);
         }
-        Archive::open(&location, keyring.cloned().map(Arc::new)).map(Some)
+        Archive::open(&location, keyring.cloned()).map(Some)
     }
 }
 

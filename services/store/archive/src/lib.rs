@@ -1,7 +1,7 @@
 //! The continuous archive of the shards' logs. The crate's README describes the protocol.
 //!
 //! Each node runs two loops. The first checks who owns the archive (`owner`, `standing`, `rollback`) and uploads
-//! segments (`upload`, `duty`, `runs`). The second asks the other nodes for their progress (`progress`), and tells the
+//! segments (`upload`, `duty`, `runs`). The second asks the other nodes for their progress (`progress`, `survey`), and tells the
 //! shards that this node leads how far they are archived (`steer`, `verdict`). Only the first waits for the archive.
 
 mod blocking;
@@ -14,6 +14,7 @@ mod rollback;
 mod runs;
 mod standing;
 mod steer;
+mod survey;
 mod upload;
 mod verdict;
 
@@ -153,7 +154,7 @@ impl Archiver {
 
     /// Whether this node's time is that of most nodes.
     pub fn clock_is_agreed(&self) -> bool {
-        postino_clock::is_agreed() || self.shards().cluster().peers().all().len() == 1
+        self.book().clock_is_agreed
     }
 
     fn book(&self) -> MutexGuard<'_, progress::Book> {

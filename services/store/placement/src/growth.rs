@@ -7,6 +7,7 @@
 //! | each node stores the count and starts the groups; the voters found them | the response to its report |
 //! | the new shards elect leaders and reach the cluster's feature level | the conductor |
 //! | in a restored cluster, they get its epoch | the conductor |
+//! | in an archived cluster, they start archiving | the conductor |
 //! | `ready` rises to `created` once every node runs the groups | the conductor |
 //! | accounts and messages go to the new shards | each node and client, when it learns of `ready` |
 
@@ -18,11 +19,11 @@ use postino_proto::admin::v1::{AddShardsRequest, GetShardsRequest, ShardProgress
 use postino_proto::cluster::v1::{NewShard, Node, ShardCount};
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::{NodeState, SetEpochCommand};
+use postino_proto::store::v1::{ArchivedCommand, NodeState, SetEpochCommand};
 use postino_store_cluster::control_or_forward;
-use postino_store_cluster::shards::unexpected;
+use postino_store_cluster::shards::{broken, unexpected};
 use postino_store_db::identity::MAX_SHARDS;
-use postino_store_state::model::layout;
+use postino_store_state::model::{archive, layout};
 use postino_types::{NodeId, ShardId};
 use tonic::{Request, Response, Status};
 
@@ -67,7 +68,7 @@ fn completion(facts: &Facts, heard: &Heard) -> Option<Kind> {
     serve.then(|| Kind::PutRecord(layout::replace(layout::SHARDS, &done, *version)))
 }
 
-/// The [`completion`], once the new shards also have the cluster's epoch.
+/// The [`completion`], once the new shards also have the cluster's epoch and archive.
 pub(super) async fn complete(context: &Context, facts: &Facts, heard: &Heard) -> Option<Kind> {
     let (done, (count, _)) = (completion(facts, heard)?, facts.count.as_ref()?);
     if facts.epoch != 0 {
@@ -79,7 +80,29 @@ pub(super) async fn complete(context: &Context, facts: &Facts, heard: &Heard) ->
             return None;
         }
     }
+    if let Err(status) = start_archiving(context, count).await {
+        tracing::debug!(%status, "added shards start archiving later");
+        return None;
+    }
     Some(done)
+}
+
+/// No base backup has the new shards, so the archive needs their first message.
+async fn start_archiving(context: &Context, count: &ShardCount) -> Result<(), Status> {
+    let control = context.shards.look(ShardId::CONTROL, |view, space| {
+        archive::state(view, space).map_err(broken)
+    });
+    let state = control.await?;
+    if state.is_on() {
+        let start = Kind::Archived(ArchivedCommand {
+            history: state.history,
+            ..ArchivedCommand::default()
+        });
+        let shards = (count.ready + 1..=count.created).map(ShardId::new);
+        try_join_all(shards.map(|shard| context.shards.propose_anywhere(shard, start.clone())))
+            .await?;
+    }
+    Ok(())
 }
 
 impl Context {

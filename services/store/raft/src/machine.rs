@@ -38,6 +38,11 @@ pub trait Machine: Send + Sync + 'static {
         false
     }
 
+    /// An index after which the shard's log is not purged, however large it grows.
+    fn keeps_log_after(&self, _shard: ShardId) -> Option<u64> {
+        None
+    }
+
     /// Whether the state that lies there is one that this machine can go on from: asked before a
     /// shard starts, and before a snapshot becomes its state.
     fn accepts(&self, _space: Space) -> Result<(), ApplyHalt> {

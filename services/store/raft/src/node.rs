@@ -408,6 +408,7 @@ impl Starter {
             raft: raft.clone(),
             shard,
             retention: Arc::clone(&retention),
+            machine: Arc::clone(&self.machine),
         };
         let found = found.map_or(0, |id| id.index);
         runtime::spawn(purger.run(self.db.clone(), found, self.network.closed()));

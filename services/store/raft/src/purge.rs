@@ -10,6 +10,7 @@ use postino_types::ShardId;
 use tokio_util::sync::CancellationToken;
 
 use super::apply::blocking;
+use super::machine::Machine;
 use super::reader;
 use super::retention::Retention;
 use super::types::{Config, Raft};
@@ -24,6 +25,7 @@ pub(crate) struct Purger {
     pub raft: Raft,
     pub shard: ShardId,
     pub(crate) retention: Arc<Retention>,
+    pub(crate) machine: Arc<dyn Machine>,
 }
 
 impl Purger {
@@ -59,8 +61,13 @@ impl Purger {
     /// Up to where the log is to be purged now.
     fn due(&self, has_room: bool) -> Option<u64> {
         let metrics = self.raft.metrics();
+        // Before the machine is asked: an entry in between may make it keep the log.
+        let applied = metrics
+            .borrow_watched()
+            .last_applied
+            .map_or(0, |id| id.index);
+        let applied = applied.min(self.machine.keeps_log_after(self.shard).unwrap_or(u64::MAX));
         let now = metrics.borrow_watched();
-        let applied = now.last_applied.map_or(0, |id| id.index);
         let followers = now.replication.as_ref().and_then(|replication| {
             let matched = replication.values();
             matched.map(|id| id.map_or(0, |id| id.index)).min()

@@ -190,7 +190,8 @@ impl Replica {
             recorder: around.recorder.clone(),
             mutant: around.mutant,
         };
-        let state = StateMachine::new(db.clone(), SHARD, Arc::new(machine), sync, alive);
+        let machine: Arc<dyn Machine> = Arc::new(machine);
+        let state = StateMachine::new(db.clone(), SHARD, Arc::clone(&machine), sync, alive);
         let factory = Factory {
             wire: around.wire.clone(),
             node,
@@ -207,6 +208,7 @@ impl Replica {
             raft: raft.clone(),
             shard: SHARD,
             retention,
+            machine,
         };
         let found = found.map_or(0, |id| id.index);
         Runtime::spawn(purger.run(db.clone(), found, closed.clone()));

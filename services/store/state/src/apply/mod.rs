@@ -205,6 +205,15 @@ impl Machine for Applier {
         })
     }
 
+    fn keeps_log_after(&self, shard: ShardId) -> Option<u64> {
+        let space = self.db.space(shard);
+        match space.and_then(|space| crate::model::archive::state(&self.db, space)) {
+            // The next upload names the last archived entry, so that stays too.
+            Ok(state) => state.is_on().then(|| state.upto.saturating_sub(1)),
+            Err(_) => Some(0),
+        }
+    }
+
     fn accepts(&self, space: Space) -> Result<(), ApplyHalt> {
         if space.shard().is_control() {
             self.notifier.directory().forget();
