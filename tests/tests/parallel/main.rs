@@ -19,6 +19,7 @@ mod interop;
 mod jmap;
 mod ldap;
 mod lifetimes;
+mod log_archive;
 mod logins;
 mod mail_clients;
 mod migration;

@@ -1,0 +1,3 @@
+//! The log archive, restores from it, and the standby.
+
+mod outage;
