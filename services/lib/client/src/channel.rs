@@ -183,6 +183,19 @@ impl Channels {
         }
     }
 
+    /// New connections with the same certificate, for bulk transfers that must not delay other calls.
+    /// `program` is as in [`Self::of_program`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn separate(&self, program: String) -> Self {
+        let (config, tls) = (self.shared.config.clone(), self.shared.tls.clone());
+        let mut separate = Self::made(config, tls, Some(program));
+        let within = self.shared.lock().within.clone();
+        separate.shared.lock().within = within;
+        separate.cluster = self.cluster.clone();
+        separate
+    }
+
     /// The same connections for the calls of a delegate.
     pub(crate) fn acting_as(&self, account: u64) -> Self {
         Self {

@@ -344,6 +344,12 @@ impl Shards {
         Ok(leader.endpoint)
     }
 
+    /// Connections to the stores that no other caller shares. `program` names the caller in the audit log.
+    #[doc(hidden)]
+    pub fn separate_channels(&self, program: String) -> Channels {
+        self.inner.channels.separate(program)
+    }
+
     /// The largest message to another node, each way.
     pub fn max_message(&self) -> usize {
         self.inner.channels.max_message()

@@ -145,6 +145,25 @@ pub(super) async fn take(
     objects: Objects,
     tell: &Tell,
 ) -> Result<Source, BackupError> {
+    take_for(Purpose::Backup, nodes, plan, objects, tell).await
+}
+
+/// Why a backup is taken.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Backup,
+    /// The log archive continues it. Its pin stays open, because the log refers to later packs.
+    Base,
+}
+
+#[postino_boxed::boxed]
+pub(super) async fn take_for(
+    purpose: Purpose,
+    nodes: &mut Nodes,
+    plan: Plan,
+    objects: Objects,
+    tell: &Tell,
+) -> Result<Source, BackupError> {
     let (cluster, endpoints, keys) = (
         nodes.cluster.to_string(),
         nodes.endpoints(),
@@ -163,6 +182,7 @@ pub(super) async fn take(
         destination: Arc::clone(&destination),
         transfers: Vec::new(),
         objects,
+        purpose,
         tell,
     };
     let (taken_ms, shards) = run.until_written(nodes).await.inspect_err(|_| {
@@ -187,7 +207,7 @@ pub(super) async fn take(
     if let Err(error) = tidied {
         tell(Told::Line(&format!("a temporary file is left: {error}")));
     }
-    if let Err(status) = complete(nodes, &backup).await {
+    if let Err(status) = complete(nodes, &backup, purpose).await {
         tell(Told::Line(&format!(
             "the backup could not be recorded in the cluster, which may warn that the last one is \
              old: {}",
@@ -202,13 +222,13 @@ pub(super) async fn take(
 }
 
 /// Tells the cluster of a finished backup.
-async fn complete(nodes: &Nodes, backup: &Source) -> Result<(), Status> {
+async fn complete(nodes: &Nodes, backup: &Source, purpose: Purpose) -> Result<(), Status> {
     let manifest = backup.manifest();
     let call = |channel| {
         let request = asked(CompleteRequest {
             taken_ms: manifest.taken_ms,
             bytes: manifest.total().1 + manifest.earlier_bytes(),
-            archive: false,
+            archive: purpose == Purpose::Base,
         });
         async move { BackupClient::new(channel).complete(request).await.map(drop) }.boxed()
     };
@@ -220,6 +240,7 @@ struct Run<'a> {
     /// From shard 0 on.
     transfers: Vec<Transfer>,
     objects: Objects,
+    purpose: Purpose,
     tell: &'a Tell,
 }
 
@@ -279,7 +300,12 @@ impl Run<'_> {
         let is_open = self.pin(nodes, Moment::BeforeCut).await?;
         let cuts = cut::take(nodes, &bodies_after).await;
         let cuts = cuts.map_err(BackupError::node("the shards could not be snapshotted"))?;
-        let is_closed = self.pin(nodes, Moment::AfterCut).await?;
+        // Opening it again covers the shards that were added before the hold.
+        let last = match self.purpose {
+            Purpose::Backup => Moment::AfterCut,
+            Purpose::Base => Moment::BeforeCut,
+        };
+        let is_closed = self.pin(nodes, last).await?;
         let count = cuts.shards.len();
         self.destination.lineage.cover(nodes, count).await?;
         (self.tell)(Told::Line(&format!("{count} shards are snapshotted")));

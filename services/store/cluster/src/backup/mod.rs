@@ -9,6 +9,7 @@
 //! | [`create_at`] | `create` drives; `nodes`, `cut`, `transfer`, `pins` and `lineage` call the stores; `writer`, `chunks` and `destination` write |
 //! | [`Source`] | `source`, `chunked`; `verify` and `references` check that every body is there |
 //! | [`list`], [`prune()`], [`Series`] | `catalog`, `retention`, `prune`, `series`; `owner`, `history` and `pruning` say whose backups may go |
+//! | the log archive's base backups | `bases` takes, pins and prunes them |
 //! | [`check_objects`] | `objects`, which also copies the objects of packs into a backup and back |
 //! | [`restore()`] | `restore`; `renew` says which rows change |
 //! | without a quorum, or with damage | `salvage` reads stopped stores; `restore::in_place` renews them; `damaged` skips files |
@@ -19,6 +20,8 @@
 //! directory that of an account. The number of nodes is free, since shards move between nodes.
 
 mod aftermath;
+#[doc(hidden)]
+pub mod bases;
 mod boundary;
 mod catalog;
 mod chunked;

@@ -244,7 +244,7 @@ async fn is_copy(nodes: &Nodes) -> bool {
     false
 }
 
-async fn packs_of(nodes: &Nodes, shard: u32) -> Option<ShardPacks> {
+pub(super) async fn packs_of(nodes: &Nodes, shard: u32) -> Option<ShardPacks> {
     let leader = nodes.replicas(shard).into_iter().next()?;
     let mut client = BucketClient::new(channel(&nodes.channels, &leader.endpoint).ok()?);
     let packs = client.get_packs(asked(GetPacksRequest { shard })).await;

@@ -24,10 +24,20 @@ pub(super) async fn pin(
     destination: &Destination,
     moment: Moment,
 ) -> Result<bool, BackupError> {
+    set(nodes, &destination.draft.id, &destination.storage, moment).await
+}
+
+/// The same for the pin `id` of the backup in `storage`.
+pub(super) async fn set(
+    nodes: &Nodes,
+    id: &str,
+    storage: &Storage,
+    moment: Moment,
+) -> Result<bool, BackupError> {
     let call = |channel| {
         let request = asked(PinRequest {
-            backup: destination.draft.id.clone(),
-            location: location_of(&destination.storage),
+            backup: id.to_owned(),
+            location: location_of(storage),
             closed: moment == Moment::AfterCut,
         });
         async move { BucketClient::new(channel).pin(request).await.map(drop) }.boxed()

@@ -76,6 +76,18 @@ pub(super) async fn delete(
     for name in &deleted {
         tell(Told::Line(&format!("deleting {name}")));
     }
+    clear_buried(channels, endpoints, root, owner).await?;
+    Ok(deleted)
+}
+
+/// Steps 2 to 4, for all backups that have a tombstone.
+#[postino_boxed::boxed]
+pub(super) async fn clear_buried(
+    channels: &Channels,
+    endpoints: &[String],
+    root: Storage,
+    owner: Owner,
+) -> Result<(), BackupError> {
     let storage = root.clone();
     let mut failure = None;
     for (name, mut tombstone, is_swept) in blocking(move || sweep_all(&storage, &owner)).await? {
@@ -104,7 +116,7 @@ pub(super) async fn delete(
         };
         blocking(close).await?;
     }
-    failure.map_or(Ok(deleted), Err)
+    failure.map_or(Ok(()), Err)
 }
 
 fn write_tombstone(storage: &Storage, tombstone: &Tombstone) -> Result<(), BackupError> {
@@ -118,8 +130,12 @@ fn bury_expired(
     rule: Retention,
     owner: &Owner,
 ) -> Result<Vec<String>, BackupError> {
+    bury(root, select(root, &catalog::survey(root)?, owner, rule))
+}
+
+/// Step 1. Returns the names of the backups that it has deleted. Blocks.
+pub(super) fn bury(root: &Storage, mut expired: Vec<Listed>) -> Result<Vec<String>, BackupError> {
     let mut deleted = Vec::new();
-    let mut expired = select(root, &catalog::survey(root)?, owner, rule);
     // The unfinished ones first: one that turns out to be running keeps its bases.
     expired.sort_by_key(|backup| backup.state != State::Unfinished);
     // Credentials that may not delete must not leave a tombstone on an intact backup. A bucket has no lock file.

@@ -8,7 +8,7 @@ use super::catalog::{self, Listed, State};
 use super::nodes::Nodes;
 use super::owner::Owner;
 use super::storage::Storage;
-use super::{BackupError, Location, Retention, Tell, Told, blocking, prune};
+use super::{BackupError, Location, Retention, Tell, Told, bases, blocking, prune};
 
 const CONFIRM: &str =
     "name the cluster whose backups may go with --cluster ID; see postino backup list";
@@ -115,7 +115,7 @@ impl Pruning {
         tell: &Tell,
     ) -> Result<(Owner, Vec<Listed>), BackupError> {
         let storage = root.clone();
-        let all = blocking(move || catalog::survey(&storage)).await?;
+        let all = blocking(move || bases::refuse_archive(&storage).and_then(|()| catalog::survey(&storage))).await?;
         let is_listed = |id: &&String| all.iter().any(|it| it.cluster() == Some(id.as_str()));
         if let Some(id) = self.clusters.iter().find(|id| !is_listed(id)) {
             return Err(BackupError::Refused(format!(

@@ -14,7 +14,7 @@ use super::owner::Owner;
 use super::pruning::report_others;
 use super::storage::Storage;
 use super::verify::{self, Depth};
-use super::{BackupError, Location, Retention, Source, Summary, Tell, Told, blocking, prune};
+use super::{BackupError, Location, Retention, Source, Summary, Tell, Told, bases, blocking, prune};
 
 /// The settings of a series.
 #[derive(Debug, Clone)]
@@ -62,7 +62,12 @@ impl Series {
     ) -> Result<(Summary, Vec<String>), BackupError> {
         let root = Storage::open(&self.root)?;
         let storage = root.clone();
-        let all = blocking(move || storage.make().and_then(|()| catalog::survey(&storage))).await?;
+        let all = blocking(move || {
+            storage.make()?;
+            bases::refuse_archive(&storage)?;
+            catalog::survey(&storage)
+        })
+        .await?;
         let others = unfinished(&all).map_or(&[][..], |(_, draft)| &draft.endpoints);
         let mut nodes = Nodes::connect(channels, endpoint, others, self.keys.is_some()).await?;
         let (cluster, owner) = (nodes.cluster.to_string(), Owner::glance(&nodes).await);
@@ -182,7 +187,7 @@ impl Series {
 }
 
 /// The newest backup of a series that was interrupted since the last complete one.
-fn unfinished(all: &[Listed]) -> Option<(&String, &Draft)> {
+pub(super) fn unfinished(all: &[Listed]) -> Option<(&String, &Draft)> {
     let newest = all.iter().rev();
     let recent = newest.take_while(|backup| backup.state != State::Complete);
     let mut drafts = recent.filter_map(|backup| Some((&backup.name, backup.draft.as_ref()?)));
@@ -190,7 +195,7 @@ fn unfinished(all: &[Listed]) -> Option<(&String, &Draft)> {
 }
 
 /// Reads a new backup back, unless `depth` is `None`, and records the result in it.
-fn check(
+pub(super) fn check(
     backup: &Source,
     storage: &Storage,
     depth: Option<Depth>,
@@ -215,7 +220,7 @@ fn check(
 }
 
 /// `name`, with a number if a backup has it already.
-fn unused(name: &str, all: &[Listed]) -> String {
+pub(super) fn unused(name: &str, all: &[Listed]) -> String {
     let mut unused = name.to_owned();
     for number in 2.. {
         if all.iter().all(|backup| backup.name != unused) {

@@ -1,0 +1,121 @@
+//! The base backups of the log archive: an ordinary series per history, which the stores write themselves.
+//!
+//! | module | job |
+//! |---|---|
+//! | `schedule` | when a base is due, and whether it is a full one |
+//! | `take` | writes or resumes one |
+//! | `expiry` | which bases and histories the window no longer needs |
+//! | `prune` | deletes those, and the log before them |
+//! | `pinning` | keeps the packs that any time in the window needs |
+
+mod expiry;
+mod pinning;
+mod prune;
+mod schedule;
+mod take;
+
+use postino_client::Channels;
+use postino_store_raft::Place;
+
+use super::catalog::{self, Listed, State};
+use super::log::{Archive, Positions};
+use super::nodes::Nodes;
+use super::storage::Storage;
+use super::{BackupError, Told, blocking};
+
+pub use schedule::Schedule;
+
+/// Marks the directory of a history's bases.
+const MARKER: &str = "archive.txt";
+const MARKER_TEXT: &str = "These are base backups of a Postino log archive. The stores prune them.\n";
+
+/// The base backups of an archive, and the cluster that owns it.
+#[derive(Clone)]
+pub struct Bases {
+    /// The archive.
+    pub archive: Archive,
+    /// Connections to the stores.
+    pub channels: Channels,
+    /// The endpoint of one store.
+    pub endpoint: String,
+}
+
+/// A complete base backup.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Complete {
+    /// The UTC time of its start.
+    pub name: String,
+    /// When the shards were cut, in Unix milliseconds.
+    pub taken_ms: u64,
+    /// The last log entry of each shard in it.
+    pub positions: Positions,
+    /// Whether it was read back.
+    pub is_verified: bool,
+}
+
+impl Complete {
+    fn of(backup: &Listed) -> Option<Self> {
+        let indexed = backup.indexed.as_ref();
+        let indexed = indexed.filter(|_| backup.state == State::Complete)?;
+        let files = indexed.index.shard_files().into_iter();
+        let positions = files.map(|file| {
+            let (term, index) = (file.term, file.index);
+            (file.shard, Place { term, index })
+        });
+        Some(Self {
+            name: backup.name.clone(),
+            taken_ms: backup.time_ms,
+            positions: positions.collect(),
+            is_verified: !backup.is_unverified,
+        })
+    }
+}
+
+impl Bases {
+    /// The complete bases of a history, oldest first. Blocks.
+    pub fn complete(&self, history: &str) -> Result<Vec<Complete>, BackupError> {
+        let all = survey(&self.archive.base_storage(history))?;
+        Ok(all.iter().filter_map(Complete::of).collect())
+    }
+
+    async fn nodes(&self) -> Result<Nodes, BackupError> {
+        let seals = self.archive.keys().is_some();
+        Nodes::connect(&self.channels, &self.endpoint, &[], seals).await
+    }
+}
+
+/// The bases of a history in any state, oldest first. Needs no key.
+#[postino_boxed::boxed]
+pub async fn list(archive: &Archive, history: &str) -> Result<Vec<Listed>, BackupError> {
+    let root = archive.base_storage(history);
+    blocking(move || survey(&root)).await
+}
+
+/// A history without bases has no directory for them. Blocks.
+fn survey(root: &Storage) -> Result<Vec<Listed>, BackupError> {
+    match root.is_empty_but(&[])? {
+        true => Ok(Vec::new()),
+        false => catalog::survey(root),
+    }
+}
+
+/// Fails if an operator's series or prune names an archive, or its bases. Blocks.
+pub(super) fn refuse_archive(root: &Storage) -> Result<(), BackupError> {
+    let what = match root.get(MARKER)? {
+        Some(_) => "holds the base backups of a log archive",
+        None if super::log::holds_archive(root)? => "is a log archive",
+        None => return Ok(()),
+    };
+    Err(BackupError::Refused(format!(
+        "{} {what}, which only the stores write and prune; change archive.keep_for to keep less, and \
+         put other backups elsewhere",
+        root.location()
+    )))
+}
+
+/// The progress of a base goes to the debug log.
+fn tell(told: Told<'_>) {
+    if let Told::Line(line) = told {
+        tracing::debug!(line, "base backup");
+    }
+}
