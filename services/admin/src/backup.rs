@@ -4,6 +4,7 @@ mod command;
 mod report;
 mod salvage;
 mod verify;
+mod window;
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;

@@ -112,6 +112,10 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
     let id = data_encoding::HEXLOWER.encode(&identity.cluster_id);
     // Without a leader of the control group there is still what this node knows.
     let overview = cluster_reach::look(target, &answer).await;
+    let archive = match overview.is_ok() {
+        true => crate::log_archive::summary(target).await,
+        false => None,
+    };
     let groups: Vec<GroupRow> = answer.groups.into_iter().map(group_row).collect();
     if target.json {
         let mut all = json!({
@@ -122,6 +126,9 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
             },
             "groups": groups,
         });
+        if let Some((_, figures)) = archive {
+            all["archive"] = figures;
+        }
         match overview {
             Ok(overview) => {
                 all["nodes"] = json!(rows(overview.nodes, node_row));
@@ -138,6 +145,9 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
         return Ok(());
     }
     output::line(&format_args!("node {} of cluster {id}", identity.node_id));
+    if let Some((line, _)) = archive {
+        output::line(&line);
+    }
     if groups.iter().any(|group| group.remote_held) {
         output::line(&HELD);
     }

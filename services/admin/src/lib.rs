@@ -40,6 +40,8 @@ pub mod forward;
 mod forward_outside;
 pub mod group;
 pub mod hold;
+#[doc(hidden)]
+pub mod log_archive;
 mod lost;
 mod names;
 mod node_health;

@@ -17,6 +17,7 @@ use postino_admin::archive::{ExportArgs, ImportCommand};
 use postino_admin::audit::AuditAction;
 use postino_admin::backup::BackupCommand;
 use postino_admin::bucket::BucketAction;
+use postino_admin::log_archive::ArchiveAction;
 use postino_admin::bucket_verify::ClusterLine;
 use postino_admin::certificates::CertificatesArgs;
 use postino_admin::collections::CollectionCommand;
@@ -260,6 +261,13 @@ pub(crate) enum Command {
     Cluster {
         #[command(subcommand)]
         action: ClusterLine,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Show and adopt the log archive, from which the cluster can be restored to any second.
+    Archive {
+        #[command(subcommand)]
+        action: ArchiveAction,
         #[command(flatten)]
         target: Target,
     },

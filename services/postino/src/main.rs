@@ -132,6 +132,9 @@ async fn dispatch(command: Command) -> Result<(), Refused> {
         }
         Command::Audit { action, target } => (target.json, admin::audit::run(action, target).await),
         Command::Cluster { action, target } => (target.json, action.run(target).await),
+        Command::Archive { action, target } => {
+            (target.json, admin::log_archive::run(action, target).await)
+        }
         Command::Bucket { action, target } => {
             (target.json, admin::bucket::run(action, target).await)
         }

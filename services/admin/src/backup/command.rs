@@ -35,7 +35,8 @@ pub enum BackupCommand {
         skip_objects: bool,
     },
     /// List the backups below a directory or prefix. Needs no running system and no key. With --endpoint
-    /// or --data, it shows which are that cluster's own.
+    /// or --data, it shows which are that cluster's own. For a log archive, it also shows the times that can
+    /// be restored.
     #[non_exhaustive]
     List {
         /// A directory or s3://BUCKET/PREFIX.
@@ -217,14 +218,17 @@ async fn create(arguments: CreateArgs, target: &Target) -> Result<(), AdminError
 }
 
 async fn list(root: &Path, target: &Target) -> Result<(), AdminError> {
-    let backups = backup::list(&Location::parse(root)?).await?;
+    let root = Location::parse(root)?;
+    let mut backups = backup::list(&root).await?;
+    let (bases, window) = backup::bases::list_archive(&root).await?.unzip();
+    backups.extend(bases.into_iter().flatten());
     let mut own = None;
     if target.is_named()
         && let (Ok(endpoint), Ok(channels)) = (target.endpoint(), target.channels())
     {
         own = backup::own_backups(&channels, &endpoint, &backups).await;
     }
-    report::list(target, &backups, own.as_ref());
+    report::list(target, &backups, own.as_ref(), window.as_ref());
     Ok(())
 }
 

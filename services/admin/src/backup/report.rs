@@ -2,10 +2,11 @@
 
 use std::collections::HashSet;
 
+use postino_store::backup::log::Window;
 use postino_store::backup::{Listed, State, Summary, histories};
 use serde_json::{Value, json};
 
-use super::PROGRESS;
+use super::{PROGRESS, window};
 use crate::output;
 use crate::target::Target;
 
@@ -75,7 +76,7 @@ pub(super) fn figures(summary: &Summary) -> Value {
 }
 
 /// `own` has the names of the running cluster's backups, if one has answered.
-pub(super) fn list(target: &Target, backups: &[Listed], own: Option<&HashSet<String>>) {
+pub(super) fn list(target: &Target, backups: &[Listed], own: Option<&HashSet<String>>, archive: Option<&Window>) {
     PROGRESS.end();
     let row = |(backup, history): (&Listed, Option<usize>)| {
         let mut row = backup.summary.as_ref().map_or_else(|| json!({}), figures);
@@ -108,16 +109,16 @@ pub(super) fn list(target: &Target, backups: &[Listed], own: Option<&HashSet<Str
         "own",
         "salvaged",
     ];
-    output::rows(
-        target.json,
-        &columns,
-        &backups
-            .iter()
-            .zip(histories(backups))
-            .map(row)
-            .collect::<Vec<_>>(),
-    );
-    let problems: Vec<String> = backups.iter().filter_map(|it| it.problem.clone()).collect();
+    let mut rows: Vec<_> = backups.iter().zip(histories(backups)).map(row).collect();
+    if let Some(archive) = archive.filter(|_| target.json) {
+        rows.extend(window::rows(archive));
+    }
+    output::rows(target.json, &columns, &rows);
+    if let Some(archive) = archive.filter(|_| !target.json) {
+        window::print(archive);
+    }
+    let mut problems: Vec<String> = backups.iter().filter_map(|it| it.problem.clone()).collect();
+    problems.extend(archive.into_iter().flat_map(window::stalled));
     output::warnings(&problems);
 }
 

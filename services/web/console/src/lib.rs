@@ -8,6 +8,7 @@ mod account_source;
 mod accounts;
 mod administrators;
 mod aliases;
+mod archive;
 mod audit;
 mod cluster;
 mod deleted_mail;

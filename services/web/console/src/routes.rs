@@ -4,7 +4,7 @@ use axum::Router;
 use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
-    Console, account_details, account_source, accounts, administrators, aliases, audit, cluster,
+    Console, account_details, account_source, accounts, administrators, aliases, archive, audit, cluster,
     deleted_mail, directories, directory_syncs, domain_aliases, domain_limits, domains, flow,
     global_scripts, groups, help_desk, holds, import, logins, messages, moves, names, offboarding,
     openapi, organisations, queue, removed, reports, retention, scripts, security, shares, spam,
@@ -145,4 +145,5 @@ routes! {
     get "/api/admin/cluster" => cluster::get_cluster;
     get "/api/admin/audit" => audit::list_actions;
     get "/api/admin/backups" => audit::list_backups;
+    get "/api/admin/archive" => archive::get_archive;
 }

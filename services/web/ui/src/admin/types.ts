@@ -10,6 +10,7 @@ export type Account = Schemas["Account"];
 export type AccountDetails = Schemas["AccountDetails"];
 export type Administrator = Schemas["Administrator"];
 export type Alias = Schemas["Alias"];
+export type Archive = Schemas["Archive"];
 export type AuditRecord = Schemas["Action"];
 export type Backup = Schemas["Backup"];
 export type Cluster = Schemas["Cluster"];

@@ -84,6 +84,7 @@ fn routes(queue_id: &str) -> Vec<(&'static str, Value, u16)> {
         "DELETE /administrators/{address}",
         "GET /cluster",
         "GET /backups",
+        "GET /archive",
         "GET /accounts/{address}/details",
         "GET /accounts/{address}/source",
         "DELETE /accounts/{address}/password",

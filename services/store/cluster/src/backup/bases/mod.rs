@@ -18,10 +18,10 @@ use postino_client::Channels;
 use postino_store_raft::Place;
 
 use super::catalog::{self, Listed, State};
-use super::log::{Archive, Positions};
+use super::log::{Archive, Positions, Window};
 use super::nodes::Nodes;
 use super::storage::Storage;
-use super::{BackupError, Told, blocking};
+use super::{BackupError, Location, Told, blocking};
 
 pub use schedule::Schedule;
 
@@ -84,9 +84,29 @@ impl Bases {
     }
 }
 
-/// The bases of a history in any state, oldest first. Needs no key.
+/// The bases of all histories, named by their paths below `root`, and the restorable times. `None` if
+/// `root` is no archive. Needs no key.
 #[postino_boxed::boxed]
-pub async fn list(archive: &Archive, history: &str) -> Result<Vec<Listed>, BackupError> {
+pub async fn list_archive(root: &Location) -> Result<Option<(Vec<Listed>, Window)>, BackupError> {
+    let archive = Archive::open(root, None)?;
+    blocking(move || {
+        let (claims, mut all) = (archive.claims()?, Vec::new());
+        if claims.is_empty() {
+            return Ok(None);
+        }
+        for claim in claims {
+            for mut base in survey(&archive.base_storage(&claim.history))? {
+                base.name = format!("{}/base/{}", claim.history, base.name);
+                all.push(base);
+            }
+        }
+        Ok(Some((all, archive.window()?)))
+    })
+    .await
+}
+
+/// The bases of a history in any state, oldest first.
+async fn list(archive: &Archive, history: &str) -> Result<Vec<Listed>, BackupError> {
     let root = archive.base_storage(history);
     blocking(move || survey(&root)).await
 }

@@ -7,6 +7,7 @@ import { Page } from "../Page";
 import { State } from "../State";
 import { PagedTable } from "../Table";
 import type { Backup } from "../types";
+import { Archive } from "./Archive";
 
 const own = messages(
   {
@@ -27,6 +28,7 @@ export function Backups(): JSX.Element {
   const list = useRefresh(usePaged<Backup>(["backups"]), 30);
   return (
     <Page title={text.backups} source={list}>
+      <Archive />
       <PagedTable
         label={text.backups}
         list={list}
