@@ -699,6 +699,73 @@ tests:
         alertname: PostinoBucketPinOld
         exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
 
+  - name: a shard falls behind the archive, and then a store cannot reach it
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_archive_lag_seconds{namespace="post",pod="mail-postino-store-0",shard="7"}', values: 60x9 61x9 5x19}
+      - {series: 'postino_store_archive_available{namespace="post",pod="mail-postino-store-0"}', values: 1x24 0x14}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: PostinoArchiveBehind}
+      - eval_time: 15m
+        alertname: PostinoArchiveBehind
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 24m, alertname: PostinoArchiveBehind}
+      - eval_time: 30m
+        alertname: PostinoArchiveBehind
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+
+  - name: a gap lasts until a base backup succeeds
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_archive_gaps_total{namespace="post",pod="mail-postino-store-0"}', values: 0x9 1x89}
+      - {series: 'postino_store_archive_gap{namespace="post",pod="mail-postino-store-0"}', values: 0x11 1x69 0x17}
+      - {series: 'postino_store_archive_base_failing{namespace="post",pod="mail-postino-store-0"}', values: 0x14 1x66 0x17}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: PostinoArchiveGap}
+      - eval_time: 10m
+        alertname: PostinoArchiveGap
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - eval_time: 80m
+        alertname: PostinoArchiveGap
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 85m, alertname: PostinoArchiveGap}
+      - {eval_time: 74m, alertname: PostinoArchiveBaseFails}
+      - eval_time: 75m
+        alertname: PostinoArchiveBaseFails
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+
+  - name: a restored cluster adopts the archive, and is fenced later
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_archive_standing{namespace="post",pod="mail-postino-store-0",standing="foreign"}', values: 1x19 0x19}
+      - {series: 'postino_store_archive_standing{namespace="post",pod="mail-postino-store-0",standing="owner"}', values: 0x19 1x9 0x9}
+      - {series: 'postino_store_archive_standing{namespace="post",pod="mail-postino-store-0",standing="fenced"}', values: 0x29 1x9}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: PostinoArchiveNotOwned}
+      - eval_time: 15m
+        alertname: PostinoArchiveNotOwned
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail}}]
+      - {eval_time: 25m, alertname: PostinoArchiveNotOwned}
+      - {eval_time: 29m, alertname: PostinoArchiveFenced}
+      - eval_time: 30m
+        alertname: PostinoArchiveFenced
+        exp_alerts: [{exp_labels: {severity: critical, namespace: post, release: mail}}]
+
+  - name: a standby is quiet until it stops following
+    interval: 1m
+    input_series:
+      - {series: 'postino_store_standby{namespace="post",pod="mail-postino-store-0"}', values: 1x40}
+      - {series: 'postino_store_standby_reach_timestamp_seconds{namespace="post",pod="mail-postino-store-0"}', values: 0+60x20 1200x19}
+      - {series: 'postino_ready{namespace="post",pod="mail-postino-queue-a"}', values: "0x40"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: PostinoStoreShardsWithoutLeader}
+      - {eval_time: 20m, alertname: PostinoQueueUnworked}
+      - {eval_time: 20m, alertname: PostinoNotReady}
+      - {eval_time: 32m, alertname: PostinoStandbyBehind}
+      - eval_time: 33m
+        alertname: PostinoStandbyBehind
+        exp_alerts: [{exp_labels: {severity: warning, namespace: post, release: mail, pod: mail-postino-store-0}}]
+
   - name: a clone is confirmed
     interval: 1m
     input_series:

@@ -2,6 +2,8 @@
 {{- $pods := printf "namespace=%q, pod=~%q" .Release.Namespace (printf "%s-(store|routing|queue|ingress|access)-.+" (include "postino.fullname" .)) -}}
 {{- $release := .Release.Name | quote -}}
 {{- $runbooks := trimSuffix "/" .Values.prometheusRule.runbooks -}}
+{{- /* A standby has no leaders, queue or backups, and only its stores are ready. */ -}}
+{{- $unlessStandby := printf "unless on (namespace) postino_store_standby{%s}" $pods -}}
 groups:
   - name: postino-store
     rules:
@@ -15,10 +17,11 @@ groups:
       - alert: PostinoStoreShardsWithoutLeader
         # Every shard is led by one node, and so is the control group.
         expr: |
-          sum by (namespace) (postino_store_groups_leading{ {{- $pods -}} }) < {{ int .Values.cluster.shards | add 1 }}
+          (sum by (namespace) (postino_store_groups_leading{ {{- $pods -}} }) < {{ int .Values.cluster.shards | add 1 }}
             or sum by (namespace) (postino_store_groups_leading{ {{- $pods -}} })
               <= max by (namespace) (postino_store_mail_shards{ {{- $pods -}} })
-            or absent(postino_store_groups{ {{- $pods -}} })
+            or absent(postino_store_groups{ {{- $pods -}} }))
+            {{ $unlessStandby }}
         for: 1m
         labels: {severity: critical, release: {{ $release }}}
         annotations:
@@ -150,7 +153,7 @@ groups:
         Where the chart takes none, there may be a job of its owner's. Where it does, the first one is missed once
         there have been pods for as long.
         */}}
-        expr: time() - (max by (namespace) (postino_store_backup_timestamp_seconds{ {{- $pods -}} }) != 0{{ if .Values.backup.enabled }} or min by (namespace) (process_start_time_seconds{ {{- $pods -}} }){{ end }}) > {{ include "postino.seconds" .Values.prometheusRule.backupAge }}
+        expr: time() - (max by (namespace) (postino_store_backup_timestamp_seconds{ {{- $pods -}} }) != 0{{ if .Values.backup.enabled }} or min by (namespace) (process_start_time_seconds{ {{- $pods -}} }) {{ $unlessStandby }}{{ end }}) > {{ include "postino.seconds" .Values.prometheusRule.backupAge }}
         for: 6h
         labels: {severity: warning, release: {{ $release }}}
         annotations:
@@ -230,14 +233,67 @@ groups:
           summary: 'this cluster is a clone, or was rolled back'
           description: 'Another copy owns the objects in the bucket, so this one moves and deletes nothing. Run postino bucket adopt only once the other copy is gone for good.'
           runbook_url: '{{ $runbooks }}/PostinoBucketCopy.md'
+  - name: postino-archive
+    rules:
+      - alert: PostinoArchiveBehind
+        expr: |
+          max by (namespace) (postino_store_archive_lag_seconds{ {{- $pods -}} }) > 60
+            or min by (namespace) (postino_store_archive_available{ {{- $pods -}} }) == 0
+        for: 5m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'the log archive is behind, or a store cannot reach it'
+          description: 'Mail flows, but the loss of the cluster would lose what is not archived. postino archive status gives the reason.'
+          runbook_url: '{{ $runbooks }}/PostinoArchiveBehind.md'
+      - alert: PostinoArchiveGap
+        expr: |
+          max by (namespace) (postino_store_archive_gap{ {{- $pods -}} }) > 0
+            or sum by (namespace) (increase(postino_store_archive_gaps_total{ {{- $pods -}} }[1h])) > 0
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'the log archive has a gap'
+          description: 'No time from its start until the next base backup can be restored, and a standby stops before it.'
+          runbook_url: '{{ $runbooks }}/PostinoArchiveGap.md'
+      - alert: PostinoArchiveBaseFails
+        expr: max by (namespace) (postino_store_archive_base_failing{ {{- $pods -}} }) > 0
+        for: 1h
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'base backups or pruning of the log archive fail'
+          description: 'The archive grows and keeps purged mail, and a restore takes longer. postino archive status gives the reason.'
+          runbook_url: '{{ $runbooks }}/PostinoArchiveBaseFails.md'
+      - alert: PostinoArchiveNotOwned
+        expr: max by (namespace) (postino_store_archive_standing{standing=~"unclaimed|foreign|lost", {{ $pods }}}) > 0
+        for: 15m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: 'this cluster does not own its log archive, and archives nothing'
+          description: 'This is expected in a drill. Run postino archive adopt only if this cluster replaces the original.'
+          runbook_url: '{{ $runbooks }}/PostinoArchiveNotOwned.md'
+      - alert: PostinoArchiveFenced
+        expr: max by (namespace) (postino_store_archive_standing{standing="fenced", {{ $pods }}}) > 0
+        labels: {severity: critical, release: {{ $release }}}
+        annotations:
+          summary: 'another cluster has taken over the log archive'
+          description: 'This cluster accepts and delivers no mail. Send clients to the new primary, and keep the volumes of this one.'
+          runbook_url: '{{ $runbooks }}/PostinoArchiveFenced.md'
+      - alert: PostinoStandbyBehind
+        expr: time() - min by (namespace, pod) (postino_store_standby_reach_timestamp_seconds{ {{- $pods -}} }) > 120
+        for: 10m
+        labels: {severity: warning, release: {{ $release }}}
+        annotations:
+          summary: '{{ "{{ $labels.pod }}" }} does not keep up with the log archive'
+          description: 'A promotion would take longer, or lose mail. postino cluster status on that pod gives the reason.'
+          runbook_url: '{{ $runbooks }}/PostinoStandbyBehind.md'
   - name: postino-queue
     rules:
       - alert: PostinoQueueUnworked
         expr: |
-          sum by (namespace) (postino_queue_shards{ {{- $pods -}} }) < {{ int .Values.cluster.shards }}
+          (sum by (namespace) (postino_queue_shards{ {{- $pods -}} }) < {{ int .Values.cluster.shards }}
             or sum by (namespace) (postino_queue_shards{ {{- $pods -}} })
               < max by (namespace) (postino_store_mail_shards{ {{- $pods -}} })
-            or absent(postino_queue_shards{ {{- $pods -}} })
+            or absent(postino_queue_shards{ {{- $pods -}} }))
+            {{ $unlessStandby }}
         for: 5m
         labels: {severity: critical, release: {{ $release }}}
         annotations:
@@ -480,7 +536,7 @@ groups:
           description: 'Without ingress or routing, no mail is accepted. Without access, users cannot read mail. Check that the pods run.'
           runbook_url: '{{ $runbooks }}/PostinoTierMissing.md'
       - alert: PostinoNotReady
-        expr: max by (namespace, pod) (postino_ready{ {{- $pods -}} }) == 0
+        expr: max by (namespace, pod) (postino_ready{ {{- $pods -}} }) == 0 {{ $unlessStandby }}
         for: 10m
         labels: {severity: warning, release: {{ $release }}}
         annotations:
