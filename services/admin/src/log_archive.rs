@@ -158,7 +158,7 @@ fn headline(status: &ArchiveStatus) -> String {
         State::Archiving if status.reach_ms == 0 => "has an unknown reach".to_owned(),
         State::Archiving => format!("reaches {}", output::time(status.reach_ms)),
         State::Gap => "has a gap, which ends with the next base backup".to_owned(),
-        State::Foreign => "is not this cluster's, so nothing is archived".to_owned(),
+        State::Foreign => "is not claimed by this cluster, so nothing is archived".to_owned(),
         State::Fenced => "was taken over by another cluster".to_owned(),
         State::Standby => "is followed by this standby; see postino cluster status".to_owned(),
     };

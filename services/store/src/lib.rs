@@ -65,7 +65,7 @@ pub mod backup {
         restore, verify,
     };
     #[doc(hidden)]
-    pub use postino_store_cluster::backup::{histories, own_backups};
+    pub use postino_store_cluster::backup::{bases, histories, log, own_backups};
 }
 
 /// Forming a cluster, and a node's part in it.

@@ -3,7 +3,9 @@
 //! Each node runs two loops. The first checks who owns the archive (`owner`, `standing`, `rollback`) and uploads
 //! segments (`upload`, `duty`, `runs`). The second asks the other nodes for their progress (`progress`, `survey`), and tells the
 //! shards that this node leads how far they are archived (`steer`, `verdict`). Only the first waits for the archive.
+//! The leader of shard 0 also takes base backups and prunes (`bases`). `service` answers `postino archive`.
 
+mod bases;
 mod blocking;
 mod config;
 mod duty;
@@ -12,6 +14,7 @@ mod owner;
 mod progress;
 mod rollback;
 mod runs;
+mod service;
 mod standing;
 mod steer;
 mod survey;
@@ -84,6 +87,7 @@ struct Inner {
     book: Mutex<progress::Book>,
     owner: tokio::sync::Mutex<owner::Owner>,
     uploader: tokio::sync::Mutex<upload::Uploader>,
+    bases: bases::Known,
     counters: metrics::Counters,
     upload_now: Notify,
     steer_now: Notify,
@@ -99,6 +103,7 @@ impl Archiver {
                 opened,
                 owner: tokio::sync::Mutex::default(),
                 uploader: tokio::sync::Mutex::default(),
+                bases: bases::Known::default(),
                 counters: metrics::Counters::default(),
                 upload_now: Notify::new(),
                 steer_now: Notify::new(),
@@ -125,6 +130,9 @@ impl Archiver {
         let term = group.status().leadership.term;
         self.book().led.insert(group.shard().get(), term);
         self.inner.steer_now.notify_one();
+        if group.shard().is_control() {
+            bases::run(self).await;
+        }
     }
 
     /// The node's shards.
@@ -155,6 +163,10 @@ impl Archiver {
     /// Whether this node's time is that of most nodes.
     pub fn clock_is_agreed(&self) -> bool {
         self.book().clock_is_agreed
+    }
+
+    fn known_bases(&self) -> &bases::Known {
+        &self.inner.bases
     }
 
     fn book(&self) -> MutexGuard<'_, progress::Book> {

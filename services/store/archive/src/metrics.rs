@@ -43,6 +43,7 @@ impl Archiver {
             let survey = self.with_last_answers(self.progress());
             self.write_node(&survey, to);
             self.write_shards(&survey, to);
+            self.write_bases(&survey.nodes, to);
         }
     }
 

@@ -49,6 +49,7 @@ handlers! {
     nodes.placer: postino_store_placement::Context = growth placement;
     backups: crate::admin::Backups = backup backup_objects backup_reader;
     restores: crate::admin::RestoreAdmin = restores;
+    archiver: postino_store_archive::Archiver = log_archive;
     packs: crate::admin::Packs = bucket;
     audit: crate::admin::AuditLog = audit;
 }

@@ -7,12 +7,14 @@
 //! | `expiry` | which bases and histories the window no longer needs |
 //! | `prune` | deletes those, and the log before them |
 //! | `pinning` | keeps the packs that any time in the window needs |
+//! | `watch` | whether the owner still writes, before another cluster takes over |
 
 mod expiry;
 mod pinning;
 mod prune;
 mod schedule;
 mod take;
+mod watch;
 
 use postino_client::Channels;
 use postino_store_raft::Place;
@@ -24,6 +26,7 @@ use super::storage::Storage;
 use super::{BackupError, Location, Told, blocking};
 
 pub use schedule::Schedule;
+pub use watch::owner_is_writing;
 
 /// Marks the directory of a history's bases.
 const MARKER: &str = "archive.txt";
