@@ -1,3 +1,4 @@
 //! The log archive, restores from it, and the standby.
 
+mod bases;
 mod outage;
