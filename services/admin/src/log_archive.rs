@@ -181,7 +181,10 @@ fn described(status: &ArchiveStatus) -> String {
         lines.push(format!("restorable: {from} to {until}"));
     }
     if status.base_ms > 0 {
-        lines.push(format!("last base backup: {}", output::time(status.base_ms)));
+        lines.push(format!(
+            "last base backup: {}",
+            output::time(status.base_ms)
+        ));
     }
     if status.base_started_ms > 0 {
         let since = output::time(status.base_started_ms);
@@ -190,7 +193,11 @@ fn described(status: &ArchiveStatus) -> String {
     for shard in behind(status) {
         lines.push(match shard.reach_ms {
             0 => format!("shard {} is behind: its reach is unknown", shard.shard),
-            ms => format!("shard {} is behind: it reaches {}", shard.shard, output::time(ms)),
+            ms => format!(
+                "shard {} is behind: it reaches {}",
+                shard.shard,
+                output::time(ms)
+            ),
         });
     }
     lines.extend(status.errors.iter().cloned());

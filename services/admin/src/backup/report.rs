@@ -76,7 +76,12 @@ pub(super) fn figures(summary: &Summary) -> Value {
 }
 
 /// `own` has the names of the running cluster's backups, if one has answered.
-pub(super) fn list(target: &Target, backups: &[Listed], own: Option<&HashSet<String>>, archive: Option<&Window>) {
+pub(super) fn list(
+    target: &Target,
+    backups: &[Listed],
+    own: Option<&HashSet<String>>,
+    archive: Option<&Window>,
+) {
     PROGRESS.end();
     let row = |(backup, history): (&Listed, Option<usize>)| {
         let mut row = backup.summary.as_ref().map_or_else(|| json!({}), figures);

@@ -49,7 +49,11 @@ pub(super) fn stalled(window: &Window) -> Vec<String> {
     let shards = window.stalled.iter();
     let warnings = shards.map(|it| match it.reach_ms {
         0 => format!("it is unknown how far shard {} is archived", it.shard),
-        ms => format!("shard {} is archived only up to {}", it.shard, output::time(ms)),
+        ms => format!(
+            "shard {} is archived only up to {}",
+            it.shard,
+            output::time(ms)
+        ),
     });
     warnings.collect()
 }

@@ -39,7 +39,9 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Compliance", &["audit", "discovery", "hold", "retention"]),
     (
         "Cluster and storage",
-        &["archive", "backup", "bucket", "cluster", "restore", "upgrade"],
+        &[
+            "archive", "backup", "bucket", "cluster", "restore", "upgrade",
+        ],
     ),
     ("Help", &["completion", "help", "man"]),
 ];

@@ -138,7 +138,10 @@ impl<'a> Job<'a> {
             return Ok(());
         }
         self.pin().await?;
-        let (history, nodes) = (&self.mandate.claim.history, self.archiver.last_survey().await);
+        let (history, nodes) = (
+            &self.mandate.claim.history,
+            self.archiver.last_survey().await,
+        );
         let schedule = Schedule {
             interval_ms: self.archiver.config().base_interval.as_millis(),
             now_ms: now_ms(),
@@ -150,7 +153,8 @@ impl<'a> Job<'a> {
         };
         if is_due {
             self.confirm().await?;
-            self.known().change(|facts| facts.started_ms = schedule.now_ms);
+            self.known()
+                .change(|facts| facts.started_ms = schedule.now_ms);
             let base = self.bases.take(history, schedule).await.map_err(failed)?;
             tracing::info!(location = %base.location, bytes = base.bytes, "took a base backup");
             self.newest = None;
@@ -174,7 +178,8 @@ impl<'a> Job<'a> {
         let position = |base: &Complete| base.positions.get(&0).copied();
         let newest = all.into_iter().max_by_key(position);
         self.newest = Some(newest.clone());
-        self.known().change(|facts| facts.newest = Some(newest.clone()));
+        self.known()
+            .change(|facts| facts.newest = Some(newest.clone()));
         Ok(newest)
     }
 
@@ -182,7 +187,10 @@ impl<'a> Job<'a> {
     async fn prune(&mut self) -> Result<(), Status> {
         let start_ms = now_ms().saturating_sub(self.archiver.config().keep_for.as_millis());
         let has_passed = |time_ms: &u64| (self.pruned_ms + 1..=start_ms).contains(time_ms);
-        let is_due = self.times.as_ref().is_none_or(|it| it.iter().any(has_passed));
+        let is_due = self
+            .times
+            .as_ref()
+            .is_none_or(|it| it.iter().any(has_passed));
         if !is_due || !self.may_write() {
             return Ok(());
         }

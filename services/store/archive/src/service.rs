@@ -46,7 +46,10 @@ impl LogArchive for Archiver {
         }
         let mut status = self.status(archive, is_quick).await;
         status.errors.extend(problem.map(|it| {
-            format!("the leader of shard 0, which takes the base backups, does not answer: {}", it.message())
+            format!(
+                "the leader of shard 0, which takes the base backups, does not answer: {}",
+                it.message()
+            )
         }));
         Ok(Response::new(status))
     }
@@ -70,7 +73,12 @@ impl LogArchive for Archiver {
         let claim = match self.confirm().await {
             Ok(own) => own,
             // It has failed to read the claim, or has yet to judge it.
-            Err(status) if matches!(self.standing(), ArchiveStanding::Owner | ArchiveStanding::Checking) => {
+            Err(status)
+                if matches!(
+                    self.standing(),
+                    ArchiveStanding::Owner | ArchiveStanding::Checking
+                ) =>
+            {
                 return Err(Status::unavailable(status.message()));
             }
             Err(_) => {
@@ -93,7 +101,11 @@ async fn newest_claim(archive: &Archive) -> Result<Option<Claim>, Status> {
 }
 
 /// Fails if a new claim would stop a running cluster that the operator has not named.
-async fn check_takeover(archive: &Archive, owner: Option<&Claim>, fence: &str) -> Result<(), Status> {
+async fn check_takeover(
+    archive: &Archive,
+    owner: Option<&Claim>,
+    fence: &str,
+) -> Result<(), Status> {
     let Some(owner) = owner else {
         return Ok(());
     };
@@ -140,7 +152,9 @@ impl Archiver {
         let state = match own.standing() {
             _ if !is_member && self.config().standby => State::Standby,
             ArchiveStanding::Fenced => State::Fenced,
-            ArchiveStanding::Unclaimed | ArchiveStanding::Foreign | ArchiveStanding::Lost => State::Foreign,
+            ArchiveStanding::Unclaimed | ArchiveStanding::Foreign | ArchiveStanding::Lost => {
+                State::Foreign
+            }
             _ if facts.base().is_none() => State::Starting,
             _ if self.need(&nodes, facts.base()) == Need::Gap => State::Gap,
             _ => State::Archiving,
@@ -168,9 +182,16 @@ impl Archiver {
         let failures = [facts.base_error, facts.prune_error].into_iter();
         status.errors.extend(failures.filter(|it| !it.is_empty()));
         if !is_quick && let Err(error) = read(archive, &mut status).await {
-            status.errors.push(format!("the archive cannot be read: {}", error.message()));
+            status
+                .errors
+                .push(format!("the archive cannot be read: {}", error.message()));
         }
-        if is_guessed && status.intervals.iter().any(|it| it.history == status.history) {
+        if is_guessed
+            && status
+                .intervals
+                .iter()
+                .any(|it| it.history == status.history)
+        {
             status.set_state(State::Archiving);
         }
         status
@@ -227,6 +248,7 @@ fn errors(nodes: &[NodeProgress], url: &str) -> Vec<String> {
             errors.entry(error).or_default().push(node.node.to_string());
         }
     }
-    let line = |(error, nodes): (String, Vec<String>)| format!("node {}: {error}", nodes.join(", "));
+    let line =
+        |(error, nodes): (String, Vec<String>)| format!("node {}: {error}", nodes.join(", "));
     errors.into_iter().map(line).collect()
 }

@@ -4,10 +4,11 @@ use axum::Router;
 use axum::routing::{delete, get, patch, post, put};
 
 use crate::{
-    Console, account_details, account_source, accounts, administrators, aliases, archive, audit, cluster,
-    deleted_mail, directories, directory_syncs, domain_aliases, domain_limits, domains, flow,
-    global_scripts, groups, help_desk, holds, import, logins, messages, moves, names, offboarding,
-    openapi, organisations, queue, removed, reports, retention, scripts, security, shares, spam,
+    Console, account_details, account_source, accounts, administrators, aliases, archive, audit,
+    cluster, deleted_mail, directories, directory_syncs, domain_aliases, domain_limits, domains,
+    flow, global_scripts, groups, help_desk, holds, import, logins, messages, moves, names,
+    offboarding, openapi, organisations, queue, removed, reports, retention, scripts, security,
+    shares, spam,
 };
 
 macro_rules! routes {

@@ -31,7 +31,11 @@ async fn bases_come_and_go_and_a_second_cluster_takes_over() -> Result<()> {
         let series = ["backup", "create", place, "--series"];
         for command in [&prune[..], &series[..]] {
             let refused = first.command(command).await?;
-            assert!(refused.code == 1 && refused.stderr.contains("log archive"), "{}", refused.stderr);
+            assert!(
+                refused.code == 1 && refused.stderr.contains("log archive"),
+                "{}",
+                refused.stderr
+            );
         }
     }
 
@@ -41,31 +45,53 @@ async fn bases_come_and_go_and_a_second_cluster_takes_over() -> Result<()> {
         start.and_then(Value::as_u64) > Some(first_ms) && !segments.iter().any(|it| it.exists())
     };
     until_status(&first, has_moved).await?;
-    let agreeing = until("each base has a pin, and no other is left", seconds(90), async || {
-        let rows = json(&first, &["backup", "list", &url]).await?;
-        let bucket = json(&first, &["bucket", "status"]).await?;
-        let ids = rows.as_array()?.iter().filter_map(|it| it["id"].as_str());
-        let pins = list(&bucket, "pins").iter();
-        let (mut ids, mut pins): (Vec<_>, Vec<_>) = (ids.collect(), pins.filter_map(|it| it["backup"].as_str()).collect());
-        ids.sort_unstable();
-        pins.sort_unstable();
-        let rows = rows.as_array()?;
-        (ids == pins && rows.iter().any(|it| it["incremental"] == true)).then(|| rows.clone())
-    });
+    let agreeing = until(
+        "each base has a pin, and no other is left",
+        seconds(90),
+        async || {
+            let rows = json(&first, &["backup", "list", &url]).await?;
+            let bucket = json(&first, &["bucket", "status"]).await?;
+            let ids = rows.as_array()?.iter().filter_map(|it| it["id"].as_str());
+            let pins = list(&bucket, "pins").iter();
+            let (mut ids, mut pins): (Vec<_>, Vec<_>) = (
+                ids.collect(),
+                pins.filter_map(|it| it["backup"].as_str()).collect(),
+            );
+            ids.sort_unstable();
+            pins.sort_unstable();
+            let rows = rows.as_array()?;
+            (ids == pins && rows.iter().any(|it| it["incremental"] == true)).then(|| rows.clone())
+        },
+    );
     let rows = agreeing.await?;
     let states = |state: &str| rows.iter().filter(|it| it["state"] == state).count();
     assert_eq!((states("restorable"), states("gap")), (1, 0), "{rows:#?}");
 
-    let second = archiving(Cluster::builder().stores(1), &url).start().await?;
+    let second = archiving(Cluster::builder().stores(1), &url)
+        .start()
+        .await?;
     let status = until_status(&second, |status| status["state"] == "foreign").await?;
-    assert!(status["owner"] == *owner && status["healthy"] == false, "{status:#}");
-    for command in [&["archive", "adopt"][..], &["archive", "adopt", "--fence", "1234"]] {
+    assert!(
+        status["owner"] == *owner && status["healthy"] == false,
+        "{status:#}"
+    );
+    for command in [
+        &["archive", "adopt"][..],
+        &["archive", "adopt", "--fence", "1234"],
+    ] {
         let refused = second.command(command).await?;
-        assert!(refused.code == 1 && refused.stderr.contains(&owner), "{}", refused.stderr);
+        assert!(
+            refused.code == 1 && refused.stderr.contains(&owner),
+            "{}",
+            refused.stderr
+        );
     }
     let adopt = ["archive", "adopt", "--fence", &owner];
     let claim = json(&second, &adopt).await.context("an answer")?;
-    assert!(claim["epoch"] == 2 && claim["previous_owner"] == *owner, "{claim}");
+    assert!(
+        claim["epoch"] == 2 && claim["previous_owner"] == *owner,
+        "{claim}"
+    );
     let again = json(&second, &adopt).await.context("an answer")?;
     assert!(again["epoch"] == 2 && again["claimed"] == false, "{again}");
     let audit = second.command(&["audit", "list"]).await?.success()?;
@@ -75,7 +101,9 @@ async fn bases_come_and_go_and_a_second_cluster_takes_over() -> Result<()> {
 
     let is_alone = |status: &Value| {
         let intervals = list(status, "intervals");
-        intervals.len() == 1 && intervals[0]["history"] == claim["history"] && files(&root.join(&history)).is_empty()
+        intervals.len() == 1
+            && intervals[0]["history"] == claim["history"]
+            && files(&root.join(&history)).is_empty()
     };
     until_status(&second, is_alone).await?;
     second.down().await

@@ -79,7 +79,10 @@ mod tests {
         assert_eq!(need(&[node(&[("h", 5), ("old", 3)])], 1), Need::Unknown);
         // One replica has not applied the gap yet.
         assert_eq!(need(&[node(&[("h", 11)]), on.clone()], 1), Need::Gap);
-        assert_eq!(need(&[node(&[("h", 5), ("h", 5), ("h", 0)])], 2), Need::Shards);
+        assert_eq!(
+            need(&[node(&[("h", 5), ("h", 5), ("h", 0)])], 2),
+            Need::Shards
+        );
         assert_eq!(Need::of(&[on], "h", 1, None), Need::First);
     }
 }

@@ -115,7 +115,10 @@ impl Pruning {
         tell: &Tell,
     ) -> Result<(Owner, Vec<Listed>), BackupError> {
         let storage = root.clone();
-        let all = blocking(move || bases::refuse_archive(&storage).and_then(|()| catalog::survey(&storage))).await?;
+        let all = blocking(move || {
+            bases::refuse_archive(&storage).and_then(|()| catalog::survey(&storage))
+        })
+        .await?;
         let is_listed = |id: &&String| all.iter().any(|it| it.cluster() == Some(id.as_str()));
         if let Some(id) = self.clusters.iter().find(|id| !is_listed(id)) {
             return Err(BackupError::Refused(format!(

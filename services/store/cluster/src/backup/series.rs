@@ -14,7 +14,9 @@ use super::owner::Owner;
 use super::pruning::report_others;
 use super::storage::Storage;
 use super::verify::{self, Depth};
-use super::{BackupError, Location, Retention, Source, Summary, Tell, Told, bases, blocking, prune};
+use super::{
+    BackupError, Location, Retention, Source, Summary, Tell, Told, bases, blocking, prune,
+};
 
 /// The settings of a series.
 #[derive(Debug, Clone)]

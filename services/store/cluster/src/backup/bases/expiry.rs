@@ -18,7 +18,9 @@ pub(super) enum Keep {
 pub(super) fn decide(histories: &[(&Claim, Vec<Complete>)], start_ms: u64) -> Vec<Keep> {
     let mut kept = vec![Keep::All; histories.len()];
     for (at, (claim, bases)) in histories.iter().enumerate().rev() {
-        let forks = histories.iter().filter_map(|(child, _)| child.fork.as_ref());
+        let forks = histories
+            .iter()
+            .filter_map(|(child, _)| child.fork.as_ref());
         let forks = forks.filter(|fork| fork.history == claim.history);
         let ends: Vec<_> = forks.flat_map(|fork| &fork.ends).collect();
         // A primary that was cut off may have gone on. Its child does not continue those bases.

@@ -30,7 +30,8 @@ pub use watch::owner_is_writing;
 
 /// Marks the directory of a history's bases.
 const MARKER: &str = "archive.txt";
-const MARKER_TEXT: &str = "These are base backups of a Postino log archive. The stores prune them.\n";
+const MARKER_TEXT: &str =
+    "These are base backups of a Postino log archive. The stores prune them.\n";
 
 /// The base backups of an archive, and the cluster that owns it.
 #[derive(Clone)]

@@ -40,7 +40,10 @@ impl Bases {
                 needed.insert(start_pin(claim));
             }
             // The id of an unreadable base is unknown, so no pin can be called stale.
-            if bases.iter().any(|it| matches!(it.state, State::Unreadable | State::Archived)) {
+            if bases
+                .iter()
+                .any(|it| matches!(it.state, State::Unreadable | State::Archived))
+            {
                 needed.extend(present.iter().map(|pin| pin.backup.clone()));
             }
             needed.extend(bases.iter().filter_map(|it| it.id.clone()));

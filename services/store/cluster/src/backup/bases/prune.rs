@@ -21,7 +21,9 @@ impl Bases {
         }
         let kept = expiry::decide(&histories, start_ms);
         let mut owner = Owner::default();
-        owner.confirmed.extend(claims.iter().map(|it| it.cluster.clone()));
+        owner
+            .confirmed
+            .extend(claims.iter().map(|it| it.cluster.clone()));
         let (endpoints, mut times) = ([self.endpoint.clone()], Vec::new());
         for ((claim, all), keep) in claims.iter().zip(listed).zip(kept) {
             let root = self.archive.base_storage(&claim.history);

@@ -26,7 +26,9 @@ impl Schedule {
 
     /// Whether a new base may reuse the files of the one with this name.
     pub(super) fn may_build_on(&self, name: &str) -> bool {
-        name >= self.first_name(self.interval_ms.saturating_mul(FULL_EVERY)).as_str()
+        name >= self
+            .first_name(self.interval_ms.saturating_mul(FULL_EVERY))
+            .as_str()
     }
 
     /// The name of a base that starts now.

@@ -26,7 +26,8 @@ impl Bases {
         let mut nodes = self.nodes().await?;
         let (cluster, keys) = (nodes.cluster.to_string(), self.archive.keys());
         let resumed = unfinished(&all).filter(|(_, draft)| {
-            draft.codec(&root, &cluster, keys).is_ok() && shares_volume(&draft.volumes, &nodes.volumes())
+            draft.codec(&root, &cluster, keys).is_ok()
+                && shares_volume(&draft.volumes, &nodes.volumes())
         });
         let (name, earlier) = match resumed {
             Some((name, draft)) => (name.clone(), draft.bases.last()),
