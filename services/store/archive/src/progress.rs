@@ -160,9 +160,10 @@ impl Archiver {
         }
         let is_full = !self.shards().db().room().borrow().is_ample();
         let is_stuck = !progress.error.is_empty() || book.standing != ArchiveStanding::Owner;
-        let fills_disk = is_full && is_stuck && current_bytes >= WORTH_A_GAP;
-        progress.needs_room =
-            book.peers.is_some() && (current_bytes > self.config().backlog.get() || fills_disk);
+        let budget = self.config().backlog.get();
+        let least = if is_stuck { WORTH_A_GAP } else { budget / 8 };
+        let fills_disk = is_full && current_bytes >= least.max(WORTH_A_GAP);
+        progress.needs_room = book.peers.is_some() && (current_bytes > budget || fills_disk);
     }
 
     /// As [`Self::progress`], on a thread that may wait for the disk.

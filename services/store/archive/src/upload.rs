@@ -180,7 +180,9 @@ impl Archiver {
     fn orders(&self, uploader: &mut Uploader, history: &str, survey: &Survey) -> Vec<Order> {
         let (now, interval) = (Instant::now(), self.config().interval.get());
         let is_due = |at: Instant| now >= at + interval.mul_f32(HEARTBEAT);
-        let is_heartbeat = !uploader.is_stopping && uploader.uploaded.is_none_or(is_due);
+        // Without a reach, a heartbeat would only add a name whose time may be wrong.
+        let states_reach = !uploader.is_stopping && self.clock_is_agreed();
+        let is_heartbeat = states_reach && uploader.uploaded.is_none_or(is_due);
         let (mut orders, mut has_news) = (Vec::new(), false);
         for replica in survey
             .own()
