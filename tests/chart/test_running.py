@@ -28,7 +28,8 @@ CHECKS = (*test_metrics.CHECKS, "listen.web=127.0.0.1:0")
 class Running(unittest.TestCase):
     def setUp(self):
         bucket = processes.unreachable_bucket(self.enterContext(tempfile.TemporaryDirectory()))
-        self.processes = self.installed(stores=5, settings=(*CHECKS, *bucket))
+        self.archive = f"archive.url={self.enterContext(tempfile.TemporaryDirectory())}"
+        self.processes = self.installed(stores=5, settings=(*CHECKS, *bucket, self.archive))
 
     def installed(self, stores, settings=()):
         """The processes of an installation; none runs yet."""
@@ -224,9 +225,11 @@ class Running(unittest.TestCase):
         asked = [rule["expr"] for rule in test_monitoring.alerts().values()]
         asked += [expression for _, expression in test_monitoring.queries()]
         asked = {metric for expression in asked for metric in re.findall(r"postino_[a-z0-9_]+", expression)}
+        standby = self.installed(stores=1, settings=(self.archive, "archive.standby=true"))
+        standby.start("store")
 
         def missing():
-            pages = [self.processes.get(name, "/metrics")[1] for name in self.processes.running]
+            pages = [these.get(name, "/metrics")[1] for these in (self.processes, standby) for name in these.running]
             return asked - set(re.findall(r"(?m)^postino_[a-z0-9_]+", "".join(pages)))
 
         # Not all is counted at once.
@@ -234,6 +237,7 @@ class Running(unittest.TestCase):
             processes.until("every metric is there", lambda: not missing())
         except AssertionError:
             self.assertEqual(missing(), set())
+        self.assertEqual(standby.stop(), {"store-0": 0})
 
 
 def found_by_imap(these):

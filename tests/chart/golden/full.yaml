@@ -2271,7 +2271,19 @@ data:
             {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_encrypted{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
         {"id": 38, "type": "timeseries", "title": "Encryption pending", "gridPos": {"x": 8, "y": 88, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bool", "min": 0}, "overrides": []},
           "targets": [
-            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_encryption_pending{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]}
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_encryption_pending{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"}]},
+        {"id": 42, "type": "timeseries", "title": "Archive and standby: behind by", "gridPos": {"x": 0, "y": 96, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0, "noValue": "No archive"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "archive", "expr": "max(postino_store_archive_lag_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"},
+            {"refId": "B", "legendFormat": "standby {{instance}}", "expr": "time() - (postino_store_standby_reach_timestamp_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0)"}]},
+        {"id": 43, "type": "timeseries", "title": "Archive backlog", "gridPos": {"x": 8, "y": 96, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0, "noValue": "No archive"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "{{instance}}", "expr": "postino_store_archive_backlog_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"}"},
+            {"refId": "B", "legendFormat": "limit", "expr": "min(postino_store_archive_backlog_limit_bytes{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"})"}]},
+        {"id": 44, "type": "timeseries", "title": "Age of base backups", "gridPos": {"x": 16, "y": 96, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0, "noValue": "No archive"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "legendFormat": "newest", "expr": "time() - max(postino_store_archive_base_timestamp_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0)"},
+            {"refId": "B", "legendFormat": "oldest", "expr": "time() - max(postino_store_archive_oldest_timestamp_seconds{namespace=~\"$namespace\", pod=~\"$release-(store|routing|queue|ingress|access)-.+\"} > 0)"}]}
       ]
     }
 ---
@@ -4789,10 +4801,11 @@ spec:
         - alert: PostinoStoreShardsWithoutLeader
           # Every shard is led by one node, and so is the control group.
           expr: |
-            sum by (namespace) (postino_store_groups_leading{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) < 65
+            (sum by (namespace) (postino_store_groups_leading{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) < 65
               or sum by (namespace) (postino_store_groups_leading{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
                 <= max by (namespace) (postino_store_mail_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
-              or absent(postino_store_groups{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
+              or absent(postino_store_groups{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}))
+              unless on (namespace) postino_store_standby{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}
           for: 1m
           labels: {severity: critical, release: "mail"}
           annotations:
@@ -4920,7 +4933,7 @@ spec:
             description: 'The node accepts no new data. Mail is deferred once a majority of the stores are full. Expand the volume now.'
             runbook_url: 'deploy/runbooks/PostinoStoreDiskFull.md'
         - alert: PostinoBackupOld
-          expr: time() - (max by (namespace) (postino_store_backup_timestamp_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) != 0 or min by (namespace) (process_start_time_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})) > 129600
+          expr: time() - (max by (namespace) (postino_store_backup_timestamp_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) != 0 or min by (namespace) (process_start_time_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) unless on (namespace) postino_store_standby{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 129600
           for: 6h
           labels: {severity: warning, release: "mail"}
           annotations:
@@ -5000,14 +5013,67 @@ spec:
             summary: 'this cluster is a clone, or was rolled back'
             description: 'Another copy owns the objects in the bucket, so this one moves and deletes nothing. Run postino bucket adopt only once the other copy is gone for good.'
             runbook_url: 'deploy/runbooks/PostinoBucketCopy.md'
+    - name: postino-archive
+      rules:
+        - alert: PostinoArchiveBehind
+          expr: |
+            max by (namespace) (postino_store_archive_lag_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 60
+              or min by (namespace) (postino_store_archive_available{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 0
+          for: 5m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'the log archive is behind, or a store cannot reach it'
+            description: 'Mail flows, but the loss of the cluster would lose what is not archived. postino archive status gives the reason.'
+            runbook_url: 'deploy/runbooks/PostinoArchiveBehind.md'
+        - alert: PostinoArchiveGap
+          expr: |
+            max by (namespace) (postino_store_archive_gap{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+              or sum by (namespace) (increase(postino_store_archive_gaps_total{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}[1h])) > 0
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'the log archive has a gap'
+            description: 'No time from its start until the next base backup can be restored, and a standby stops before it.'
+            runbook_url: 'deploy/runbooks/PostinoArchiveGap.md'
+        - alert: PostinoArchiveBaseFails
+          expr: max by (namespace) (postino_store_archive_base_failing{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          for: 1h
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'base backups or pruning of the log archive fail'
+            description: 'The archive grows and keeps purged mail, and a restore takes longer. postino archive status gives the reason.'
+            runbook_url: 'deploy/runbooks/PostinoArchiveBaseFails.md'
+        - alert: PostinoArchiveNotOwned
+          expr: max by (namespace) (postino_store_archive_standing{standing=~"unclaimed|foreign|lost", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          for: 15m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: 'this cluster does not own its log archive, and archives nothing'
+            description: 'This is expected in a drill. Run postino archive adopt only if this cluster replaces the original.'
+            runbook_url: 'deploy/runbooks/PostinoArchiveNotOwned.md'
+        - alert: PostinoArchiveFenced
+          expr: max by (namespace) (postino_store_archive_standing{standing="fenced", namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 0
+          labels: {severity: critical, release: "mail"}
+          annotations:
+            summary: 'another cluster has taken over the log archive'
+            description: 'This cluster accepts and delivers no mail. Send clients to the new primary, and keep the volumes of this one.'
+            runbook_url: 'deploy/runbooks/PostinoArchiveFenced.md'
+        - alert: PostinoStandbyBehind
+          expr: time() - min by (namespace, pod) (postino_store_standby_reach_timestamp_seconds{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) > 120
+          for: 10m
+          labels: {severity: warning, release: "mail"}
+          annotations:
+            summary: '{{ $labels.pod }} does not keep up with the log archive'
+            description: 'A promotion would take longer, or lose mail. postino cluster status on that pod gives the reason.'
+            runbook_url: 'deploy/runbooks/PostinoStandbyBehind.md'
     - name: postino-queue
       rules:
         - alert: PostinoQueueUnworked
           expr: |
-            sum by (namespace) (postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) < 64
+            (sum by (namespace) (postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) < 64
               or sum by (namespace) (postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
                 < max by (namespace) (postino_store_mail_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
-              or absent(postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"})
+              or absent(postino_queue_shards{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}))
+              unless on (namespace) postino_store_standby{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}
           for: 5m
           labels: {severity: critical, release: "mail"}
           annotations:
@@ -5250,7 +5316,7 @@ spec:
             description: 'Without ingress or routing, no mail is accepted. Without access, users cannot read mail. Check that the pods run.'
             runbook_url: 'deploy/runbooks/PostinoTierMissing.md'
         - alert: PostinoNotReady
-          expr: max by (namespace, pod) (postino_ready{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 0
+          expr: max by (namespace, pod) (postino_ready{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}) == 0 unless on (namespace) postino_store_standby{namespace="post", pod=~"mail-postino-(store|routing|queue|ingress|access)-.+"}
           for: 10m
           labels: {severity: warning, release: "mail"}
           annotations:
