@@ -429,12 +429,22 @@ impl MailAccount {
         mailbox: u64,
         uids: Vec<UidRange>,
     ) -> Answer<ExpungeResponse> {
+        self.remove_copied(mailbox, uids, None).await
+    }
+
+    /// The same, after the messages were `copied` to another account.
+    pub(crate) async fn remove_copied(
+        &self,
+        mailbox: u64,
+        uids: Vec<UidRange>,
+        copied: Option<v1::AppendEntry>,
+    ) -> Answer<ExpungeResponse> {
         let request = v1::ExpungeRequest {
             account: Some(self.account()),
             mailbox,
             uids,
             ignore_deleted_flag: true,
-            copied: None,
+            copied,
         };
         Ok(self.store.expunge(request).await?)
     }

@@ -16,6 +16,7 @@ use postino_proto::store::v1::{
 use postino_types::{EnhancedStatus, QueueId, Reply};
 
 use self::members::{Members, Tally};
+use crate::derived::Parent;
 use crate::group::GroupEnd;
 use crate::outcome::Attempted;
 use crate::ports::CallError;
@@ -59,9 +60,14 @@ impl Desk {
         let mut members = Members::read(&*self.notifier.routing, letter).await?;
         let mut states = states_of(letter, groups);
         members.keep_remaining(&states);
+        let parent = Parent {
+            id,
+            letter,
+            lifetime: self.schedule.lifetime,
+        };
         loop {
             let (recipients, last_key) = members.take(PAGE.min(self.recipients_limit));
-            let page = (!recipients.is_empty()).then(|| page(id, letter, recipients));
+            let page = (!recipients.is_empty()).then(|| page(parent, groups, recipients));
             match page.transpose()? {
                 Some(page) if !members.is_empty() => {
                     self.spool_page(id, page, &states, &last_key, settler)
@@ -140,8 +146,9 @@ fn states_of(letter: &Letter, groups: &[u32]) -> Vec<RecipientState> {
 }
 
 /// The message for one page of members.
-fn page(id: QueueId, letter: &Letter, recipients: Vec<Recipient>) -> Result<NewLetter, CallError> {
-    let new_id = QueueId::mint(id.shard(), now_ms(), fastrand::u64(..));
+fn page(parent: Parent<'_>, groups: &[u32], recipients: Vec<Recipient>) -> Result<NewLetter, CallError> {
+    let Parent { id, letter, .. } = parent;
+    let new_id = parent.child_id("page", groups.iter().map(u32::to_string), &recipients);
     let new_id = new_id.ok_or_else(|| CallError::Refused("no queue id can be made".into()))?;
     Ok(NewLetter {
         queue_id: new_id.to_string(),

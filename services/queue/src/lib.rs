@@ -20,6 +20,7 @@ pub mod asked;
 mod backlog;
 mod clients;
 mod config;
+mod derived;
 mod dkim;
 mod fan_out;
 pub mod feedback;

@@ -14,6 +14,7 @@ use postino_telemetry::propagate;
 use postino_types::{Domain, EmailAddress, EnhancedStatus, QueueId, Reply, ReversePath};
 use tracing::{Instrument, Span};
 
+use crate::derived::Parent;
 use crate::dkim::Keyring;
 use crate::metrics::{Metrics, Notified};
 use crate::outcome::{Attempted, Decision, status_of};
@@ -61,6 +62,16 @@ impl Reported<'_> {
             Decision::Deferred { notice, .. } => notify.delay && *notice == Notice::Due,
             Decision::Bounced(_) => notify.failure,
         }
+    }
+
+    /// What distinguishes this report from the message's others.
+    fn fact(&self) -> String {
+        let action = match self.decision {
+            Decision::Delivered => "delivered",
+            Decision::Deferred { .. } => "delayed",
+            Decision::Bounced(_) => "failed",
+        };
+        format!("{} {action}", self.attempted.recipient)
     }
 
     /// The report of a success. It does not name the server of a forwarding target.
@@ -180,7 +191,13 @@ impl Notifier {
             };
             let message = self.compose(&facts, reported, &original);
             self.metrics.notified(Notified::Sent);
-            let mut made = self.new_letter(id, recipients, message, now_ms);
+            let parent = Parent {
+                id,
+                letter,
+                lifetime: self.schedule.lifetime,
+            };
+            let new_id = parent.child_id("dsn", reported.iter().map(Reported::fact), &recipients);
+            let mut made = new_id.map(|new| self.new_letter(new, id, recipients, message, now_ms));
             // RFC 8689 section 5.
             if let Some(new) = made.as_mut().and_then(|made| made.envelope.as_mut())
                 && envelope.requires_tls()
@@ -304,13 +321,12 @@ impl Notifier {
 
     fn new_letter(
         &self,
+        id: QueueId,
         about: QueueId,
         recipients: Vec<Recipient>,
         message: Vec<u8>,
         now_ms: u64,
-    ) -> Option<NewLetter> {
-        // On the same shard: the same commit spools it.
-        let id = QueueId::mint(about.shard(), now_ms, fastrand::u64(..))?;
+    ) -> NewLetter {
         let mut scanner = Scanner::new(Limits::default());
         scanner.feed(&message);
         let structure = scanner.finish();
@@ -326,7 +342,7 @@ impl Notifier {
             deliver(&structure, b"", return_path.as_bytes()).into()
         });
         tracing::debug!(queue_id = %id, about = %about, "DSN created");
-        Some(NewLetter {
+        NewLetter {
             queue_id: id.to_string(),
             envelope: Some(Envelope {
                 delivery_fields: recipients
@@ -350,7 +366,7 @@ impl Notifier {
                 tracestate,
             }),
             shared_octets: 0,
-        })
+        }
     }
 }
 

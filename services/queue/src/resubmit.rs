@@ -8,9 +8,10 @@ use futures::TryStreamExt;
 use postino_clock::now_ms;
 use postino_message::{Limits, Scanner, deliver, fields, return_path_field};
 use postino_proto::mail::v1::{Assessment, EmailContent, Envelope, Recipient, ScriptOrigin};
-use postino_proto::store::v1::{Letter, NewLetter};
-use postino_types::{EnhancedStatus, QueueId, Reply, ReversePath};
+use postino_proto::store::v1::NewLetter;
+use postino_types::{EnhancedStatus, Reply, ReversePath};
 
+use crate::derived::Parent;
 use crate::dkim::author;
 use crate::notify::is_temporary;
 use crate::outcome::Attempted;
@@ -24,23 +25,17 @@ pub(crate) const QUEUED_AS: &str = "queued as ";
 /// unless routing refused them all. The store takes at most `recipients_limit` recipients in it.
 pub(crate) async fn resubmit(
     (store, routing): (&dyn Store, &dyn Routing),
-    id: QueueId,
-    letter: &Letter,
+    parent: Parent<'_>,
     indexes: &[u32],
     recipients_limit: usize,
 ) -> Result<(Vec<Attempted>, Option<NewLetter>), CallError> {
+    let Parent { id, letter, .. } = parent;
     let mut envelope = letter.envelope.clone().unwrap_or_default();
     let script = envelope.script.clone().unwrap_or_default();
     let is_redirect = !script.redirected_by.is_empty();
     order::await_predecessors(store, id, &envelope).await;
-    let new_id = QueueId::mint(id.shard(), now_ms(), fastrand::u64(..));
-    let new_id = new_id.ok_or_else(|| CallError::Refused("no queue id can be made".into()))?;
-    let queued = Reply::new(
-        250,
-        EnhancedStatus::success(0, 0),
-        format!("{QUEUED_AS}{new_id}"),
-    );
-    let (mut results, mut recipients) = (Vec::new(), Vec::<Recipient>::new());
+    // For each index, its reply; `None` if that names the new message.
+    let (mut replies, mut recipients) = (Vec::new(), Vec::<Recipient>::new());
     for &index in indexes {
         let bare = envelope.recipient(index).cloned().unwrap_or_default();
         let mut resolved = match script.calendar {
@@ -51,11 +46,11 @@ pub(crate) async fn resubmit(
             }
             None => routing.resolve(&bare.address).await?,
         };
-        let mut success = queued.clone();
+        let mut success = None;
         if script.only_copy
             && let Some(refusal) = resolved.as_ref().err().filter(|it| !is_temporary(it))
         {
-            success = kept(&script, refusal);
+            success = Some(kept(&script, refusal));
             let earlier = &envelope.recipients[..index as usize];
             if let Some(own) = keep(routing, &script, earlier).await? {
                 resolved = Ok(own);
@@ -72,7 +67,8 @@ pub(crate) async fn resubmit(
                 first.held = held.unwrap_or_default();
             }
             if targets.is_empty() {
-                success = Reply::new(250, EnhancedStatus::success(0, 0), "already delivered");
+                let status = EnhancedStatus::success(0, 0);
+                success = Some(Reply::new(250, status, "already delivered"));
             }
         }
         // A redirect to a full mailbox is deferred, as mail to an alias of it is.
@@ -87,10 +83,7 @@ pub(crate) async fn resubmit(
                 resolved = Err(reply);
             }
         }
-        results.push(Attempted::ours(
-            index,
-            resolved.as_ref().err().unwrap_or(&success),
-        ));
+        replies.push(resolved.as_ref().err().cloned().or(success));
         for mut target in resolved.unwrap_or_default() {
             target.notify = bare.notify;
             if is_redirect && (target.local.is_none() || target.group().is_some()) {
@@ -108,10 +101,12 @@ pub(crate) async fn resubmit(
     if recipients.len() > recipients_limit {
         let first = indexes.first().map_or(0, |&index| index as usize);
         let (reply, own) = over_limit(routing, &script, &envelope.recipients[..first]).await?;
-        let result = |&index: &u32| Attempted::ours(index, &reply);
-        results = indexes.iter().map(result).collect();
+        replies.fill(Some(reply));
         recipients = own;
     }
+    let new_id = parent.child_id("resolved", indexes.iter().map(u32::to_string), &recipients);
+    let new_id = new_id.ok_or_else(|| CallError::Refused("no queue id can be made".into()))?;
+    let results = results(indexes, &replies, format!("{QUEUED_AS}{new_id}"));
     if recipients.is_empty() {
         return Ok((results, None));
     }
@@ -145,6 +140,14 @@ pub(crate) async fn resubmit(
     }
     new.envelope = Some(resolved(envelope, recipients));
     Ok((results, Some(new)))
+}
+
+/// The result of each index: its own reply, or else success with the text `queued`.
+fn results(indexes: &[u32], replies: &[Option<Reply>], queued: String) -> Vec<Attempted> {
+    let queued = Reply::new(250, EnhancedStatus::success(0, 0), queued);
+    let both = indexes.iter().zip(replies);
+    both.map(|(index, reply)| Attempted::ours(*index, reply.as_ref().unwrap_or(&queued)))
+        .collect()
 }
 
 /// Parses a message that an account has written, and completes its envelope.

@@ -16,6 +16,7 @@ use tracing::{Instrument, Span};
 
 use crate::asked::Asked;
 use crate::backlog::Backlog;
+use crate::derived::Parent;
 use crate::group::{Group, GroupEnd, groups, later, recipient};
 use crate::lease::Lease;
 use crate::local::{Local, NodeCall};
@@ -191,7 +192,12 @@ impl Desk {
     async fn resolve(&self, job: &Job<'_>, recipients: &[u32]) -> (GroupEnd, Option<NewLetter>) {
         let services = (&*self.store, &*self.notifier.routing);
         let limit = self.recipients_limit;
-        match resubmit(services, job.id, job.letter, recipients, limit).await {
+        let parent = Parent {
+            id: job.id,
+            letter: job.letter,
+            lifetime: self.schedule.lifetime,
+        };
+        match resubmit(services, parent, recipients, limit).await {
             Ok((results, new)) => (GroupEnd::results(results), new),
             Err(error) => {
                 tracing::debug!(queue_id = %job.id, %error, "recipients cannot be resolved yet");

@@ -37,6 +37,20 @@ impl QueueId {
         (shard.get() <= Self::MAX_SHARD).then_some(Self { shard, unique })
     }
 
+    /// The id, on `shard`, of a message that is made from this one. The same `facts` give the same id in
+    /// every release. Its time is this id's, or `not_before_ms` if that is later.
+    #[doc(hidden)]
+    pub fn derive(self, shard: ShardId, not_before_ms: u64, facts: &[String]) -> Option<Self> {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(self.to_string().as_bytes());
+        for fact in facts {
+            hasher.update(&(fact.len() as u64).to_be_bytes());
+            hasher.update(fact.as_bytes());
+        }
+        let bits = u64::from_be_bytes(*hasher.finalize().as_bytes().first_chunk()?);
+        Self::mint(shard, self.unix_millis().max(not_before_ms), bits)
+    }
+
     /// The shard whose spool holds the letter.
     pub fn shard(self) -> ShardId {
         self.shard
@@ -100,6 +114,21 @@ mod tests {
             QueueId::mint(ShardId::new(3), 0x0123_4567_89ab, 0xf_ffff_ffff_ffff).expect("fits");
         assert_eq!(id.to_string(), "000304HMASW9NFZZZZZZZZZZ");
         assert_eq!(id.unix_millis(), 0x0123_4567_89ab);
+    }
+
+    #[test]
+    fn a_derived_id_is_golden_and_depends_on_each_fact() {
+        let parent = QueueId::mint(ShardId::new(3), 1_000, 7).expect("fits");
+        let derive = |facts: &[&str]| {
+            let facts: Vec<String> = facts.iter().map(|it| (*it).to_owned()).collect();
+            parent.derive(ShardId::new(2), 0, &facts).expect("fits")
+        };
+        assert_eq!(derive(&["a", "b"]).to_string(), "000200000003X2J7GTQ70P1S");
+        for other in [&["ab"][..], &["b", "a"], &["a", "b", ""]] {
+            assert_ne!(derive(other), derive(&["a", "b"]));
+        }
+        let later = parent.derive(parent.shard(), 2_000, &[]);
+        assert_eq!(later.map(QueueId::unix_millis), Some(2_000));
     }
 
     #[test]

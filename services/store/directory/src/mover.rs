@@ -12,6 +12,9 @@
 //! | both shards are cleared       | LeaveAccount, Reap; FinishImport      | in use; the old shard says where |
 //! | it is over                    | EndAccountMove                        | in use                     |
 //!
+//! While the log is archived, the old shard clears the account only after the move, once the new copy is
+//! archived.
+//!
 //! A move can be called off until the import is finished: AbandonImport on the new shard, then
 //! ReopenAccount on the old one. Unless the account is closed for good it is opened first, since the
 //! new shard may have lost its majority. It is called off by itself once the account has been closed for
@@ -287,13 +290,7 @@ async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
         .await?;
     }
     context.mover.step(id, AccountMoveStep::Clearing);
-    let command = LeaveAccountCommand {
-        account: id,
-        r#move: moving.id,
-        to: moving.to,
-        arrived_index: 0,
-    };
-    propose(context, moving.from, Kind::LeaveAccount(command)).await?;
+    leave(context, id, &moving).await?;
     clear_away(context, moving.from).await?;
     let_go(context, id, &moving).await?;
     end(context, id, &moving).await?;
@@ -303,6 +300,24 @@ async fn advance(context: &Accounts, id: u64) -> Result<(), Status> {
         to = moving.to,
         "an account has moved"
     );
+    Ok(())
+}
+
+/// Has the old shard give the account up.
+async fn leave(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), Status> {
+    let mut command = LeaveAccountCommand {
+        account: id,
+        r#move: moving.id,
+        to: moving.to,
+        arrived_index: 0,
+    };
+    match propose(context, moving.from, Kind::LeaveAccount(command)).await {
+        // Only an archived shard needs the index. Another must not wait for the new shard's quorum.
+        Err(status) if status.code() == Code::FailedPrecondition => {}
+        outcome => return outcome.map(drop),
+    }
+    command.arrived_index = let_go_page(context, id, moving).await?.index;
+    propose(context, moving.from, Kind::LeaveAccount(command)).await?;
     Ok(())
 }
 
@@ -323,19 +338,20 @@ async fn clear_away(context: &Accounts, shard: u32) -> Result<(), Status> {
 
 /// Has the new shard let go of what it kept for the move alone.
 async fn let_go(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), Status> {
+    while let_go_page(context, id, moving).await?.more {}
+    Ok(())
+}
+
+async fn let_go_page(context: &Accounts, id: u64, moving: &AccountMove) -> Result<ImportAnswer, Status> {
     let command = FinishImportCommand {
         account: id,
         r#move: moving.id,
         limit: LET_GO,
         ..FinishImportCommand::default()
     };
-    loop {
-        let kind = Kind::FinishImport(command.clone());
-        match propose(context, moving.to, kind).await? {
-            Answer::Imported(ImportAnswer { more: true, .. }) => {}
-            Answer::Imported(_) => return Ok(()),
-            answer => return unexpected(&answer),
-        }
+    match propose(context, moving.to, Kind::FinishImport(command)).await? {
+        Answer::Imported(answer) => Ok(answer),
+        answer => unexpected(&answer),
     }
 }
 
@@ -434,8 +450,7 @@ async fn bring(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), 
         account: id,
         r#move: moving.id,
     };
-    let opened = propose(context, moving.to, Kind::OpenImport(command)).await?;
-    match opened {
+    match open_import(context, moving.to, command).await? {
         Answer::Imported(ImportAnswer { finished: true, .. }) => return Ok(()),
         Answer::Imported(_) => {}
         answer => return unexpected(&answer),
@@ -458,6 +473,28 @@ async fn bring(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), 
     propose(context, moving.from, Kind::CloseForMove(command)).await?;
     context.mover.step(id, AccountMoveStep::Rows);
     send(context, id, moving, Portion::Everything).await
+}
+
+/// An archived shard releases the rows of an account that has left only after that move is over. If the
+/// account comes back soon, they must not wait for the reaper.
+async fn open_import(context: &Accounts, to: u32, command: OpenImportCommand) -> Result<Answer, Status> {
+    let deadline = Instant::now() + context.config.forward_patience.get();
+    loop {
+        let kind = Kind::OpenImport(command);
+        let tried = context.shards.propose_once(ShardId::new(to), kind, None);
+        let is_held = |fault: Fault| fault.kind == FaultKind::Overloaded;
+        match tokio::time::timeout(QUICK, tried).await {
+            Ok(Ok(committed)) => return Ok(committed.answer),
+            Ok(Err(status)) if Fault::of(&status).is_some_and(is_held) => {
+                if Instant::now() >= deadline {
+                    return Err(status);
+                }
+                tokio::time::sleep(LOOK / 4).await;
+                clear_away(context, to).await?;
+            }
+            _ => return propose(context, to, Kind::OpenImport(command)).await,
+        }
+    }
 }
 
 async fn propose(context: &Accounts, shard: u32, kind: Kind) -> Result<Answer, Status> {

@@ -11,7 +11,7 @@ use postino_proto::{Fault, FaultKind};
 use postino_sieve::{Action, Effect, Environment, Evaluation, Limits, Message, Outcome, Source};
 use postino_store_cluster::shards::broken;
 use postino_store_db::{Family, Snapshot, Space};
-use postino_store_state::model::{Rows, account, spool};
+use postino_store_state::model::{Rows, account, moves, spool};
 use postino_types::QueueId;
 use tonic::Status;
 
@@ -194,6 +194,7 @@ impl Delivery {
             delivery: self,
             job,
             shard: space.shard(),
+            derives_ids: moves::derives_queue_ids(snapshot, space).map_err(broken)?,
             address: &row.address,
             facts: &facts,
             message: &message,

@@ -36,6 +36,8 @@ pub(super) struct Planner<'a, 's> {
     pub(super) delivery: &'a Delivery,
     pub(super) job: &'a Job,
     pub(super) shard: ShardId,
+    /// Whether the queue ids of planned messages must be reproducible.
+    pub(super) derives_ids: bool,
     /// The account's own address.
     pub(super) address: &'a str,
     pub(super) facts: &'a Facts<'a, 's>,
@@ -251,7 +253,7 @@ impl Planner<'_, '_> {
             .address
             .parse::<EmailAddress>()
             .map_err(|why| why.to_string())?;
-        let id = self.mint();
+        let id = self.mint("vacation", &[&to]);
         let reply = vacation.compose(&Reply {
             // The queue checks that the account may use it.
             from: vacation.from.as_ref().unwrap_or(&own),
@@ -316,9 +318,19 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// A queue id on the account's shard, so that the delivering commit can spool it.
-    fn mint(&self) -> String {
-        let id = QueueId::mint(self.shard, self.delivery.now_ms, fastrand::u64(..));
+    /// A queue id on the account's shard, so that the delivering commit can spool it. If a restore
+    /// repeats the delivery, a derived id keeps local targets from getting a second copy. `kind` differs
+    /// for each message of the plan.
+    fn mint(&self, kind: &str, to: &[&EmailAddress]) -> String {
+        let (delivery, job) = (self.delivery, self.job);
+        let id = if self.derives_ids {
+            let mut facts = vec![format!("{kind} {} {}", job.recipient, job.account)];
+            facts.extend(to.iter().map(ToString::to_string));
+            let release_ms = Some(delivery.envelope.release_ms).filter(|it| *it <= delivery.now_ms);
+            delivery.id.derive(self.shard, release_ms.unwrap_or(0), &facts)
+        } else {
+            QueueId::mint(self.shard, delivery.now_ms, fastrand::u64(..))
+        };
         id.expect("the number of a mail shard fits a queue id")
             .to_string()
     }

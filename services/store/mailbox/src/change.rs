@@ -185,7 +185,7 @@ impl MailboxService {
             uids: convert::uid_ranges(request.uids),
             ignore_deleted_flag: request.ignore_deleted_flag,
             limit: self.config.messages_page,
-            copied: None,
+            copied: request.copied,
         };
         if none && command.uids.is_empty() {
             return Err(Status::invalid_argument("the UIDs are not valid"));

@@ -11,7 +11,7 @@ use postino_store_db::Family;
 use postino_store_request::body::{self, Octets};
 use postino_store_request::convert;
 use postino_store_state::levels;
-use postino_store_state::model::Rows;
+use postino_store_state::model::{Rows, moves};
 use postino_store_state::model::spool::{self, LetterRow};
 use tonic::{Request, Response, Status};
 
@@ -29,6 +29,7 @@ impl Dispatch for SpoolService {
         let id = convert::queue_id(&request.into_inner().queue_id)?;
         let group = self.shards.mail(id.shard().get())?;
         let may_share = self.shards.level(id.shard()) >= levels::SHARED_BODIES;
+        let filed_ttl_ms = self.config.filed_ttl.as_millis();
         let read = || {
             self.shards.read_small(&group, move |snapshot, space| {
                 let letter = letter::read(snapshot, space, &id).map_err(broken)?;
@@ -43,6 +44,9 @@ impl Dispatch for SpoolService {
                 let suspend = suspensions::to_record(snapshot, space, &letter).map_err(broken)?;
                 if may_share && parts::goes_to_another_shard(&id, &letter) {
                     letter.parts = parts::name(snapshot, space, &id).unwrap_or_default();
+                }
+                if moves::derives_queue_ids(snapshot, space).map_err(broken)? {
+                    letter.filed_ttl_ms = filed_ttl_ms;
                 }
                 let letter = Some(letter);
                 Ok((GetDueResponse { letter, content }, suspend))

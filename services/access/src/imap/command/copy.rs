@@ -41,7 +41,7 @@ pub(in crate::imap) async fn run(
         let copying = store.copy_messages(mailbox, sets::to_ranges(&chosen.uids), &target.name);
         session.link.during(copying).await?.map_err(try_create)?
     } else {
-        Box::pin(across::copy(session, &chosen, &target)).await?
+        Box::pin(across::copy(session, &chosen, &target)).await?.0
     };
     if copied.copied.is_empty() && count > 0 {
         notify::catch_up(session, Expunges::Tell).await?;

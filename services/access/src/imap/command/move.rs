@@ -76,13 +76,13 @@ async fn between_accounts(
     target: &Place,
 ) -> Result<MoveMessagesResponse, Failure> {
     let (store, mailbox) = (session.selected_store()?, session.selected()?.mailbox);
-    let copied = across::copy(session, chosen, target).await?;
+    let (copied, entry) = across::copy(session, chosen, target).await?;
     if copied.copied.is_empty() {
         return Ok(MoveMessagesResponse::default());
     }
     let sources = copied.copied.iter();
     let sources = sets::uids_to_ranges(sources.filter_map(|pair| Uid::new(pair.source).ok()));
-    let removing = store.remove_messages(mailbox, sources);
+    let removing = store.remove_copied(mailbox, sources, entry);
     let removed = session.link.during(removing).await??;
     Ok(MoveMessagesResponse {
         target_uid_validity: copied.target_uid_validity,

@@ -1,5 +1,7 @@
 //! Checks the messages of a calendar change, and turns them into the spool's part of its command.
 
+mod replies;
+
 use bytes::Bytes;
 use postino_client::CallError;
 use postino_clock::now_ms;
@@ -88,6 +90,13 @@ impl Scheduler {
         for message in effects.messages {
             let id = local_id(&message, ShardId::new(account.shard), &mut request.changes)?;
             messages.push(self.check(id, message)?);
+        }
+        if effects.processed != 0 && !messages.is_empty() {
+            let ids = self.reply_ids(account, effects.processed, &messages).await?;
+            for (message, id) in messages.iter_mut().zip(ids) {
+                replace_id(&mut request.changes, &message.id.to_string(), id);
+                message.id = id;
+            }
         }
         let mut planned = Planned::default();
         let plan = planned.plan.insert(SchedulingPlan {
@@ -270,15 +279,19 @@ fn local_id(
     }
     let new = QueueId::mint(shard, old.unix_millis(), fastrand::u64(..));
     let new = new.ok_or_else(|| Status::invalid_argument("the shard holds no mail"))?;
+    replace_id(changes, &message.queue_id, new);
+    Ok(new)
+}
+
+fn replace_id(changes: &mut [CollectionChange], old: &str, new: QueueId) {
     for change in changes {
         if let Some(Change::Put(put)) = &mut change.change {
             let sent = put.scheduling.iter_mut().flat_map(|it| &mut it.sent);
-            for sent in sent.filter(|it| it.queue_id == message.queue_id) {
+            for sent in sent.filter(|it| it.queue_id == old) {
                 sent.queue_id = new.to_string();
             }
         }
     }
-    Ok(new)
 }
 
 impl Checked {

@@ -48,7 +48,7 @@ impl Planner<'_, '_> {
             }
         }
         if !recipients.is_empty() {
-            let id = self.mint();
+            let id = self.mint(&format!("notify {}", plan.messages.len()), &recipients);
             let text = notification.compose(&owner, self.environment.now, &id);
             plan.messages
                 .push(self.own_message(id, &recipients, &text, replies));

@@ -116,7 +116,7 @@ impl Planner<'_, '_> {
         }
         PlannedMessage {
             edit,
-            ..planned(self.mint(), &envelope)
+            ..planned(self.mint(&format!("redirect {edit}"), targets), &envelope)
         }
     }
 }

@@ -15,7 +15,7 @@ use super::{hold, mailbox, recovery};
 use crate::levels;
 use crate::model::account::{self, AccountRow};
 use crate::model::mailbox as rows;
-use crate::model::{RowType, Rows, last_u64};
+use crate::model::{RowType, Rows, last_u64, moves};
 
 /// The mailboxes of a new account beside INBOX, all subscribed.
 const MAILBOXES: [(&str, SpecialUse); 4] = [
@@ -123,6 +123,10 @@ pub(super) fn clear(
         for (key, _) in commit.rows.page(kind.family(), &range, usize::MAX)? {
             commit.rows.delete_raw(kind.family(), key);
         }
+    }
+    let spooled = moves::spooled(space, id);
+    if commit.rows.get(Family::Spool, spooled.clone())?.is_some() {
+        commit.rows.delete(Family::Spool, spooled);
     }
     recovery::clear(commit, id)?;
     super::catalog::doom(commit, id)?;

@@ -5,7 +5,7 @@ use postino_proto::store::v1::{AppendCommand, AppendResponse, MessageOrigin, Ref
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, refuse};
-use super::source_uids;
+use super::{source_uids, undo_move};
 use crate::model::keywords::KeywordSet;
 use crate::model::mailbox;
 use crate::model::message::{self, MessageRow};
@@ -30,7 +30,7 @@ pub(super) fn append_from(
         let named = mailbox::find_named(&commit.rows, space, account, &command.mailbox)?;
         if named.is_none_or(|id| id == mark.mailbox) {
             commit.drop_source(command.body.as_ref())?;
-            return Ok(answer(&mark));
+            return Ok(answer(commit, &mark));
         }
         // Another one has the name by now, since the old one was removed or renamed. Whoever repeats an
         // import wants the message there.
@@ -67,7 +67,7 @@ pub(super) fn append_from(
         at_ms: commit.now_ms(),
     };
     put_mark(commit, command.account, &command.upload_id, &mark);
-    Ok(answer(&mark))
+    Ok(answer(commit, &mark))
 }
 
 pub(super) fn put_mark(commit: &mut Commit<'_>, account: u64, upload: &str, mark: &AppendMarkRow) {
@@ -81,12 +81,12 @@ pub(super) fn put_mark(commit: &mut Commit<'_>, account: u64, upload: &str, mark
     commit.rows.put(Family::Dedupe, key, fixed(&[]));
 }
 
-pub(super) fn answer(mark: &AppendMarkRow) -> Answer {
+pub(super) fn answer(commit: &Commit<'_>, mark: &AppendMarkRow) -> Answer {
     Answer::Appended(AppendResponse {
         mailbox: mark.mailbox,
         uid_validity: mark.uid_validity,
         uid: mark.uid,
-        entry: None,
+        entry: undo_move::entry(commit),
     })
 }
 

@@ -279,6 +279,7 @@ impl<'a> Filing<'a> {
             if target.destination.as_ref().is_some_and(|it| it.restored) {
                 super::restored::inherit(commit, &queue_id(&message.queue_id)?)?;
             }
+            super::undo_leave::note_spooled(commit, target.account);
             report.queued.push(message.queue_id.clone());
         }
         filter::record(commit, target.account, plan)?;

@@ -12,6 +12,7 @@ use super::append::{system_flags, too_many_keywords};
 use super::commit::{Commit, Outcome, refuse};
 use super::delegate::{Changeable, REMOVE};
 use super::filing::{Opened, runs_of};
+use super::undo_move;
 use crate::model::catalog::{self, Location};
 use crate::model::keywords::KeywordSet;
 use crate::model::mailbox::{self, MailboxRow};
@@ -128,7 +129,9 @@ impl Batch {
             return Ok(refusal);
         }
         if update.destroy {
+            let first = commit.catalog.deleted.len();
             self.expunge(commit, &copies.messages)?;
+            undo_move::keep(commit, self.account, update.copied, first)?;
             return Ok(EmailOutcome::Done);
         }
         let targets = copies.mailboxes_after(update);

@@ -7,6 +7,7 @@ use postino_store_db::{DbError, Family, Key};
 use super::commit::{Commit, Outcome};
 use super::copy::take_out;
 use super::filing::{Opened, is_among, runs_of, spans};
+use super::undo_move;
 use crate::model::message::{self, MessageRow};
 use crate::model::{Flow, Rows, last_u32, mailbox};
 
@@ -20,9 +21,11 @@ pub(super) fn expunge(commit: &mut Commit<'_>, command: &ExpungeCommand) -> Outc
     };
     take_out(commit, &mut opened, &messages)?;
     if commit.has_recovery() {
+        let first = commit.catalog.deleted.len();
         for (_, row) in &messages {
             commit.note_expunged(&opened, row);
         }
+        undo_move::keep(commit, command.account, command.copied, first)?;
     } else {
         let emails: Vec<u64> = messages.iter().map(|(_, row)| row.email).collect();
         commit.drop_emails(&emails)?;

@@ -22,7 +22,7 @@ use postino_proto::store::v1::{
 use postino_store_db::{DbError, Family};
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
-use super::{account as accounts, hold};
+use super::{account as accounts, hold, undo_leave};
 use crate::model::account::{self, AccountRow};
 use crate::model::email::{self, EmailRow};
 use crate::model::mailbox;
@@ -67,6 +67,10 @@ pub(super) fn open(commit: &mut Commit<'_>, command: &OpenImportCommand) -> Outc
         Some(_) => return Err(late()),
         None => 0,
     };
+    if undo_leave::find(commit, id)?.is_some() {
+        let why = "the account's last move is not archived yet";
+        return Err(refuse(RefusalKind::Held, why));
+    }
     let doomed = spool::doomed_of(commit.space(), id);
     if commit.rows.head(Family::Spool, &doomed)?.is_some() {
         let why = "the account's old data on this shard is still being removed";
@@ -219,7 +223,7 @@ pub(super) fn finish(commit: &mut Commit<'_>, command: &FinishImportCommand) -> 
     Ok(Answer::Imported(ImportAnswer {
         finished: true,
         more,
-        index: 0,
+        index: commit.index,
     }))
 }
 
@@ -254,6 +258,11 @@ pub(super) fn abandon(commit: &mut Commit<'_>, command: &AbandonImportCommand) -
         last_move: by,
         ..AccountRow::default()
     };
+    if undo_leave::find(commit, id)?.is_some() {
+        // Nothing has come: the rows are those of the account that left.
+        commit.put_account(id, &mark);
+        return answer(ImportAnswer::default());
+    }
     accounts::clear(commit, id, row, &mark)?;
     for (key, _) in commit.rows.page(Family::Mailbox, &names, usize::MAX)? {
         commit.rows.delete_raw(Family::Mailbox, key);

@@ -9,6 +9,8 @@
 //! In between it belongs to no shard, so that nothing is read here that was changed there. Before the
 //! end of the import is sent, the account is closed for good: until then it can be opened here again
 //! without asking the new shard, which may have lost its majority.
+//!
+//! While the log is archived, `undo_leave` delays the clearing.
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
@@ -17,7 +19,7 @@ use postino_proto::store::v1::{
 use postino_store_db::Family;
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
-use super::{account as accounts, hold};
+use super::{account as accounts, hold, undo_leave};
 use crate::levels;
 use crate::model::account::{self, AccountRow};
 use crate::model::{Rows, spool};
@@ -41,6 +43,7 @@ pub(super) fn close(commit: &mut Commit<'_>, command: &CloseForMoveCommand) -> O
     let mut row = here(commit, id)?;
     if row.leaving == by {
         if command.for_good && row.may_reopen {
+            undo_leave::check_archived(commit, id)?;
             row.may_reopen = false;
             commit.put_account(id, &row);
         }
@@ -57,6 +60,7 @@ pub(super) fn close(commit: &mut Commit<'_>, command: &CloseForMoveCommand) -> O
         let why = "a deleted mailbox of the account is still being emptied";
         return Err(refuse(RefusalKind::Held, why));
     }
+    undo_leave::check_archive_works(commit, id)?;
     row.leaving = by;
     row.last_move = by;
     // Below that level, nobody says when the end of the import is sent.
@@ -106,6 +110,8 @@ pub(super) fn leave(commit: &mut Commit<'_>, command: &LeaveAccountCommand) -> O
         last_move: by,
         ..AccountRow::default()
     };
-    accounts::clear(commit, id, row, &gone)?;
+    if !undo_leave::keep(commit, command, &row, &gone)? {
+        accounts::clear(commit, id, row, &gone)?;
+    }
     Ok(Answer::Done(Done {}))
 }

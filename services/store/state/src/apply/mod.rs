@@ -84,6 +84,8 @@ mod targets;
 mod tracking;
 mod undo;
 mod undo_delivery;
+mod undo_leave;
+mod undo_move;
 mod upload;
 mod web_logins;
 

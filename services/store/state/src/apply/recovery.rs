@@ -255,10 +255,16 @@ pub(super) fn arrive(commit: &mut Commit<'_>, account: u64) -> Result<(), DbErro
     Ok(())
 }
 
-/// Deletes the state of an account that is erased or has moved away. The reaper erases its messages.
-pub(super) fn clear(commit: &mut Commit<'_>, account: u64) -> Result<(), DbError> {
+/// Takes an account out of the indexes, so that nothing of it expires here.
+pub(super) fn depart(commit: &mut Commit<'_>, account: u64) -> Result<(), DbError> {
     let state = commit.kept_state(account)?;
     commit.index_kept(account, &state, &KeptState::default());
+    Ok(())
+}
+
+/// Deletes the state of an account that is erased or has moved away. The reaper erases its messages.
+pub(super) fn clear(commit: &mut Commit<'_>, account: u64) -> Result<(), DbError> {
+    depart(commit, account)?;
     let key = recovery::state_key(commit.space(), account);
     commit.rows.delete(Family::Mailbox, key);
     Ok(())

@@ -71,7 +71,7 @@ fn insert(
 }
 
 /// The command's target, or else the message's own mailbox. INBOX if that cannot be created.
-fn destination(
+pub(super) fn destination(
     commit: &mut Commit<'_>,
     command: &RestoreKeptCommand,
     row: &KeptRow,

@@ -53,6 +53,7 @@ pub(super) fn apply(commit: &mut Commit<'_>, account: u64, plan: SchedulingPlan)
             ..AcceptCommand::default()
         };
         submit(commit, command, body)?;
+        super::undo_leave::note_spooled(commit, account);
         if is_restored {
             super::restored::inherit(commit, &id)?;
         }

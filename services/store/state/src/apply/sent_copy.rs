@@ -107,7 +107,7 @@ pub(super) fn append(commit: &mut Commit<'_>, command: AppendCommand) -> Outcome
         commit.drop_source(command.body.as_ref())?;
         mark.at_ms = commit.now_ms();
         put_mark(commit, command.account, &command.upload_id, &mark);
-        return Ok(answer(&mark));
+        return Ok(answer(commit, &mark));
     }
     let outcome = append::append(commit, command)?;
     if let Answer::Appended(appended) = &outcome {

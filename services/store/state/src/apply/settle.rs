@@ -9,7 +9,7 @@ use postino_store_db::{DbError, Family};
 use postino_types::QueueId;
 
 use super::commit::{Commit, Outcome};
-use super::spool::{accept_letter, put_progress, queue_id};
+use super::spool::{accept_letter, drop_expired_mark, put_progress, queue_id};
 use super::{control, hold, lease, restored, story, undo_delivery};
 use crate::model::Rows;
 use crate::model::spool::{self, LetterRow, ProgressRow, StoryRow};
@@ -72,6 +72,7 @@ fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> Outcome<()>
     for notification in settled.notifications {
         let derived = queue_id(&notification.queue_id)?;
         accept_letter(commit, notification)?;
+        drop_expired_mark(commit, &derived);
         if old.restored {
             restored::inherit(commit, &derived)?;
         }

@@ -29,7 +29,7 @@ use postino_types::QueueId;
 use super::commit::{Commit, Outcome, refuse};
 use crate::model::email::BodyPart;
 use crate::model::spool::{self, LetterRow, MarkRow, ProgressRow};
-use crate::model::{Rows, fixed};
+use crate::model::{Rows, fixed, moves};
 
 /// Accepts a letter; asked again, answers as it did first.
 pub(super) fn accept(commit: &mut Commit<'_>, command: AcceptCommand) -> Outcome {
@@ -109,10 +109,23 @@ pub(super) fn submit(
     body: Vec<BodyPart>,
 ) -> Outcome<()> {
     let id = queue_id(&command.queue_id)?;
+    // A derived id that is known belongs to the same message.
+    if moves::is_deriving(&commit.extension) && mark_of(commit, &id)?.is_some() {
+        return Ok(commit.drop_body(&body)?);
+    }
     spool_letter(commit, &id, command, body, &[])?;
     let mark = mark_now(commit, false);
     commit.put(Family::Spool, spool::mark(commit.space(), &id), &mark);
+    drop_expired_mark(commit, &id);
     Ok(())
+}
+
+/// A derived id has its parent's time. If the reaper is past that time, it would never delete the mark.
+pub(super) fn drop_expired_mark(commit: &mut Commit<'_>, id: &QueueId) {
+    if moves::is_deriving(&commit.extension) && id.unix_millis() < commit.shard.accepted_floor_ms {
+        let key = spool::mark(commit.space(), id);
+        commit.rows.delete(Family::Spool, key);
+    }
 }
 
 fn mark_now(commit: &Commit<'_>, filed: bool) -> MarkRow {

@@ -8,12 +8,16 @@ use postino_proto::store::v1::Cause;
 use postino_store_db::{DbError, Family, Space};
 
 use super::commit::{Commit, Outcome};
-use super::undo_delivery;
+use super::{undo_delivery, undo_leave, undo_move};
 use crate::model::archive::{self, Wait};
 use crate::model::{Rows, fixed, last_u32, last_u64};
 
 /// The kind of a settled delivery. Its key is the queue id, and its value the recipients.
 pub(super) const DELIVERY: u8 = 1;
+/// The kind of an account that has left. Its key is the account.
+pub(super) const LEAVE: u8 = 2;
+/// The kind of a message that was moved to another account. Its key is that of its row, behind the tag.
+pub(super) const MOVE: u8 = 3;
 
 /// What a change is about.
 #[derive(Clone, Copy)]
@@ -54,6 +58,8 @@ impl Kept {
 fn release(commit: &mut Commit<'_>, row: &Kept) -> Outcome<()> {
     match row.kind {
         DELIVERY => undo_delivery::release(commit, row),
+        LEAVE => undo_leave::release(commit, last_u64(&row.key)?),
+        MOVE => Ok(undo_move::release(commit, &row.key)?),
         kind => Err(unknown(kind).into()),
     }
 }
@@ -62,6 +68,8 @@ fn release(commit: &mut Commit<'_>, row: &Kept) -> Outcome<()> {
 pub(super) fn revert(commit: &mut Commit<'_>, row: &Kept) -> Outcome<Option<String>> {
     match row.kind {
         DELIVERY => undo_delivery::revert(commit, &row.key).map(|()| None),
+        // These depend on what the other shards have: see `mend::moves`.
+        LEAVE | MOVE => Ok(None),
         kind => Err(unknown(kind).into()),
     }
 }

@@ -125,6 +125,9 @@ row_kinds! {
     Awaited: Spool, super::archive::AWAITED, Shard;
     Undo: Spool, super::archive::UNDO, Shard;
     Wait: Spool, super::archive::WAIT, Shard;
+    LeftAccount: Spool, super::moves::LEFT, Shard;
+    Spooled: Spool, super::moves::SPOOLED, Shard;
+    MovedMessage: Spool, super::moves::MOVED_MESSAGE, Shard;
 }
 
 impl RowType {

@@ -25,6 +25,7 @@
 //! | `recovery`  | Mailbox, Spool      | deleted and held messages, and when they expire         |
 //! | `collections` | Mailbox           | calendars and address books, with their deleted objects |
 //! | `scheduling` | Mailbox, Spool     | incoming invitations that wait to be processed          |
+//! | `moves`     | Spool               | accounts and messages whose move can still be undone    |
 //! | `epoch`     | Spool               | the random number of the last restore                   |
 //! | `archive`   | Spool               | doomed bodies and undo rows, kept for the log archive   |
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
@@ -69,6 +70,8 @@ pub mod lineage;
 pub mod mailbox;
 pub mod message;
 pub mod metadata;
+#[doc(hidden)]
+pub mod moves;
 pub mod names;
 #[doc(hidden)]
 pub mod organisations;

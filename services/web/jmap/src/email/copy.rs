@@ -1,8 +1,11 @@
 //! Email/copy (RFC 8621 section 4.7). Each message is streamed from one account to the other.
 
+use std::collections::HashMap;
+
 use postino_jmap::id::EMAIL;
 use postino_jmap::set::{Checks, Set, SetResponse, check_properties};
 use postino_jmap::{Arguments, MethodError, Object, SetError, limits};
+use postino_proto::store::v1::AppendEntry;
 use serde_json::{Value, json};
 
 use super::create::finish_creations;
@@ -31,9 +34,11 @@ pub(crate) async fn copy(call: &mut Call, mut arguments: Arguments) -> Outcome {
     }
     let transition = Transition::begin(&index, &request)?;
     let (mut response, mut copied) = (SetResponse::default(), Vec::new());
+    let mut entries = HashMap::new();
     for (creation_id, object) in request.create {
         let outcome = copy_one(call, &index, (&source, &originals), object).await;
-        let outcome = outcome.map(|(original, created)| {
+        let outcome = outcome.map(|(original, (created, entry))| {
+            entries.extend(entry.map(|entry| (original, entry)));
             copied.push(EMAIL.format(original));
             created
         });
@@ -47,20 +52,21 @@ pub(crate) async fn copy(call: &mut Call, mut arguments: Arguments) -> Outcome {
             ("ifInState", json!(destroy_state)),
         ];
         let arguments = arguments.map(|(name, value)| (name.to_owned(), value));
-        let outcome = super::set::set(&mut source, Arguments(Object::from_iter(arguments))).await;
+        let arguments = Arguments(Object::from_iter(arguments));
+        let outcome = super::set::set_after_copy(&mut source, arguments, &entries).await;
         call.implicit
             .push(("Email/set", outcome.map(|it| source.with_account(it))));
     }
     Ok(response)
 }
 
-/// Returns the original's id, and the copy's entry in `created`.
+/// Returns the original's id, the copy's entry in `created`, and its log entry.
 async fn copy_one(
     call: &Call,
     index: &Index,
     (source, originals): (&Call, &Index),
     mut object: Object,
-) -> Result<(u64, Value), SetError> {
+) -> Result<(u64, (Value, Option<AppendEntry>)), SetError> {
     let mut checks = Checks::default();
     checks.take(check_properties(
         &object,

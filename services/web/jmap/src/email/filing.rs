@@ -7,7 +7,7 @@ use postino_jmap::{Object, SetError, date};
 use postino_message::{Limits, Scanner, keep};
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{
-    Account, AppendBegin, AppendFinish, AppendResponse, EmailFlags, EmailUpdate, ReadMessageRequest,
+    Account, AppendBegin, AppendEntry, AppendFinish, AppendResponse, EmailFlags, EmailUpdate, ReadMessageRequest,
 };
 use serde_json::Value;
 
@@ -66,13 +66,13 @@ impl Filing {
         self.complete(call, &appended).await
     }
 
-    /// Stores a copy of an email of another account.
+    /// Stores a copy of an email of another account. Also returns its log entry, if the shard is archived.
     pub(super) async fn copy(
         self,
         call: &Call,
         from: Account,
         email: &Email,
-    ) -> Result<Value, SetError> {
+    ) -> Result<(Value, Option<AppendEntry>), SetError> {
         let at = email.locations()[0];
         let source = ReadMessageRequest {
             account: Some(from),
@@ -88,7 +88,8 @@ impl Filing {
             .store()
             .copy_between_accounts(source, begin, finish)
             .await;
-        self.complete(call, &appended.map_err(refused)?).await
+        let appended = appended.map_err(refused)?;
+        Ok((self.complete(call, &appended).await?, appended.entry))
     }
 
     fn begin(&self, call: &Call, size: u64, upload_id: String) -> AppendBegin {

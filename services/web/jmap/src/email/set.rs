@@ -1,9 +1,11 @@
 //! Email/set (RFC 8621 section 4.6). All updates and destroys of a call are one commit in the store.
 
+use std::collections::HashMap;
+
 use postino_jmap::id::EMAIL;
 use postino_jmap::set::{Set, SetResponse};
 use postino_jmap::{Arguments, SetError};
-use postino_proto::store::v1::{EmailUpdate, UpdateEmailsRequest};
+use postino_proto::store::v1::{AppendEntry, EmailUpdate, UpdateEmailsRequest};
 use serde_json::Value;
 
 use super::{create, repeat, training, update};
@@ -11,7 +13,16 @@ use crate::call::{Call, Outcome};
 use crate::failure::{failed, refused};
 use crate::index::{Index, Transition};
 
-pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
+pub(crate) async fn set(call: &mut Call, arguments: Arguments) -> Outcome {
+    set_after_copy(call, arguments, &HashMap::new()).await
+}
+
+/// `copied` has the log entries that copied emails to another account, by the original's id.
+pub(super) async fn set_after_copy(
+    call: &mut Call,
+    mut arguments: Arguments,
+    copied: &HashMap<u64, AppendEntry>,
+) -> Outcome {
     let mut request = Set::take(&mut arguments)?;
     arguments.finish()?;
     let mut index = call.index().await?;
@@ -32,7 +43,10 @@ pub(crate) async fn set(call: &mut Call, mut arguments: Arguments) -> Outcome {
             .collect();
         transition.record_created(&index, &ids);
     }
-    let updates = updates(call, &index, &request, &mut response);
+    let mut updates = updates(call, &index, &request, &mut response);
+    for update in &mut updates {
+        update.copied = copied.get(&update.email).copied();
+    }
     if updates.is_empty() {
         return Ok(transition.finish(response));
     }

@@ -6,7 +6,7 @@
 use postino_imap::Selection;
 use postino_proto::convert;
 use postino_proto::store::v1::{
-    AppendBegin, AppendFinish, CopyMessagesResponse, MailboxState, ReadMessageRequest, UidPair,
+    AppendBegin, AppendEntry, AppendFinish, CopyMessagesResponse, MailboxState, ReadMessageRequest, UidPair,
 };
 use postino_types::Uid;
 
@@ -25,11 +25,12 @@ use crate::store_error::StoreError;
 const BATCH: u32 = 200;
 
 /// Copies the chosen messages of the selected mailbox, all or none. Expunged messages are left out.
+/// Also returns the log entry of the last copy, if the target's shard is archived.
 pub(in crate::imap) async fn copy(
     session: &mut Session,
     chosen: &Selection,
     target: &Place,
-) -> Result<CopyMessagesResponse, Failure> {
+) -> Result<(CopyMessagesResponse, Option<AppendEntry>), Failure> {
     // The user may have the right to insert, but not to expunge.
     let unrestricted = session.store()?.unrestricted(&target.account);
     let mut transfer = Transfer {
@@ -37,13 +38,15 @@ pub(in crate::imap) async fn copy(
         target,
         state: target.state().await.map_err(try_create)?,
         copied: Vec::new(),
+        last_entry: None,
     };
     let Err(failure) = transfer.run(session, chosen).await else {
-        return Ok(CopyMessagesResponse {
+        let response = CopyMessagesResponse {
             target_uid_validity: transfer.state.uid_validity,
             copied: transfer.copied,
             highest_mod_seq: None,
-        });
+        };
+        return Ok((response, transfer.last_entry));
     };
     let copies = transfer.copied.iter();
     let copies = sets::uids_to_ranges(copies.filter_map(|pair| Uid::new(pair.target).ok()));
@@ -65,6 +68,7 @@ struct Transfer<'a> {
     /// Of the target, at the start.
     state: MailboxState,
     copied: Vec<UidPair>,
+    last_entry: Option<AppendEntry>,
 }
 
 impl Transfer<'_> {
@@ -127,6 +131,7 @@ impl Transfer<'_> {
         if appended.mailbox != self.state.mailbox {
             return Err(Failure::No(None, "the target mailbox was replaced".into()));
         }
+        self.last_entry = appended.entry;
         self.copied.push(UidPair {
             source: row.uid.get(),
             target: appended.uid,

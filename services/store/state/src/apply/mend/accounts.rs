@@ -16,7 +16,7 @@ use postino_store_db::{DbError, Family};
 
 use super::counts::email_of;
 use super::entries::{self, Entry};
-use super::{Findings, HELD_MAIL, LostMessage, SET_PASSWORD, Shard, no_password};
+use super::{Findings, HELD_MAIL, LostMessage, SET_PASSWORD, Shard, moves, no_password};
 use crate::apply;
 use crate::model::account::{self, AccountRow};
 use crate::model::directory::{self, ControlRow};
@@ -33,16 +33,17 @@ pub(super) struct Held<'a> {
 }
 
 impl Held<'_> {
-    fn is_whole(&self) -> bool {
+    pub(super) fn is_whole(&self) -> bool {
         self.row.coming == 0 && (!self.row.gone || self.row.is_restorable())
     }
 
-    fn is_erased(&self) -> bool {
+    pub(super) fn is_erased(&self) -> bool {
         self.row.gone && self.row.moved_to == 0 && !self.row.is_restorable()
     }
 }
 
-pub(super) fn reconcile(shards: &[Shard], findings: &mut Findings) -> Result<(), DbError> {
+/// With `is_cut`, a change that came after the end of its shard is no loss.
+pub(super) fn reconcile(shards: &[Shard], is_cut: bool, findings: &mut Findings) -> Result<(), DbError> {
     let (dir, mut places) = (&shards[0], Vec::new());
     for tag in [directory::ACCOUNT, account_status::STATUS] {
         dir.db
@@ -73,6 +74,7 @@ pub(super) fn reconcile(shards: &[Shard], findings: &mut Findings) -> Result<(),
             shards,
             entry: Entry::read(dir, id, last_known)?,
             copies,
+            is_cut,
             findings: &mut *findings,
         };
         match account.mend() {
@@ -99,6 +101,7 @@ struct Account<'a> {
     shards: &'a [Shard],
     entry: Entry<'a>,
     copies: Vec<Held<'a>>,
+    is_cut: bool,
     findings: &'a mut Findings,
 }
 
@@ -130,8 +133,14 @@ impl<'a> Account<'a> {
             copy.row.last_move > home.row.last_move && ![0, number].contains(&copy.row.moved_to)
         };
         if home.row.leaving != 0 && is_elsewhere || self.copies.iter().any(has_left) {
-            let what = "only a copy from before its last move is left: later changes are lost";
-            self.findings.lost(number, &home.row.address, what);
+            let address = &home.row.address;
+            if self.is_cut {
+                let what = "its move is undone, since its new shard ends before it arrived";
+                self.findings.repaired(number, address, what);
+            } else {
+                let what = "only a copy from before its last move is left: later changes are lost";
+                self.findings.lost(number, address, what);
+            }
         } else if is_elsewhere || listed.is_some_and(|row| row.moving.is_some()) {
             let what = "it was moving, and stays on this shard, which has its newest copy";
             self.findings.repaired(number, &home.row.address, what);
@@ -214,10 +223,19 @@ impl<'a> Account<'a> {
         numbers.retain(|number| ![0, to].contains(number));
         for shard in numbers.iter().filter_map(|n| self.shards.get(*n as usize)) {
             let old = account::row(&shard.db, shard.space, id)?.unwrap_or_default();
+            // The account's shard ends before this move had closed or reopened it.
+            let is_ahead = old.last_move > home.row.last_move;
+            let is_intact = home.shard.gaps.is_empty();
+            if is_ahead && is_intact {
+                moves::drop_false_marks(shard, home.shard, id)?;
+            }
             if old.gone && old.moved_to == to {
                 continue;
             }
-            let left_out = only_ahead(shard, home, id)?;
+            let left_out = match self.is_cut || (is_intact && !is_ahead) {
+                true => Vec::new(),
+                false => only_ahead(shard, home, id)?,
+            };
             if !left_out.is_empty() {
                 let what = "its cancelled move had copied messages that its shard lacks; they were \
                     deleted, or are newer than the shard, and are listed";

@@ -8,6 +8,7 @@
 //! | the directory's rows   | `directory` | shard 0 has a [`Gap`]                      |
 //! | a mail shard's rows    | `mailboxes`, `queue`, `counts` | it has a gap            |
 //! | accounts across shards | `accounts`, `entries` | always                           |
+//! | undoable moves         | `moves`     | the log was archived                       |
 //! | missing bodies         | `bodies`    | the caller has found some                  |
 
 mod accounts;
@@ -18,6 +19,7 @@ mod directory;
 mod entries;
 mod gap;
 mod mailboxes;
+mod moves;
 mod queue;
 mod sorter;
 
@@ -184,10 +186,12 @@ pub fn mend(shards: &[Shard], scratch: &Db) -> Result<Findings, DbError> {
         newest.feature_level = newest.feature_level.max(row.feature_level);
         newest.last_email = newest.last_email.max(row.last_email);
     }
+    let is_cut = is_archive_cut(shards)?;
     for shard in shards {
         shard.prepare(&newest)?;
         shard.repair_archive(&mut findings)?;
     }
+    moves::repair_left(mail, &mut findings)?;
     if !directory.gaps.is_empty() {
         directory::repair(directory, &mut findings)?;
     }
@@ -199,11 +203,21 @@ pub fn mend(shards: &[Shard], scratch: &Db) -> Result<Findings, DbError> {
     for shard in mail {
         queue::list_old(shard, forgotten_ms, &mut findings)?;
     }
-    accounts::reconcile(shards, &mut findings)?;
+    accounts::reconcile(shards, is_cut, &mut findings)?;
+    moves::repair_messages(shards, &mut findings)?;
     if !directory.gaps.is_empty() {
         directory::finish(directory, &mut findings)?;
     }
     Ok(findings)
+}
+
+/// Whether the shards are intact and archived. Each then lacks only what came after its end.
+fn is_archive_cut(shards: &[Shard]) -> Result<bool, DbError> {
+    let mut is_archived = false;
+    for shard in shards {
+        is_archived |= crate::model::archive::state(&shard.db, shard.space)?.is_on();
+    }
+    Ok(is_archived && shards.iter().all(|shard| shard.gaps.is_empty()))
 }
 
 impl Shard {

@@ -80,6 +80,9 @@ impl RowType {
             | Self::PendingItip
             | Self::ItipState
             | Self::ItipByAge
+            | Self::LeftAccount
+            | Self::Spooled
+            | Self::MovedMessage
             | Self::Story => Vec::new(),
         })
     }
