@@ -75,10 +75,7 @@ mod tests {
     fn local(account: u64, shard: u32) -> Recipient {
         Recipient {
             address: format!("{account}.{shard}@example.org"),
-            local: Some(LocalTarget {
-                account,
-                shard,
-            }),
+            local: Some(LocalTarget { account, shard }),
             ..Recipient::default()
         }
     }

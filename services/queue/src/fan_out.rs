@@ -146,7 +146,11 @@ fn states_of(letter: &Letter, groups: &[u32]) -> Vec<RecipientState> {
 }
 
 /// The message for one page of members.
-fn page(parent: Parent<'_>, groups: &[u32], recipients: Vec<Recipient>) -> Result<NewLetter, CallError> {
+fn page(
+    parent: Parent<'_>,
+    groups: &[u32],
+    recipients: Vec<Recipient>,
+) -> Result<NewLetter, CallError> {
     let Parent { id, letter, .. } = parent;
     let new_id = parent.child_id("page", groups.iter().map(u32::to_string), &recipients);
     let new_id = new_id.ok_or_else(|| CallError::Refused("no queue id can be made".into()))?;

@@ -342,7 +342,11 @@ async fn let_go(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(),
     Ok(())
 }
 
-async fn let_go_page(context: &Accounts, id: u64, moving: &AccountMove) -> Result<ImportAnswer, Status> {
+async fn let_go_page(
+    context: &Accounts,
+    id: u64,
+    moving: &AccountMove,
+) -> Result<ImportAnswer, Status> {
     let command = FinishImportCommand {
         account: id,
         r#move: moving.id,
@@ -477,7 +481,11 @@ async fn bring(context: &Accounts, id: u64, moving: &AccountMove) -> Result<(), 
 
 /// An archived shard releases the rows of an account that has left only after that move is over. If the
 /// account comes back soon, they must not wait for the reaper.
-async fn open_import(context: &Accounts, to: u32, command: OpenImportCommand) -> Result<Answer, Status> {
+async fn open_import(
+    context: &Accounts,
+    to: u32,
+    command: OpenImportCommand,
+) -> Result<Answer, Status> {
     let deadline = Instant::now() + context.config.forward_patience.get();
     loop {
         let kind = Kind::OpenImport(command);

@@ -327,7 +327,9 @@ impl Planner<'_, '_> {
             let mut facts = vec![format!("{kind} {} {}", job.recipient, job.account)];
             facts.extend(to.iter().map(ToString::to_string));
             let release_ms = Some(delivery.envelope.release_ms).filter(|it| *it <= delivery.now_ms);
-            delivery.id.derive(self.shard, release_ms.unwrap_or(0), &facts)
+            delivery
+                .id
+                .derive(self.shard, release_ms.unwrap_or(0), &facts)
         } else {
             QueueId::mint(self.shard, delivery.now_ms, fastrand::u64(..))
         };

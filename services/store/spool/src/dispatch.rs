@@ -11,8 +11,8 @@ use postino_store_db::Family;
 use postino_store_request::body::{self, Octets};
 use postino_store_request::convert;
 use postino_store_state::levels;
-use postino_store_state::model::{Rows, moves};
 use postino_store_state::model::spool::{self, LetterRow};
+use postino_store_state::model::{Rows, moves};
 use tonic::{Request, Response, Status};
 
 use super::{SpoolService, letter, outbox, parts, suspensions};

@@ -92,7 +92,9 @@ impl Scheduler {
             messages.push(self.check(id, message)?);
         }
         if effects.processed != 0 && !messages.is_empty() {
-            let ids = self.reply_ids(account, effects.processed, &messages).await?;
+            let ids = self
+                .reply_ids(account, effects.processed, &messages)
+                .await?;
             for (message, id) in messages.iter_mut().zip(ids) {
                 replace_id(&mut request.changes, &message.id.to_string(), id);
                 message.id = id;

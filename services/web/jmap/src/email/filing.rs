@@ -7,7 +7,8 @@ use postino_jmap::{Object, SetError, date};
 use postino_message::{Limits, Scanner, keep};
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{
-    Account, AppendBegin, AppendEntry, AppendFinish, AppendResponse, EmailFlags, EmailUpdate, ReadMessageRequest,
+    Account, AppendBegin, AppendEntry, AppendFinish, AppendResponse, EmailFlags, EmailUpdate,
+    ReadMessageRequest,
 };
 use serde_json::Value;
 

@@ -6,7 +6,8 @@
 use postino_imap::Selection;
 use postino_proto::convert;
 use postino_proto::store::v1::{
-    AppendBegin, AppendEntry, AppendFinish, CopyMessagesResponse, MailboxState, ReadMessageRequest, UidPair,
+    AppendBegin, AppendEntry, AppendFinish, CopyMessagesResponse, MailboxState, ReadMessageRequest,
+    UidPair,
 };
 use postino_types::Uid;
 

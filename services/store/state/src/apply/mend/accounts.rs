@@ -43,7 +43,11 @@ impl Held<'_> {
 }
 
 /// With `is_cut`, a change that came after the end of its shard is no loss.
-pub(super) fn reconcile(shards: &[Shard], is_cut: bool, findings: &mut Findings) -> Result<(), DbError> {
+pub(super) fn reconcile(
+    shards: &[Shard],
+    is_cut: bool,
+    findings: &mut Findings,
+) -> Result<(), DbError> {
     let (dir, mut places) = (&shards[0], Vec::new());
     for tag in [directory::ACCOUNT, account_status::STATUS] {
         dir.db

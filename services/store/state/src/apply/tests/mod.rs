@@ -23,6 +23,7 @@ mod lineage;
 mod mailboxes;
 mod mending;
 mod moving;
+mod moving_cuts;
 mod names;
 mod organisations;
 mod packs;
