@@ -26,6 +26,10 @@ pub enum ClusterCommand {
         #[arg(long)]
         wait: bool,
     },
+    /// Close the primary for a planned switch to its standby, and wait until all its mail is archived.
+    Demote(crate::demote::Demote),
+    /// After a failover, add the mail that only the former primary has, from its backup or salvage.
+    Merge(postino_transfer::restore::merge::MergeArgs),
     /// Erase the messages that `cluster verify` lists as lost. Try `restore --account` first.
     DiscardLost(DiscardLost),
     /// Turn stopped stores into a new cluster with new ids. Use it on a clone, or after all stores
@@ -38,6 +42,8 @@ pub enum ClusterCommand {
 pub async fn run(command: ClusterCommand, target: Target) -> Result<(), AdminError> {
     let (count, wait) = match command {
         ClusterCommand::Nodes(action) => return cluster::run(action, target).await,
+        ClusterCommand::Demote(command) => return command.run(&target).await,
+        ClusterCommand::Merge(arguments) => return arguments.run(&target).await,
         ClusterCommand::DiscardLost(command) => return command.run(&target).await,
         ClusterCommand::Renew(arguments) => return arguments.run(&target).await,
         ClusterCommand::Shards { count, wait } => (count, wait),

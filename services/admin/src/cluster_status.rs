@@ -111,7 +111,9 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
     };
     let id = data_encoding::HEXLOWER.encode(&identity.cluster_id);
     // Without a leader of the control group there is still what this node knows.
-    let overview = cluster_reach::look(target, &answer).await;
+    let asked = crate::demote::Switch::of(target);
+    let (overview, switch) = tokio::join!(cluster_reach::look(target, &answer), asked);
+    let switch = switch?;
     let archive = match overview.is_ok() {
         true => crate::log_archive::summary(target).await,
         false => None,
@@ -129,6 +131,7 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
         if let Some((_, figures)) = archive {
             all["archive"] = figures;
         }
+        switch.add_to(&mut all);
         match overview {
             Ok(overview) => {
                 all["nodes"] = json!(rows(overview.nodes, node_row));
@@ -148,6 +151,7 @@ pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
     if let Some((line, _)) = archive {
         output::line(&line);
     }
+    switch.show();
     if groups.iter().any(|group| group.remote_held) {
         output::line(&HELD);
     }

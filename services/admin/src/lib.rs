@@ -26,6 +26,7 @@ mod cluster_verify;
 mod cluster_wait;
 mod confirmation;
 mod deleted_mail;
+mod demote;
 mod details;
 pub mod directory;
 mod discard_lost;

@@ -18,7 +18,8 @@ use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, BodyChunk, DeliverBegin,
     DeliverResult, DkimKeys, FollowEvent, FollowRequest, GetLetterRequest, Letter, ListDueRequest,
     ListDueResponse, MessageProgress, PastHolders, Peer, ReadLetterBodyRequest, RecordKind,
-    ReleaseLeaseRequest, RenewLeaseRequest, SettleRequest, TrackMessagesRequest,
+    ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest,
+    TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, QueueId, Reply};
 use prost::Message as _;
@@ -63,6 +64,10 @@ impl Store for StoreClient {
 
     async fn renew(&self, request: RenewLeaseRequest) -> Result<bool, CallError> {
         Ok(self.renew_lease(request).await?.held)
+    }
+
+    async fn renewal(&self, request: RenewLeaseRequest) -> Result<RenewLeaseResponse, CallError> {
+        Ok(self.renew_lease(request).await?)
     }
 
     async fn release(&self, request: ReleaseLeaseRequest) -> Result<(), CallError> {

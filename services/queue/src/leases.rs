@@ -145,7 +145,7 @@ impl Leases {
             loop {
                 tokio::select! {
                     _ = &mut work => return,
-                    () = self.renewed(&lease) => {}
+                    () = self.renewed(&lease, &leave) => {}
                     Ok(()) = peers.changed() => {
                         if !peers.borrow().suggests_shard(shard) {
                             tracing::info!(shard, "handing the shard over to another process");
@@ -181,8 +181,8 @@ impl Leases {
         }
     }
 
-    /// Waits for the time to renew and renews once.
-    async fn renewed(&self, lease: &Lease) {
+    /// Waits for the time to renew and renews once. Cancels `leave` if the shard is closing.
+    async fn renewed(&self, lease: &Lease, leave: &CancellationToken) {
         let activity = lease.tenure.activity();
         let due = match activity.is_quiet() {
             true => self.terms.shared_renewal(*START, lease.tenure.deadline()),
@@ -201,12 +201,20 @@ impl Leases {
             ttl_ms: crate::schedule::millis(self.terms.ttl),
             idle: renewal == Renewal::Idle,
         };
-        match self.store.renew(request).await {
-            Ok(true) => {
+        match self.store.renewal(request).await {
+            Ok(answer) if answer.held => {
+                if answer.closing && !leave.is_cancelled() {
+                    let shard = lease.shard.get();
+                    tracing::info!(
+                        shard,
+                        "the cluster is demoted or fenced; giving the shard up"
+                    );
+                    leave.cancel();
+                }
                 lease.tenure.extend(self.terms.deadline(asked));
                 activity.renewed(renewal);
             }
-            Ok(false) => lease.tenure.lose(),
+            Ok(_) => lease.tenure.lose(),
             Err(error) => {
                 tracing::debug!(shard = lease.shard.get(), %error, "lease not renewed yet");
                 sleep(self.terms.ttl / 20).await;

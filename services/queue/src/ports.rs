@@ -8,7 +8,8 @@ use postino_proto::routing::v1::{ExpandGroupRequest, ExpandGroupResponse, Hosts,
 use postino_proto::store::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, AnnounceRequest, DeliverBegin, DeliverResult,
     DkimKeys, FollowEvent, FollowRequest, Letter, ListDueRequest, ListDueResponse, MessageProgress,
-    Peer, ReleaseLeaseRequest, RenewLeaseRequest, SettleRequest, TrackMessagesRequest,
+    Peer, ReleaseLeaseRequest, RenewLeaseRequest, RenewLeaseResponse, SettleRequest,
+    TrackMessagesRequest,
 };
 use postino_types::{Domain, EmailAddress, QueueId, Reply};
 
@@ -43,6 +44,12 @@ pub trait Store: Send + Sync + 'static {
     ) -> Result<AcquireLeaseResponse, CallError>;
     /// Keeps a lease; false if it is lost.
     async fn renew(&self, request: RenewLeaseRequest) -> Result<bool, CallError>;
+    /// As [`renew`](Self::renew), with whether the shard is closing. By default it is not.
+    #[doc(hidden)]
+    async fn renewal(&self, request: RenewLeaseRequest) -> Result<RenewLeaseResponse, CallError> {
+        let (held, closing) = (self.renew(request).await?, false);
+        Ok(RenewLeaseResponse { held, closing })
+    }
     /// Gives a lease back.
     async fn release(&self, request: ReleaseLeaseRequest) -> Result<(), CallError>;
     /// A page of the due-time index.

@@ -66,19 +66,46 @@ pub(crate) async fn run(context: Jobs, group: Group, stop: CancellationToken) {
 async fn lead(context: &Jobs, group: &Group, term: u64) {
     if group.shard().is_control() {
         tokio::join!(
-            complete(context),
+            while_open(context, group),
             context.archiver.lead(group),
-            postino_store_directory::index_aliases(&context.shards, group),
-            crate::domain_usage::keep(&context.shards, group, context.config.census_interval.get()),
             end_holds(context, group),
-            expire_history(&context.shards, &context.config, group),
-            context.accounts.conduct_moves(),
             scrub::run(&context.scrubber, context.config.scrub_interval),
             placement::conduct(&context.placer, group)
         );
         return;
     }
     start_lease(context, group, term).await;
+    let interval = context.config.census_interval.get();
+    tokio::join!(
+        while_open(context, group),
+        end_holds(context, group),
+        census::keep(&context.census, &context.shards, group, interval),
+        context.archiver.lead(group)
+    );
+}
+
+/// Runs the jobs that change the shard or its bucket, except while the cluster is demoted or fenced.
+async fn while_open(context: &Jobs, group: &Group) {
+    loop {
+        context.archiver.until_open(group.shard()).await;
+        tokio::select! {
+            () = context.archiver.until_closed(group.shard()) => {}
+            () = change(context, group) => return,
+        }
+    }
+}
+
+async fn change(context: &Jobs, group: &Group) {
+    if group.shard().is_control() {
+        tokio::join!(
+            complete(context),
+            postino_store_directory::index_aliases(&context.shards, group),
+            crate::domain_usage::keep(&context.shards, group, context.config.census_interval.get()),
+            expire_history(&context.shards, &context.config, group),
+            context.accounts.conduct_moves()
+        );
+        return;
+    }
     let reaping = async {
         let mut reaper = Reaper::default();
         loop {
@@ -89,19 +116,14 @@ async fn lead(context: &Jobs, group: &Group, term: u64) {
             }
         }
     };
-    let interval = context.config.census_interval.get();
-    let counting = census::keep(&context.census, &context.shards, group, interval);
     let upkeep = crate::upkeep::run(&context.shards, group);
     let waking = postino_store_mailbox::wake_snoozed(&context.shards, group);
     let expiring = expire_history(&context.shards, &context.config, group);
     tokio::join!(
         reaping,
         expiring,
-        end_holds(context, group),
-        counting,
         upkeep,
         context.packs.run(group),
-        context.archiver.lead(group),
         postino_store_mailbox::expire_kept(&context.shards, group),
         waking
     );

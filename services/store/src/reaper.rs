@@ -10,14 +10,14 @@ use std::time::Duration;
 use postino_clock::now_ms;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::{ReapAnswer, ReapCommand};
+use postino_proto::store::v1::{ReapAnswer, ReapCommand, RecordKind};
 use postino_store_cluster::config::StoreConfig;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::{DbError, Family, Space};
 use postino_store_raft::Group;
 use postino_store_state::levels;
 use postino_store_state::model::spool::{self, ShardRow, UploadRow};
-use postino_store_state::model::{Rows, archive, decode, scheduling};
+use postino_store_state::model::{Rows, archive, decode, epoch, merge, scheduling};
 use tokio::time::Instant;
 use tonic::Status;
 
@@ -29,6 +29,8 @@ const CATCH_UP: u32 = 2;
 pub(crate) struct Reaper {
     accepted: Floor,
     filed: Floor,
+    /// A merge point begins only with a new cluster, so its absence is final.
+    is_merged: bool,
 }
 
 /// The time before which marks go, and when it was that.
@@ -55,6 +57,8 @@ impl Floor {
 struct Standing {
     accepted: Option<u64>,
     filed: Option<u64>,
+    /// The cluster was restored or promoted.
+    has_epoch: bool,
 }
 
 impl Standing {
@@ -82,7 +86,12 @@ impl Standing {
             }
             floor => Some(floor),
         };
-        Ok(Self { accepted, filed })
+        let has_epoch = epoch::of(rows, space)? != 0;
+        Ok(Self {
+            accepted,
+            filed,
+            has_epoch,
+        })
     }
 }
 
@@ -101,6 +110,16 @@ impl Reaper {
         }
     }
 
+    /// Whether `postino cluster merge` may still need the deduplication records.
+    async fn awaits_merge(&mut self, shards: &Shards) -> bool {
+        if !self.is_merged {
+            let client = shards.client();
+            let point = client.record(RecordKind::Cluster, merge::POINT).await;
+            self.is_merged = matches!(point, Ok(None));
+        }
+        !self.is_merged
+    }
+
     /// Returns whether there may be more.
     async fn reap_page(
         &mut self,
@@ -115,13 +134,17 @@ impl Reaper {
         let (now, instant) = (now_ms(), Instant::now());
         let before = |ttl: postino_config::Duration| now.saturating_sub(ttl.as_millis());
         let (accepted, filed) = (before(config.accepted_ttl), before(config.filed_ttl));
-        let command = ReapCommand {
+        let mut command = ReapCommand {
             uploads_before_ms: before(config.upload_ttl),
-            accepted_before_ms: self.accepted.advance(standing.accepted, accepted, instant),
-            filed_before_ms: self.filed.advance(standing.filed, filed, instant),
-            appended_before_ms: before(config.appended_ttl),
             limit: config.reap_page,
+            ..ReapCommand::default()
         };
+        if !(standing.has_epoch && self.awaits_merge(shards).await) {
+            command.accepted_before_ms =
+                self.accepted.advance(standing.accepted, accepted, instant);
+            command.filed_before_ms = self.filed.advance(standing.filed, filed, instant);
+            command.appended_before_ms = before(config.appended_ttl);
+        }
         let due = shards.look(group.shard(), move |snapshot, space| {
             is_due(snapshot, space, &command, now).map_err(broken)
         });

@@ -8,7 +8,9 @@
 mod bases;
 mod blocking;
 mod config;
+mod demotion;
 mod duty;
+mod fence;
 mod metrics;
 mod owner;
 mod progress;
@@ -118,7 +120,11 @@ impl Archiver {
         let work = async {
             let has_identity = nodes.wait_for(Option::is_some).await.is_ok();
             if has_identity {
-                tokio::join!(self.keep_uploading(), self.keep_steering());
+                tokio::join!(
+                    self.keep_uploading(),
+                    self.keep_steering(),
+                    self.keep_fencing()
+                );
             }
         };
         stop.run_until_cancelled(work).await;

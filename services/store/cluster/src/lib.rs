@@ -16,6 +16,7 @@ mod admission;
 mod ask;
 pub mod backup;
 mod balancer;
+mod closure;
 pub mod config;
 mod count;
 pub mod damage;

@@ -8,9 +8,18 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use postino_store_state::model::archive::ClosedRow;
 use postino_store_state::model::spool::LeaseRow;
 use postino_types::ShardId;
 use tokio::time::Instant;
+
+/// How long a fenced shard renews its lease, for a queue process that ignores the request to give it back.
+const FENCED_DRAIN_MS: u64 = 120_000;
+
+/// Whether a closed shard still lets the running attempts end.
+pub(crate) fn is_draining(row: ClosedRow, now_ms: u64) -> bool {
+    !row.sealed && (row.fenced_by == 0 || now_ms.abs_diff(row.since_ms) < FENCED_DRAIN_MS)
+}
 
 /// The leases of the shards that this node leads.
 #[derive(Debug, Default)]

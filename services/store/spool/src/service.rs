@@ -270,7 +270,10 @@ impl Spool for SpoolService {
         let term = group.leadership().borrow().term;
         let now = Instant::now();
         let ttl = self.lease_ttl(request.ttl_ms);
+        let closure = self.shards.closure(group.shard())?;
+        let closing = closure.is_some();
         let held = row.epoch == request.lease_epoch
+            && closure.is_none_or(|it| crate::lease::is_draining(it, postino_clock::now_ms()))
             && row.holder == request.holder
             && !self
                 .leases

@@ -44,6 +44,7 @@ use nodes::backup::Backups;
 use nodes::checksums::Comparer;
 use nodes::placement::NodeAdmin;
 use nodes::restores::RestoreAdmin;
+use nodes::switchover::SwitchoverAdmin;
 use people::directories::LdapAdmin;
 use queue::admin_queue::QueueAdmin;
 use queue::tracking::TrackingAdmin;
@@ -57,6 +58,7 @@ pub(crate) struct AdminServices {
     directory: DirectoryAdmin,
     queue: QueueAdmin,
     mail: MailAdmin,
+    switchover: SwitchoverAdmin,
     dkim: DkimAdmin,
     packs: Packs,
     reports: ReportAdmin,
@@ -95,6 +97,12 @@ impl AdminServices {
         let AdminParts { config, shards, .. } = parts;
         let audit = AuditLog::new(Arc::clone(&config), shards.clone());
         let history = parts.spool.history();
+        let switchover = SwitchoverAdmin {
+            shards: shards.clone(),
+            everywhere: parts.everywhere.clone(),
+            archiver: parts.archiver.clone(),
+            leases: parts.spool.leases(),
+        };
         let queue = QueueAdmin {
             shards: shards.clone(),
             spool: parts.spool,
@@ -112,6 +120,7 @@ impl AdminServices {
         let external = people::external::ExternalService::new(directory.clone(), audit.clone());
         Self {
             directory,
+            switchover,
             mail: MailAdmin {
                 everywhere: parts.everywhere.clone(),
                 audit: audit.clone(),

@@ -5,3 +5,4 @@ pub(crate) mod checksums;
 mod console;
 pub(super) mod placement;
 pub(super) mod restores;
+pub(super) mod switchover;

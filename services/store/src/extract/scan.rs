@@ -69,14 +69,14 @@ pub(super) fn account(
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Whereabouts {
+pub(super) enum Whereabouts {
     Here,
     Moved(u32),
     Unknown,
 }
 
 /// An account that is locked for a move still has all its rows. One that is arriving has only some.
-fn whereabouts(row: Option<&account::AccountRow>) -> Whereabouts {
+pub(super) fn whereabouts(row: Option<&account::AccountRow>) -> Whereabouts {
     match row {
         Some(row) if row.moved_to != 0 => Whereabouts::Moved(row.moved_to),
         Some(row) if !row.gone && row.coming == 0 => Whereabouts::Here,
@@ -280,7 +280,7 @@ impl<'a> Scan<'a> {
 }
 
 /// The message as IMAP returns it.
-fn octets(row: EmailRow) -> Result<Vec<Octets>, DbError> {
+pub(super) fn octets(row: EmailRow) -> Result<Vec<Octets>, DbError> {
     let content = EmailContent::decode(row.content).map_err(DbError::corrupt)?;
     let content = content.with_delivery_fields_placed();
     let mut octets = delivered(&content.segments, &row.body, 0, 0)?;

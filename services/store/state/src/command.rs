@@ -76,6 +76,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::Append(_)
         | Kind::AppendAll(_)
         | Kind::AppendImported(_)
+        | Kind::Merge(_)
         | Kind::ImportMailbox(_)
         | Kind::CreateMailbox(_)
         | Kind::BackfillCatalog(_)
@@ -234,6 +235,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::Delegated(command) => Some(command.account),
         Kind::ChangeScripts(command) => Some(command.account),
         Kind::Accept(_)
+        | Kind::Merge(_)
         | Kind::BackfillCatalog(_)
         | Kind::WakeEmails(_)
         | Kind::Settle(_)

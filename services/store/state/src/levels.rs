@@ -259,6 +259,7 @@ pub fn needed(kind: &Kind) -> u32 {
         Kind::Checksum(mark) if mark.bodies_upto > 0 => PARTIAL_MARKS,
         Kind::Checksum(_) | Kind::RaiseLevel(_) => MARKS,
         Kind::SetEpoch(_) => RESTORES,
+        Kind::Merge(_) => ARCHIVE,
         Kind::Archived(_) | Kind::Closed(_) => ARCHIVE,
         Kind::Hold(_) | Kind::EndHold(_) | Kind::ReleaseRemote(_) => BACKUPS,
         Kind::CloseForMove(close) if close.for_good => EARLY_REOPENING,

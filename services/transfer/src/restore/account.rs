@@ -420,7 +420,7 @@ fn find<'a>(live: &'a [MailboxState], name: &MailboxName) -> Option<&'a MailboxS
     live.iter().find(|state| state.name == name.as_str())
 }
 
-fn message(
+pub(super) fn message(
     row: &MessageRow,
     pieces: &[Bytes],
     source: &str,

@@ -4,6 +4,8 @@ mod account;
 mod collections;
 mod groups;
 mod kept;
+#[doc(hidden)]
+pub mod merge;
 mod recreate;
 mod renamed;
 mod repair;

@@ -50,6 +50,7 @@ handlers! {
     backups: crate::admin::Backups = backup backup_objects backup_reader;
     restores: crate::admin::RestoreAdmin = restores;
     archiver: postino_store_archive::Archiver = log_archive;
+    switchover: crate::admin::SwitchoverAdmin = switchover;
     packs: crate::admin::Packs = bucket;
     audit: crate::admin::AuditLog = audit;
 }

@@ -58,6 +58,8 @@ pub(super) struct Filing<'a> {
     filed: Vec<u32>,
     /// The email of the current recipient's copy, if that makes a scheduling message pending.
     itip: Option<u64>,
+    /// The queue id that its emails record, for a merge after a failover.
+    origin: Option<QueueId>,
 }
 
 impl<'a> Filing<'a> {
@@ -73,6 +75,7 @@ impl<'a> Filing<'a> {
             emails: 0,
             filed: Vec::new(),
             itip: None,
+            origin: None,
         }
     }
 
@@ -99,6 +102,7 @@ impl<'a> Filing<'a> {
             }
             Err(halt) => return Err(halt),
         };
+        self.origin = commit.is_archived().then_some(*id);
         let plan = target.destination.as_ref().and_then(|to| to.plan.as_ref());
         let plan = plan.filter(|_| commit.shard.level() >= levels::SIEVE);
         let report = if let Some(reason) = hidden(commit, target) {
@@ -259,7 +263,7 @@ impl<'a> Filing<'a> {
                 (None, Some(edit)) => {
                     let body = edits.body(commit, edit)?;
                     let (content, size) = with_fields(&edit.email, edit.email_size, target);
-                    let email = commit.put_email(content, size, body);
+                    let email = commit.put_email(self.with_origin(content), size, body);
                     message_row(commit, email, size)
                 }
                 (None, None) => self.message_for(commit, target)?,
@@ -363,7 +367,14 @@ impl<'a> Filing<'a> {
             commit.share_body(self.body, 1)?;
         }
         self.emails += 1;
-        Ok(commit.put_email(content, size, self.body.to_vec()))
+        Ok(commit.put_email(self.with_origin(content), size, self.body.to_vec()))
+    }
+
+    fn with_origin(&self, content: Bytes) -> Bytes {
+        match &self.origin {
+            Some(id) => crate::model::merge::with_origin(&content, id),
+            None => content,
+        }
     }
 
     /// Counts who shares the email; returns the recipients that it was filed for, and whether an

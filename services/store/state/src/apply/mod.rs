@@ -50,6 +50,8 @@ mod mailbox;
 mod mailbox_edit;
 #[doc(hidden)]
 pub mod mend;
+#[doc(hidden)]
+pub mod merge;
 mod message_writes;
 mod metadata;
 mod names;
@@ -261,6 +263,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::Append(command) => append::append(commit, command),
         Kind::AppendAll(command) => append_all::append_all(commit, command),
         Kind::AppendImported(command) => source_uids::append_imported(commit, command),
+        Kind::Merge(command) => merge::merge(commit, command),
         Kind::ImportMailbox(command) => source_uids::import_mailbox(commit, &command),
         Kind::CreateMailbox(command) => mailbox::create(commit, &command),
         Kind::DeleteMailbox(command) => mailbox::delete(commit, &command),

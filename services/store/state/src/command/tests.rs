@@ -1166,6 +1166,38 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "01 a2160b 090100000000000000 1001",
         ),
         (
+            Kind::Merge(proto::MergeCommand {
+                subject: Some(proto::merge_command::Subject::Emails(proto::MergedEmails {
+                    account: 1,
+                    step: 2,
+                    emails: vec![proto::merged_emails::Email {
+                        email: 3,
+                        queue_id: "q".into(),
+                        recipients: vec![4],
+                    }],
+                })),
+            }),
+            "01 f22910 0a0e 0801 1002 1a08 0803 120171 1a0104",
+        ),
+        (
+            Kind::Merge(proto::MergeCommand {
+                subject: Some(proto::merge_command::Subject::Message(
+                    proto::MergedMessage {
+                        queue_id: "q".into(),
+                        check: true,
+                        envelope: "e".into(),
+                        email: "m".into(),
+                        trace: "t".into(),
+                        recipients: vec![proto::RecipientState::default()],
+                        upload_id: "u".into(),
+                        chunks: 8,
+                        size: 9,
+                    },
+                )),
+            }),
+            "01 f22919 1217 0a0171 1001 1a0165 22016d 2a0174 3200 3a0175 4008 4809",
+        ),
+        (
             Kind::RestoreKept(proto::RestoreKeptCommand {
                 account: 1,
                 ids: vec![2],

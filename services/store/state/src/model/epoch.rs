@@ -40,9 +40,21 @@ pub(crate) fn email(epoch: u64, shard: ShardId, number: u64) -> u64 {
     if epoch == 0 {
         return plain;
     }
-    // Fibonacci hashing spreads the epochs over the whole range.
-    let offset = epoch.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 2;
-    RESTORED_EMAIL | ((plain + offset) % RESTORED_EMAIL)
+    RESTORED_EMAIL | ((plain + offset(epoch)) % RESTORED_EMAIL)
+}
+
+/// The shard and the number from which this epoch makes an email id. Ids of other epochs give any.
+pub(crate) fn parse_email(epoch: u64, id: u64) -> Option<(u32, u64)> {
+    if (epoch == 0) != (id < RESTORED_EMAIL) {
+        return None;
+    }
+    let plain = (id - offset(epoch)) % RESTORED_EMAIL;
+    Some((u32::try_from(plain >> 44).ok()?, plain % (1 << 44)))
+}
+
+/// Fibonacci hashing spreads the epochs over the whole range.
+fn offset(epoch: u64) -> u64 {
+    epoch.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 2
 }
 
 /// Adds `jump` to the state in a row of documents. Changes since an earlier state are no longer known.

@@ -31,6 +31,7 @@
 //! | `kinds`     |                     | every kind of row, and what it moves and goes with      |
 //! | `records`   | Directory           | shared records, and when they expire                    |
 //! | `restored`  | Spool, Directory    | the queue's hold and the pause of erasure after a restore |
+//! | `merge`     | Directory, Dedupe   | what a merge after a failover needs                     |
 //! | `grants`    | Directory           | administrators' grants                                  |
 //! | `groups`    | Directory           | groups, their members, and groups by member             |
 //! | `organisations` | Directory       | the domains of each organisation                        |
@@ -68,6 +69,8 @@ pub mod layout;
 #[doc(hidden)]
 pub mod lineage;
 pub mod mailbox;
+#[doc(hidden)]
+pub mod merge;
 pub mod message;
 pub mod metadata;
 #[doc(hidden)]

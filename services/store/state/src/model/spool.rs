@@ -408,11 +408,17 @@ pub fn filed_account(row: &[u8]) -> Option<u64> {
 /// When the letter was minted whose mark has this key, without shard and generation; `None` if it
 /// is no such key.
 pub fn filed_minted_ms(tail: &[u8]) -> Option<u64> {
+    filed_id(tail).map(QueueId::unix_millis)
+}
+
+/// The queue id in such a key.
+#[doc(hidden)]
+pub fn filed_id(tail: &[u8]) -> Option<QueueId> {
     let (tag, rest) = tail.split_first()?;
     let (turned, recipient) = rest.split_at_checked(24)?;
     let (unique, shard) = std::str::from_utf8(turned).ok()?.split_at_checked(20)?;
     let id: QueueId = format!("{shard}{unique}").parse().ok()?;
-    (*tag == FILED && recipient.len() == 4).then(|| id.unix_millis())
+    (*tag == FILED && recipient.len() == 4).then_some(id)
 }
 
 /// Whether a mark is, or may be, of an account.

@@ -27,6 +27,11 @@ impl Sink {
         Ok(folder)
     }
 
+    /// The account's id.
+    pub(crate) fn account_id(&self) -> u64 {
+        self.account.id()
+    }
+
     /// The messages of the mailbox with this id. Changes nothing.
     pub(crate) async fn stored(&self, mailbox: u64) -> Result<Vec<Stored>, AdminError> {
         let mut stored = Vec::new();

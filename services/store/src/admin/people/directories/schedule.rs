@@ -56,7 +56,8 @@ impl LdapAdmin {
     pub(in crate::admin) async fn schedule(&self) {
         loop {
             tokio::time::sleep(TICK).await;
-            let Ok(group) = self.shards.led(ShardId::CONTROL) else {
+            let group = self.shards.led(ShardId::CONTROL).ok();
+            let Some(group) = group.filter(|it| !self.shards.is_closed(it.shard())) else {
                 self.runs.retain(|_| false);
                 continue;
             };

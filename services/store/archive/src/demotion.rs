@@ -1,0 +1,69 @@
+//! The marker of a planned demotion. It tells the standby that the archive has all of the primary's mail.
+
+use postino_store_cluster::backup::log::Demotion;
+use tonic::Status;
+
+use crate::survey::Survey;
+use crate::{Archiver, detached};
+
+impl Archiver {
+    /// Fails unless the archive leads from a base backup to the present without a gap.
+    #[postino_boxed::boxed]
+    pub async fn check_followable(&self, history: &str) -> Result<(), Status> {
+        self.check_base(history, &self.ask_all().await).await
+    }
+
+    async fn check_base(&self, history: &str, survey: &Survey) -> Result<(), Status> {
+        let (archive, name) = (self.reachable()?, history.to_owned());
+        let base = detached(move || archive.bases(&name)).await?.pop();
+        let mut replicas = survey.nodes.iter().flat_map(|node| &node.shards);
+        let is_followable = base.is_some_and(|base| {
+            replicas.all(|it| {
+                let start = base.positions.get(&it.shard);
+                it.history != history || start.is_some_and(|start| start.index >= it.since)
+            })
+        });
+        match is_followable {
+            true => Ok(()),
+            false => Err(Status::failed_precondition(
+                "the archive needs a new base backup before a standby can follow it, and only an \
+                 open cluster takes one; see postino archive status",
+            )),
+        }
+    }
+
+    /// Writes the marker once the archive reaches `ends`, the log indexes of the shards from 0. Returns the
+    /// shards that it does not reach yet.
+    #[postino_boxed::boxed]
+    pub async fn mark_demoted(
+        &self,
+        history: &str,
+        ends: &[u64],
+        undrained: &[u32],
+    ) -> Result<Vec<u32>, Status> {
+        let demotion = Demotion {
+            time_ms: postino_clock::now_ms(),
+            ends: (0..).zip(ends.iter().copied()).collect(),
+            undrained: undrained.to_vec(),
+        };
+        let survey = self.ask_all().await;
+        self.check_base(history, &survey).await?;
+        let mut behind = Vec::new();
+        for (shard, end) in &demotion.ends {
+            behind.extend((survey.uploaded(history, *shard) < *end).then_some(*shard));
+        }
+        if behind.is_empty() {
+            let (archive, history) = (self.reachable()?, history.to_owned());
+            detached(move || archive.demote(&history, &demotion)).await?;
+        }
+        Ok(behind)
+    }
+
+    /// Deletes the marker. Fails unless the newest claim is this cluster's, before and after.
+    #[postino_boxed::boxed]
+    pub async fn clear_demotion(&self) -> Result<(), Status> {
+        let (archive, history) = (self.reachable()?, self.confirm().await?.history);
+        detached(move || archive.clear_demotion(&history)).await?;
+        self.confirm().await.map(drop)
+    }
+}

@@ -1,0 +1,146 @@
+//! `postino cluster merge`: adds the mail that a former primary took after a standby was promoted.
+//!
+//! It reads each shard of the backup once. The stores decide what is known, and remember what was merged.
+
+mod mailboxes;
+mod queue;
+mod summary;
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+
+use clap::Args;
+use postino_client::{AdminClient, Channel};
+use postino_proto::admin::v1::bucket_client::BucketClient;
+use postino_proto::admin::v1::{FinishMergeRequest, GetMergePointRequest, MergeMailRequest};
+use postino_proto::store::v1::merge_command::Subject;
+use postino_proto::store::v1::{AccountEntry, AccountState, MergeCommand, MergePoint};
+use postino_store::backup::{LaterMail, Location, Source};
+use serde_json::json;
+
+use crate::progress::{Progress, Unit};
+use crate::target::Target;
+use crate::{AdminError, output, pages};
+use summary::Summary;
+
+const NOTHING: &str = "this cluster has nothing to merge: it was not promoted in a failover, or \
+    the merge is finished";
+const OTHERWISE: &str =
+    "postino restore BACKUP --account ADDRESS adds an account's mail from any backup";
+
+/// The arguments of `postino cluster merge`.
+#[derive(Debug, Args)]
+pub struct MergeArgs {
+    /// A backup or salvage of the former primary: a directory, or s3://BUCKET/PREFIX.
+    #[arg(required_unless_present = "finish")]
+    backup: Option<PathBuf>,
+    /// Count the messages that would be added, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Declare that nothing is left to merge. Deduplication records expire again, and later merges are
+    /// refused.
+    #[arg(long, conflicts_with_all = ["backup", "dry_run"])]
+    finish: bool,
+    #[command(flatten)]
+    keys: postino_command::KeyArgs,
+}
+
+impl MergeArgs {
+    /// Runs `postino cluster merge`. Fails after the summary if mail is left out.
+    #[postino_boxed::boxed(local)]
+    pub async fn run(self, target: &Target) -> Result<(), AdminError> {
+        let admin = target.admin()?;
+        let Some(backup) = &self.backup else {
+            return finish(target, &admin).await;
+        };
+        let point = admin.get_merge_point(GetMergePointRequest {}).await?.point;
+        let point = point.ok_or_else(|| refusal(NOTHING.to_owned()))?;
+        let source = Source::open(&Location::parse(backup)?, self.keys.keyring()?).await?;
+        let former: String = point.cluster.iter().map(|it| format!("{it:02x}")).collect();
+        if source.cluster() != former {
+            return Err(refusal(format!(
+                "the backup is of cluster {}, but the former primary is {former}",
+                source.cluster()
+            )));
+        }
+        let entries = pages::accounts(&admin, "").await?.into_iter();
+        let active = entries.filter(|entry| entry.state() == AccountState::Active);
+        let merge = Merge {
+            accounts: active.map(|entry| (entry.account, entry)).collect(),
+            request: MergeMailRequest {
+                backup: backup.display().to_string(),
+                dry_run: self.dry_run,
+                cluster: point.cluster.clone(),
+                ..MergeMailRequest::default()
+            },
+            progress: Progress::new(Unit::Messages, 0),
+            target,
+            admin,
+            source,
+        };
+        let mut summary = Summary::new(former, merge.source.taken_ms(), self.dry_run);
+        let outcome = merge.shards(&point, &mut summary).await;
+        merge.progress.end();
+        summary.print(outcome, target.json)
+    }
+}
+
+fn refusal(why: String) -> AdminError {
+    AdminError::Known {
+        error: Box::new(AdminError::Input(why)),
+        next: OTHERWISE,
+    }
+}
+
+async fn finish(target: &Target, admin: &AdminClient) -> Result<(), AdminError> {
+    let was_open = admin.finish_merge(FinishMergeRequest {}).await?.point;
+    let sentence = match was_open {
+        Some(_) => "the merge is finished; the former primary's volumes can be emptied",
+        None => NOTHING,
+    };
+    let result = json!({ "finished": was_open.is_some() });
+    output::done(target.json, sentence, &result);
+    Ok(())
+}
+
+/// One run of the command.
+struct Merge<'a> {
+    target: &'a Target,
+    admin: AdminClient,
+    source: Source,
+    /// The accounts of this cluster, by id: an address may have changed hands since the promotion.
+    accounts: HashMap<u64, AccountEntry>,
+    /// What all requests have in common.
+    request: MergeMailRequest,
+    progress: Progress,
+}
+
+impl Merge<'_> {
+    async fn shards(&self, point: &MergePoint, summary: &mut Summary) -> Result<(), AdminError> {
+        let shards = self.source.shard_count();
+        for shard in 1..=shards {
+            self.progress
+                .step(&format!("merging shard {shard} of {shards}"));
+            let mail = LaterMail::read(&self.source, shard, point).await?;
+            self.mailboxes(&mail, summary).await?;
+            self.queue(shard, &mail, summary).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns, for each email or for the message, whether the cluster knows it.
+    async fn propose(&self, shard: u32, subject: Subject) -> Result<Vec<bool>, AdminError> {
+        let subject = Some(subject);
+        let request = MergeMailRequest {
+            shard,
+            command: Some(MergeCommand { subject }),
+            ..self.request.clone()
+        };
+        Ok(self.admin.merge_mail(request).await?.known)
+    }
+
+    fn bucket(&self) -> Result<BucketClient<Channel>, AdminError> {
+        let (channel, max) = self.target.reach(&self.target.endpoint()?)?;
+        Ok(BucketClient::new(channel).max_decoding_message_size(max))
+    }
+}

@@ -1,0 +1,121 @@
+//! What a merge has added, and what it has left out.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::{AdminError, output};
+
+/// Messages of one account, or of the queue.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Counts {
+    /// Added by this run; in a dry run, to be added.
+    pub(super) merged: u64,
+    /// The cluster has them, or its users have deleted them.
+    pub(super) known: u64,
+}
+
+/// Messages that have no place in this cluster.
+#[derive(Debug, Serialize)]
+struct Omission {
+    account: String,
+    which: String,
+    messages: u64,
+    reason: String,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Summary {
+    cluster: String,
+    taken_ms: u64,
+    dry_run: bool,
+    accounts: BTreeMap<String, Counts>,
+    pub(super) queue: Counts,
+    unplaced: Vec<Omission>,
+}
+
+impl Summary {
+    pub(super) fn new(cluster: String, taken_ms: u64, dry_run: bool) -> Self {
+        Self {
+            cluster,
+            taken_ms,
+            dry_run,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn row(&mut self, address: &str) -> &mut Counts {
+        self.accounts.entry(address.to_owned()).or_default()
+    }
+
+    /// Lists messages that are left out, unless there are none.
+    pub(super) fn omit(&mut self, account: &str, which: &str, messages: usize, reason: &str) {
+        self.unplaced.extend((messages > 0).then(|| Omission {
+            account: account.to_owned(),
+            which: which.to_owned(),
+            messages: messages as u64,
+            reason: reason.to_owned(),
+        }));
+    }
+
+    /// Prints it, also after a failure. Fails if the merge has, or has left something out.
+    pub(super) fn print(
+        self,
+        outcome: Result<(), AdminError>,
+        json: bool,
+    ) -> Result<(), AdminError> {
+        let is_complete = outcome.is_ok() && self.unplaced.is_empty();
+        if !is_complete {
+            output::bad_news();
+        }
+        let row = |(account, it): (&String, &Counts)| json!({ "account": account, "merged": it.merged, "known": it.known });
+        let rows: Vec<Value> = self.accounts.iter().map(row).collect();
+        let merged: u64 = self.accounts.values().map(|it| it.merged).sum();
+        let known: u64 = self.accounts.values().map(|it| it.known).sum();
+        let error = outcome.err().map(|error| error.to_string());
+        let result = json!({
+            "cluster": self.cluster,
+            "taken_ms": self.taken_ms,
+            "dry_run": self.dry_run,
+            "merged": merged,
+            "known": known,
+            "accounts": rows,
+            "queue": self.queue,
+            "unplaced": self.unplaced,
+            "complete": is_complete,
+            "error": error,
+        });
+        if !json && !rows.is_empty() {
+            output::rows(false, &["account", "merged", "known"], &rows);
+        }
+        output::done(json, &self.sentence(merged, known), &result);
+        if !json && !self.unplaced.is_empty() {
+            output::line(&"\nnot merged:");
+            let columns = ["account", "which", "messages", "reason"];
+            output::rows(false, &columns, &self.unplaced);
+        }
+        if let Some(error) = error {
+            let error = output::harmless(&error);
+            output::aside(&format_args!(
+                "postino: the merge is unfinished: {error}\n      -> repeat the command"
+            ));
+        }
+        is_complete.then_some(()).ok_or(AdminError::Shown)
+    }
+
+    fn sentence(&self, merged: u64, known: u64) -> String {
+        let mut sentence = format!(
+            "{} {} to mailboxes and {} to the queue; {} already known",
+            if self.dry_run { "would add" } else { "added" },
+            output::counted(merged, "message", "messages"),
+            self.queue.merged,
+            known + self.queue.known
+        );
+        if self.queue.merged > 0 && !self.dry_run {
+            sentence +=
+                "\nthe queued messages do not leave for other servers until: postino queue release";
+        }
+        sentence
+    }
+}
