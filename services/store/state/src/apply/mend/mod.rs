@@ -205,6 +205,7 @@ pub fn mend(shards: &[Shard], scratch: &Db) -> Result<Findings, DbError> {
     }
     accounts::reconcile(shards, is_cut, &mut findings)?;
     moves::repair_messages(shards, &mut findings)?;
+    moves::redirect_queued(shards)?;
     if !directory.gaps.is_empty() {
         directory::finish(directory, &mut findings)?;
     }

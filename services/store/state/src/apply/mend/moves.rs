@@ -1,16 +1,20 @@
 //! Completes or undoes the moves that an archived shard could still undo.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
+use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::AppendEntry;
 use postino_store_db::{DbError, Family};
+use prost::Message;
 
 use super::accounts::Held;
 use super::{Findings, Shard, u64_at};
 use crate::apply::{undo_leave, undo_move};
 use crate::model::account::{self, AccountRow, Standing};
 use crate::model::moves::{self, MovedMessageRow};
-use crate::model::{Flow, Rows, decode, last_u64, spool};
+use crate::model::spool::{self, LetterRow};
+use crate::model::{Flow, Rows, decode, directory, last_u64};
 
 /// Clears away each account that has left and has arrived elsewhere. The others become leaving accounts
 /// again, and `accounts` opens them.
@@ -88,6 +92,43 @@ pub(super) fn repair_messages(shards: &[Shard], findings: &mut Findings) -> Resu
                  {stranded}"
             );
             findings.lost(shard.number(), "", what);
+        }
+    }
+    Ok(())
+}
+
+/// Leaves a tombstone where a queued message expects an account whose move to there is in no shard's log.
+/// Without one, the message would bounce.
+pub(super) fn redirect_queued(shards: &[Shard]) -> Result<(), DbError> {
+    let mut targets = BTreeSet::new();
+    for shard in shards.iter().skip(1) {
+        let letters = shard.tagged(spool::LETTER);
+        shard.db.visit(Family::Spool, &letters, &mut |_, value| {
+            let letter: LetterRow = decode(Bytes::copy_from_slice(value))?;
+            let envelope = Envelope::decode(letter.envelope).unwrap_or_default();
+            let local = envelope.recipients.iter().filter_map(|to| to.local);
+            targets.extend(local.map(|to| (to.shard, to.account)));
+            Ok(Flow::Continue(()))
+        })?;
+    }
+    for (number, id) in targets {
+        let Some(shard) = shards.get(number as usize).filter(|_| number > 0) else {
+            continue;
+        };
+        if account::row(&shard.db, shard.space, id)?.is_some() {
+            continue;
+        }
+        let entry = directory::find_account(&shards[0].db, shards[0].space, id)?;
+        if let Some(entry) = entry.filter(|entry| entry.shard != number) {
+            let tombstone = AccountRow {
+                gone: true,
+                moved_to: entry.shard,
+                ..AccountRow::default()
+            };
+            shard.change(|commit| {
+                commit.put_account(id, &tombstone);
+                Ok(())
+            })?;
         }
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! Moves of accounts and messages between archived shards, cut at every position and mended.
 
+use postino_proto::mail::v1::LocalTarget;
 use postino_store_raft::Place;
 
 use super::archiving::{archived, rows};
@@ -317,6 +318,29 @@ fn an_account_is_whole_on_one_shard_wherever_its_move_is_cut() {
         let emails = [home, other].map(|shard| world.shards[shard].emails());
         assert_eq!(emails, [5, 0], "{ends:?}");
     });
+}
+
+#[test]
+fn a_queued_message_finds_an_account_whose_whole_move_is_missing() {
+    let mut world = World::new();
+    let recipient = Recipient {
+        local: Some(LocalTarget {
+            account: 1,
+            shard: 2,
+        }),
+        ..Recipient::default()
+    };
+    let envelope = Envelope {
+        recipients: vec![recipient],
+        ..Envelope::default()
+    };
+    let command = AcceptCommand {
+        envelope: envelope.encode_to_vec().into(),
+        ..accept_command(50, &[], 1)
+    };
+    world.step(1, Kind::Accept(command), 100);
+    assert!(!world.mend().has_losses());
+    assert_eq!(world.standing(2), Standing::Moved(SHARD));
 }
 
 #[test]
