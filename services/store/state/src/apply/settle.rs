@@ -43,7 +43,7 @@ fn files_locally(letter: &SettledLetter) -> bool {
         })
 }
 
-fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> Outcome<()> {
+pub(super) fn settle_letter(commit: &mut Commit<'_>, settled: SettledLetter) -> Outcome<()> {
     let id = queue_id(&settled.queue_id)?;
     let key = spool::progress(commit.space(), &id);
     let Some(old) = commit.rows.row::<ProgressRow>(Family::Spool, key)? else {

@@ -18,6 +18,7 @@ mod counts;
 mod directory;
 mod entries;
 mod gap;
+mod later;
 mod mailboxes;
 mod moves;
 mod queue;
@@ -30,6 +31,7 @@ use postino_store_raft::{CommittedEntry, Place};
 
 pub use bodies::Wanted;
 pub use gap::Gap;
+pub use later::{Later, Purges};
 
 use super::commit::{Commit, Outcome, Rejection};
 use crate::model::message::MessageRow;

@@ -1,0 +1,210 @@
+//! Keeps later revocations. No app password, token or right is taken over that was granted later.
+
+use postino_proto::store::v1::{AdminRole, Credential, Grant, LoginTokenKind, SetDisabledCommand};
+use postino_store_db::{DbError, Family};
+
+use super::{Account, Newest};
+use crate::apply::directory::record_disabled;
+use crate::apply::mend::{Finding, NO_PASSWORD, Shard};
+use crate::model::{Rows, account, directory, grants, names};
+
+pub(super) fn keep_credential(
+    account: &Account<'_>,
+    newest: &Newest<'_>,
+) -> Result<Option<Finding>, DbError> {
+    let (id, home) = (account.id, account.home);
+    let old = account::find_credential(&home.db, home.space, id)?;
+    let new = account::find_credential(&newest.home.db, newest.home.space, id)?;
+    let (Some(old), Some(new)) = (old, new) else {
+        return Ok(None);
+    };
+    // Mending has made up the newest one.
+    if new.password_hash == NO_PASSWORD {
+        return Ok(None);
+    }
+    let (mut kept, said) = revoke(&old, new);
+    if kept == old {
+        return Ok(None);
+    }
+    kept.epoch = old.epoch + 1;
+    home.change(|commit| {
+        commit.put(Family::Mailbox, account::credential(home.space, id), &kept);
+        Ok(())
+    })?;
+    if kept.disabled && !old.disabled {
+        let profile = names::profile(&newest.directory.db, newest.directory.space, id)?;
+        let command = SetDisabledCommand {
+            account: id,
+            disabled: true,
+            by_source: profile.disabled_by_source,
+        };
+        // A removed account has no entry.
+        let recorded = account
+            .directory
+            .change(|commit| record_disabled(commit, &command).map(drop));
+        super::refusal(recorded)?;
+    }
+    Ok((!said.is_empty()).then(|| account.finding(said.join("; "))))
+}
+
+/// `old` with the password and second factor of `new`, and without the logins that `new` lacks. Also says what has
+/// changed, except for ended sessions.
+fn revoke(old: &Credential, new: Credential) -> (Credential, Vec<String>) {
+    let mut said = Vec::new();
+    // A rehash appends a proof of the imported hash, after a space.
+    let import = |of: &Credential| of.import_id.split(' ').next().map(str::to_owned);
+    let is_rehashed = !old.import_id.is_empty() && import(old) == import(&new);
+    let mut kept = old.clone();
+    if new.password_hash != old.password_hash && !is_rehashed {
+        said.push("its newest password".to_owned());
+        kept = Credential {
+            epoch: old.epoch,
+            app_passwords: kept.app_passwords,
+            disabled: old.disabled,
+            web: kept.web,
+            ..new.clone()
+        };
+    }
+    if new.disabled && !old.disabled {
+        said.push("it is disabled".to_owned());
+        kept.disabled = true;
+    }
+    kept.app_passwords.retain(|password| {
+        let is_valid = new.app_passwords.iter().any(|it| it.mac == password.mac);
+        said.extend((!is_valid).then(|| format!("app password {:?} is revoked", password.name)));
+        is_valid
+    });
+    let newest = new.web.unwrap_or_default();
+    if kept.web.is_some() || newest.totp.is_some() {
+        let web = kept.web.get_or_insert_default();
+        web.tokens.retain(|token| {
+            let is_valid = newest.tokens.iter().any(|it| it.hash == token.hash);
+            let is_named = !is_valid && token.kind() != LoginTokenKind::Session;
+            said.extend(is_named.then(|| format!("token {:?} is revoked", token.name)));
+            is_valid
+        });
+        if web.totp.as_ref().map(|it| &it.secret) != newest.totp.as_ref().map(|it| &it.secret) {
+            said.push("its newest TOTP setting".to_owned());
+        }
+        // Also with the same secret: a recovery code works only once.
+        web.totp = newest.totp;
+        web.enrolment.take_if(|it| Some(&*it) != newest.enrolment.as_ref());
+    }
+    (kept, said)
+}
+
+pub(super) fn keep_grant(account: &Account<'_>, newest: &Shard) -> Result<Option<Finding>, DbError> {
+    let (id, dir) = (account.id, account.directory);
+    let Some(old) = grants::find(&dir.db, dir.space, id)? else {
+        return Ok(None);
+    };
+    let mut kept = common(&old, &grants::find(&newest.db, newest.space, id)?.unwrap_or_default());
+    for domain in std::mem::take(&mut kept.domains) {
+        let key = directory::domain(dir.space, &domain);
+        let row = Rows::get(&dir.db, Family::Directory, key)?;
+        kept.domains.extend(row.map(|_| domain));
+    }
+    if kept == old {
+        return Ok(None);
+    }
+    let is_revoked = !kept.global && kept.domains.is_empty();
+    dir.change(|commit| {
+        let key = grants::key(dir.space, id);
+        match is_revoked {
+            true => commit.rows.delete(Family::Directory, key),
+            false => commit.put(Family::Directory, key, &kept),
+        }
+        Ok(())
+    })?;
+    Ok(Some(account.finding(match is_revoked {
+        true => "its admin rights are revoked",
+        false => "its admin rights are reduced",
+    })))
+}
+
+/// The rights that both grants give.
+fn common(old: &Grant, new: &Grant) -> Grant {
+    let rank = |role: &AdminRole| match role {
+        AdminRole::ReadOnly => 0,
+        AdminRole::HelpDesk => 1,
+        AdminRole::Full => 2,
+    };
+    let covers = |grant: &Grant, domain: &String| grant.global || grant.domains.contains(domain);
+    let named = if old.global { new } else { old };
+    let domains = named.domains.iter().filter(|it| covers(new, it));
+    Grant {
+        global: old.global && new.global,
+        domains: domains.cloned().collect(),
+        role: std::cmp::min_by_key(old.role(), new.role(), rank).into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use postino_proto::store::v1::{AppPassword, LoginToken, WebLogins};
+
+    use super::*;
+
+    /// With one app password and one API token for each name.
+    fn credential(hash: &str, names: &[&'static str]) -> Credential {
+        let password = |name: &&'static str| AppPassword {
+            name: (*name).to_owned(),
+            mac: Bytes::from_static(name.as_bytes()),
+            ..AppPassword::default()
+        };
+        let token = |name: &&'static str| LoginToken {
+            name: (*name).to_owned(),
+            hash: Bytes::from_static(name.as_bytes()),
+            kind: LoginTokenKind::Mail.into(),
+            ..LoginToken::default()
+        };
+        Credential {
+            password_hash: hash.to_owned(),
+            app_passwords: names.iter().map(password).collect(),
+            web: Some(Box::new(WebLogins {
+                tokens: names.iter().map(token).collect(),
+                ..WebLogins::default()
+            })),
+            ..Credential::default()
+        }
+    }
+
+    #[test]
+    fn revoked_logins_stay_revoked_and_later_ones_are_not_added() {
+        let old = credential("old", &["phone", "laptop"]);
+        let (kept, said) = revoke(&old, credential("new", &["laptop", "tablet"]));
+        assert_eq!(kept, credential("new", &["laptop"]));
+        assert_eq!(said.len(), 3, "{said:?}");
+        assert_eq!(revoke(&old, old.clone()), (old, Vec::new()));
+    }
+
+    #[test]
+    fn an_account_is_disabled_if_it_was_then_or_is_now() {
+        let (enabled, mut disabled) = (credential("same", &[]), credential("same", &[]));
+        disabled.disabled = true;
+        assert!(revoke(&enabled, disabled.clone()).0.disabled);
+        assert!(revoke(&disabled, enabled).0.disabled);
+    }
+
+    #[test]
+    fn a_rehash_is_no_new_password() {
+        let (mut old, mut new) = (credential("{MD5}", &[]), credential("$argon2id$", &[]));
+        (old.import_id, new.import_id) = ("import:a".to_owned(), "import:a proof".to_owned());
+        assert_eq!(revoke(&old, new), (old, Vec::new()));
+    }
+
+    #[test]
+    fn admin_rights_only_shrink() {
+        let grant = |domains: &[&str], role: AdminRole| Grant {
+            global: domains.is_empty(),
+            domains: domains.iter().map(|it| (*it).to_owned()).collect(),
+            role: role.into(),
+        };
+        let (all, a) = (grant(&[], AdminRole::Full), grant(&["a"], AdminRole::Full));
+        assert_eq!((common(&all, &a), common(&a, &all)), (a.clone(), a.clone()));
+        assert_eq!(common(&all, &Grant::default()), Grant::default());
+        let both = grant(&["a", "b"], AdminRole::ReadOnly);
+        assert_eq!(common(&both, &a), grant(&["a"], AdminRole::ReadOnly));
+    }
+}
