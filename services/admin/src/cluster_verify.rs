@@ -34,6 +34,8 @@ struct ReplicaRow {
     voter: bool,
     index: u64,
     checksum: Option<String>,
+    /// The same without the bodies.
+    rows_checksum: Option<String>,
     /// Rows of the shard, and bodies of letters.
     rows: u64,
     bodies: u64,
@@ -152,6 +154,8 @@ fn row(shard: u32, index: u64, replica: ReplicaChecksum) -> ReplicaRow {
         index,
         checksum: Some(data_encoding::HEXLOWER.encode(&checksum.digest))
             .filter(|digits| !digits.is_empty()),
+        rows_checksum: Some(data_encoding::HEXLOWER.encode(&checksum.rows))
+            .filter(|digits| !digits.is_empty()),
         rows: checksum.row_count,
         bodies: checksum.body_count,
         result,
@@ -166,6 +170,7 @@ fn unknown(shard: u32, error: &AdminError) -> ReplicaRow {
         voter: false,
         index: 0,
         checksum: None,
+        rows_checksum: None,
         rows: 0,
         bodies: 0,
         result: error.to_string(),

@@ -57,7 +57,11 @@ pub mod backup {
     };
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
     #[doc(hidden)]
-    pub use postino_store_state::apply::mend::{Finding, Findings, LostMessage};
+    pub use postino_store_cluster::backup::{
+        RewindOptions, RewindReport, ShardEnd, restorable_times, rewind,
+    };
+    #[doc(hidden)]
+    pub use postino_store_state::apply::mend::{Finding, Findings, Later, LostMessage, Purges};
 
     pub use postino_store_cluster::backup::{
         BackupError, Listed, Location, Manifest, Page, Pruning, Retention, Series, ShardFile,

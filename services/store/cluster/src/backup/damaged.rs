@@ -154,6 +154,34 @@ fn skip(
     Ok((intact.with_mended(mended), skipped))
 }
 
+/// The base of a log archive without its damaged chunks of bodies, and their faults. A log cannot be replayed on
+/// mended rows, so other damage is refused.
+pub(super) fn without_damaged_bodies(
+    base: Source,
+    tell: &Tell,
+) -> Result<(Source, Vec<String>), BackupError> {
+    let Some(backup) = base.unlocked() else {
+        return Ok((base, Vec::new()));
+    };
+    let (mut lists, mut files) = (BTreeMap::new(), Vec::new());
+    let numbers = || 0..=base.shard_count();
+    tell(Told::Begin(numbers().map(|it| base.shard_bytes(it)).sum()));
+    for shard in numbers() {
+        let survey = survey_chunks(backup, shard, tell)?;
+        if survey.is_lost || !survey.gaps.is_empty() {
+            return Err(BackupError::Refused(format!(
+                "{}; the log cannot be replayed on this base backup: choose a time before it, or \
+                 restore {} by itself with --skip-damaged",
+                survey.damage.join("; "),
+                base.summary().location
+            )));
+        }
+        files.extend(survey.damage);
+        lists.extend(survey.list.map(|list| (shard, list)));
+    }
+    Ok((base.with_lists(lists), files))
+}
+
 /// The fault of a file. Any other error may be temporary, and ends the restore.
 pub(super) fn damage(error: BackupError) -> Result<String, BackupError> {
     match error {
@@ -314,7 +342,7 @@ fn load(
 }
 
 /// Records the bodies that the state needs, and that are in no intact chunk.
-fn lose_bodies(intact: &Source, state: &Shard, scratch: &Scratch) -> Result<Findings, BackupError> {
+pub(super) fn lose_bodies(intact: &Source, state: &Shard, scratch: &Scratch) -> Result<Findings, BackupError> {
     let mut wanted = state.wanted(&scratch.db).map_err(unusable)?;
     let mut rows = intact.rows(state.number(), Scope::Bodies(&|_| true))?;
     while let Some(page) = rows.next()? {

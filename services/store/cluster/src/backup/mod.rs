@@ -12,6 +12,7 @@
 //! | the log archive's base backups | `bases` takes, pins and prunes them |
 //! | [`check_objects`] | `objects`, which also copies the objects of packs into a backup and back |
 //! | [`restore()`] | `restore`; `renew` says which rows change |
+//! | a moment of a log archive | `rewind` replays it in a scratch database |
 //! | without a quorum, or with damage | `salvage` reads stopped stores; `restore::in_place` renews them; `damaged` skips files |
 //!
 //! How the cuts of the shards fit together is in `apply/hold.rs`.
@@ -51,6 +52,7 @@ mod references;
 mod renew;
 mod restore;
 mod retention;
+mod rewind;
 mod rows;
 mod salvage;
 mod series;
@@ -83,6 +85,8 @@ pub(crate) use renew::{Renewal, epoch_of};
 pub use restore::in_place::{RENEWING, Renewed, renew};
 pub use restore::{Restored, Skip, restore, restore_from};
 pub use retention::Retention;
+#[doc(hidden)]
+pub use rewind::{RewindOptions, RewindReport, ShardEnd, restorable_times, rewind};
 pub use rows::Page;
 #[doc(hidden)]
 pub use salvage::{SalvageReport, ShardOrigin, salvage};

@@ -170,6 +170,9 @@ impl Needs {
 
 /// The packs of a shard whose objects are needed, without their keys. Blocks.
 fn needed_packs(source: &Source, shard: u32) -> Result<Vec<Pack>, BackupError> {
+    if let Some(rewound) = &source.rewound {
+        return Ok(rewound.packs[shard as usize].clone());
+    }
     // Formats 1 and 2 are older than packs.
     let Some(unlocked) = source.unlocked() else {
         return Ok(Vec::new());

@@ -13,6 +13,7 @@ use super::index::{Chunk, ChunkList, Indexed};
 use super::manifest::{Manifest, ShardFile};
 use super::objects::Rehoming;
 use super::references::{self, References};
+use super::rewind::{Rewound, RewoundRows};
 use super::rows::{Page, ShardRows};
 use super::storage::Storage;
 use super::verify::{Depth, read_all};
@@ -25,6 +26,8 @@ pub struct Source {
     manifest: Arc<Manifest>,
     /// After [`Self::skip_damaged`].
     mended: Option<Arc<Mended>>,
+    /// A moment of a log archive. The other fields but the manifest are then those of its base.
+    pub(super) rewound: Option<Arc<Rewound>>,
     /// `None` in formats 1 and 2.
     chunked: Option<Arc<Unlocked>>,
     /// In a restore that has uploaded the backup's objects.
@@ -47,6 +50,7 @@ impl Source {
             storage,
             manifest: Arc::new(manifest),
             mended: None,
+            rewound: None,
             chunked: chunked.transpose()?,
             rehoming: None,
         })
@@ -60,7 +64,11 @@ impl Source {
     /// Its figures.
     pub fn summary(&self) -> Summary {
         let index = self.indexed().map(|backup| &backup.index);
-        Summary::new(self.storage.location(), &self.manifest, index)
+        let mut summary = Summary::new(self.storage.location(), &self.manifest, index);
+        if let Some(rewound) = &self.rewound {
+            summary.bucket_bytes = rewound.packs.iter().flatten().map(|it| it.size).sum();
+        }
+        summary
     }
 
     pub(super) fn indexed(&self) -> Option<&Indexed> {
@@ -88,6 +96,9 @@ impl Source {
 
     /// About how many bytes of keys and values a shard has, at most; 0 for an unknown shard.
     pub fn shard_bytes(&self, shard: u32) -> u64 {
+        if let Some(rewound) = &self.rewound {
+            return rewound.shard_bytes(shard);
+        }
         if let Some(backup) = self.indexed() {
             let entry = backup.index.shards.get(shard as usize);
             return entry.map_or(0, |entry| entry.list.bytes);
@@ -153,6 +164,11 @@ impl Source {
         self
     }
 
+    pub(super) fn with_rewound(mut self, manifest: Manifest, rewound: Arc<Rewound>) -> Self {
+        (self.manifest, self.rewound) = (Arc::new(manifest), Some(rewound));
+        self
+    }
+
     /// Tells apart the backups of one cluster and time whose rows differ. Empty for an ordinary one.
     pub(super) fn edition(&self) -> String {
         let index = self.indexed().map(|backup| &backup.index);
@@ -162,7 +178,9 @@ impl Source {
             .mended
             .iter()
             .map(|it| format!("/mended-{}", it.digest));
-        salvaged.into_iter().chain(mended).collect()
+        let rewound = self.rewound.iter().filter_map(|it| it.digest.get());
+        let rewound = rewound.map(|digest| format!("/archive-{digest}"));
+        salvaged.into_iter().chain(mended).chain(rewound).collect()
     }
 
     /// The rows as they are stored. Formats 1 and 2 give all, whatever the scope is.
@@ -172,6 +190,9 @@ impl Source {
                 "the backup has no shard {shard}"
             )));
         };
+        if let Some(rewound) = &self.rewound {
+            return Ok(Rows::Rewound(Box::new(rewound.rows(shard, scope)?)));
+        }
         if let Some(mended) = &self.mended
             && let Some(rows) = mended.rows(shard, scope)?
         {
@@ -198,6 +219,7 @@ pub(super) enum Rows {
     Files(Box<ShardRows>),
     Chunks(Box<ChunkRows>),
     Mended(Box<MendedRows>),
+    Rewound(Box<RewoundRows>),
 }
 
 impl Rows {
@@ -206,6 +228,7 @@ impl Rows {
             Self::Files(rows) => rows.head(),
             Self::Chunks(rows) => rows.head(),
             Self::Mended(rows) => rows.head(),
+            Self::Rewound(rows) => rows.head(),
         }
     }
 
@@ -214,6 +237,7 @@ impl Rows {
             Self::Files(rows) => rows.next(),
             Self::Chunks(rows) => rows.next(),
             Self::Mended(rows) => rows.next(),
+            Self::Rewound(rows) => rows.next(),
         }
     }
 
@@ -222,6 +246,7 @@ impl Rows {
             Self::Files(rows) => rows.damaged(what),
             Self::Chunks(rows) => rows.damaged(what),
             Self::Mended(rows) => rows.damaged(what),
+            Self::Rewound(rows) => rows.damaged(what),
         }
     }
 }

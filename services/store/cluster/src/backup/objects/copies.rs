@@ -146,10 +146,13 @@ pub(in crate::backup) fn verify_copies(
     depth: Depth,
     tell: &Tell,
 ) -> Result<(), BackupError> {
-    let backup = source.indexed();
-    let Some(backup) = backup.filter(|it| it.index.shards[shard as usize].object_bytes > 0) else {
+    let Some(backup) = source.indexed() else {
         return Ok(());
     };
+    let entry = backup.index.shards.get(shard as usize);
+    if entry.is_none_or(|entry| entry.object_bytes == 0) {
+        return Ok(());
+    }
     let copies = source.copies(shard);
     for pack in needed_packs(source, shard)? {
         let Some(chunk) = copies.find(&pack)? else {
