@@ -240,8 +240,8 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
-    /// Create a new cluster from a backup, or restore one account into the running cluster. A new
-    /// cluster holds messages for other servers until "queue release".
+    /// Create a new cluster from a backup or a log archive, or restore one account into the running
+    /// cluster. A new cluster holds messages for other servers until "queue release".
     Restore(RestoreCommand),
     /// Show the audit log of admin actions.
     Audit {

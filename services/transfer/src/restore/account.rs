@@ -15,6 +15,7 @@ use postino_store::backup::{SavedAccount, SavedMailbox, Source};
 use postino_types::{EmailAddress, MailboxName};
 
 use super::collections::Collections;
+use super::moment::Reached;
 use super::repair::{Repair, Repairs};
 use super::summary::Summary;
 use super::{RestoreCommand, groups, kept, recreate, renamed};
@@ -32,6 +33,7 @@ const MAX_PENDING: u64 = 32 << 20;
 pub(super) async fn restore(
     command: &RestoreCommand,
     source: &Source,
+    reached: Option<Reached>,
     address: &EmailAddress,
 ) -> Result<(), AdminError> {
     let (selection, target) = (&command.selection, &command.target);
@@ -68,8 +70,17 @@ pub(super) async fn restore(
         saved,
         progress,
     };
+    let backup = match &reached {
+        Some(it) => format!(
+            "{} at {}",
+            command.backup.display(),
+            crate::output::time(it.report.reached_ms)
+        ),
+        None => command.backup.display().to_string(),
+    };
+    run.summary.reached = reached;
     if !selection.dry_run {
-        audit(command, address, to).await?;
+        audit(command, backup, address, to).await?;
     }
     if let Err(error) = run.repair(source, to).await {
         return run.finish(Err(error));
@@ -135,12 +146,13 @@ fn destinations(
 
 async fn audit(
     command: &RestoreCommand,
+    backup: String,
     address: &EmailAddress,
     to: &EmailAddress,
 ) -> Result<(), AdminError> {
     let text = |name: &Option<MailboxName>| name.iter().map(MailboxName::as_str).collect();
     let request = RestoreAccountRequest {
-        backup: command.backup.display().to_string(),
+        backup,
         address: address.to_string(),
         to: to.to_string(),
         mailbox: text(&command.selection.mailbox),
@@ -246,6 +258,9 @@ impl Run<'_> {
         }
         self.summary.repaired = self.repairs.repaired.len() as u64;
         self.summary.lost = self.repairs.left.len() as u64;
+        if let Some(reached) = &mut self.summary.reached {
+            reached.keep_account(&self.saved.address, self.summary.created);
+        }
         self.progress.end();
         self.summary.print(outcome, self.command.target.json)
     }

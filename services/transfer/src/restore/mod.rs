@@ -1,4 +1,4 @@
-//! `postino restore`: a new cluster from a backup, or one account into the running cluster.
+//! `postino restore`: a new cluster from a backup or a log archive, or one account into the running cluster.
 
 mod account;
 mod collections;
@@ -6,6 +6,7 @@ mod groups;
 mod kept;
 #[doc(hidden)]
 pub mod merge;
+mod moment;
 mod recreate;
 mod renamed;
 mod repair;
@@ -17,13 +18,17 @@ use std::sync::LazyLock;
 
 use clap::Args;
 use postino_command::losses;
-use postino_store::backup::{Location, Skip, Skipped, Source, Tell, Told, restore_from};
+use postino_store::backup::{
+    BackupError, Location, Skip, Skipped, Source, Tell, Told, restorable_times, restore_from,
+    rewind,
+};
 use postino_types::{EmailAddress, MailboxName};
 use serde_json::json;
 
 use crate::progress::{Progress, Unit};
 use crate::target::Target;
 use crate::{AdminError, output};
+use moment::{MomentArgs, Reached};
 
 const BUCKET: &str = "old message bodies are in object storage: every store needs the \
     [object_storage] settings of the original cluster. Once that cluster is gone for good, run: \
@@ -36,7 +41,7 @@ pub const ERASURE_PAUSED: &str = "after a restore, erasure is paused; add the le
 /// The arguments of `postino restore`.
 #[derive(Debug, Args)]
 pub struct RestoreCommand {
-    /// The backup: a directory, or s3://BUCKET/PREFIX.
+    /// The backup, or with --at the log archive: a directory, or s3://BUCKET/PREFIX.
     backup: PathBuf,
     /// The gRPC endpoints of the other nodes of the new cluster, http://HOST:PORT. Each node receives
     /// only its own shards. Nodes can also join later.
@@ -58,6 +63,8 @@ pub struct RestoreCommand {
     /// account that was removed is created again, and its lost messages are repaired.
     #[arg(long, value_name = "ADDRESS")]
     account: Option<EmailAddress>,
+    #[command(flatten)]
+    moment: MomentArgs,
     #[command(flatten)]
     selection: Selection,
     #[command(flatten)]
@@ -100,31 +107,63 @@ impl RestoreCommand {
     /// Runs `postino restore`.
     #[postino_boxed::boxed(local)]
     pub async fn run(self) -> Result<(), AdminError> {
-        let source = Source::open(&Location::parse(&self.backup)?, self.keys.keyring()?).await?;
+        let (source, reached) = self.open().await?;
         match &self.account {
-            Some(address) => account::restore(&self, &source, address).await,
-            None => self.cluster(&source).await,
+            Some(address) => account::restore(&self, &source, reached, address).await,
+            None => self.cluster(&source, reached).await,
         }
     }
 
-    async fn cluster(self, source: &Source) -> Result<(), AdminError> {
+    async fn open(&self) -> Result<(Source, Option<Reached>), AdminError> {
+        let (location, keys) = (Location::parse(&self.backup)?, self.keys.keyring()?);
+        if let Some(options) = self.moment.options(self.skip_damaged) {
+            // A replay takes long, so a wrong endpoint must fail before it.
+            if let Some(address) = &self.account {
+                recreate::look_up(&self.target, address).await?;
+            }
+            let rewound = rewind(&location, keys, options, TELL).await;
+            PROGRESS.end();
+            let (source, report) = rewound?;
+            return Ok((source, Some(Reached { options, report })));
+        }
+        let error = match Source::open(&location, keys).await {
+            Err(error @ BackupError::Refused(_)) => error,
+            opened => return Ok((opened?, None)),
+        };
+        match restorable_times(&location).await {
+            Ok(Some(times)) => Err(AdminError::Input(format!(
+                "{location} is a log archive: choose a moment with --at TIME or --at latest. \
+                 Restorable times: {times}"
+            ))),
+            _ => Err(error.into()),
+        }
+    }
+
+    async fn cluster(self, source: &Source, reached: Option<Reached>) -> Result<(), AdminError> {
         let mut members = vec![self.target.new_node()?];
         members.extend(self.nodes);
         let mut skip = Skip::default();
         (skip.verification, skip.space_check) = (self.no_verify, self.no_space_check);
         (skip.objects, skip.damaged) = (self.skip_objects, self.skip_damaged);
         let channels = self.target.channels()?;
-        let (intact, skipped) = match self.skip_damaged {
-            true => source.skip_damaged(self.keys.keyring()?, TELL).await?,
-            false => (source.clone(), Skipped::default()),
+        let (intact, skipped) = match &reached {
+            Some(Reached { report, .. }) => {
+                let (files, findings) = (report.damaged_files.clone(), report.findings.clone());
+                (source.clone(), Skipped { files, findings })
+            }
+            None if self.skip_damaged => source.skip_damaged(self.keys.keyring()?, TELL).await?,
+            None => (source.clone(), Skipped::default()),
         };
         // That has read the whole backup.
         skip.verification |= self.skip_damaged;
         let restored = restore_from(&channels, &intact, &members, skip, TELL).await;
         PROGRESS.end();
         let restored = restored?;
+        let until = reached.as_ref().map_or_else(String::new, |it| {
+            format!(" to {}", output::time(it.report.reached_ms))
+        });
         let sentence = format!(
-            "cluster {} is restored, with {} nodes; its queued mail is held until: postino queue \
+            "cluster {} is restored{until}, with {} nodes; its queued mail is held until: postino queue \
              release",
             restored.cluster,
             members.len()
@@ -140,6 +179,11 @@ impl RestoreCommand {
         });
         if self.skip_damaged {
             result["damaged_files"] = json!(skipped.files);
+        }
+        if let Some(reached) = &reached {
+            result["archive"] = reached.json();
+        }
+        if self.skip_damaged || reached.is_some() {
             losses::add(&mut result, &skipped.findings);
         }
         let loss = restored.objects.loss();
@@ -149,6 +193,10 @@ impl RestoreCommand {
         output::done(self.target.json, &sentence, &result);
         output::warnings(&skipped.files);
         let complete = losses::show(self.target.json, &skipped.findings);
+        if let Some(reached) = &reached {
+            reached.show(self.target.json);
+            output::aside(&format_args!("postino: {}", moment::ADOPT));
+        }
         output::aside(&format_args!("postino: {ERASURE_PAUSED}"));
         output::warnings(restored.objects.warning().as_slice());
         // With all of its objects from the backup, it has nothing to adopt.

@@ -6,6 +6,7 @@ use postino_types::{EmailAddress, MailboxName};
 use serde::Serialize;
 use serde_json::json;
 
+use super::moment::Reached;
 use crate::archive::sink::Report;
 use crate::collections::tally::{self, Tally};
 use crate::{AdminError, output};
@@ -49,6 +50,8 @@ pub(super) struct Summary {
     rows: BTreeMap<MailboxName, Row>,
     failures: Vec<Failure>,
     pub(super) is_over_quota: bool,
+    /// With `--at`.
+    pub(super) reached: Option<Reached>,
 }
 
 impl Summary {
@@ -113,7 +116,7 @@ impl Summary {
             tally::table(&self.collections);
         }
         output::warnings(&self.warnings);
-        let result = json!({
+        let mut result = json!({
             "address": self.address,
             "taken_ms": self.taken_ms,
             "dry_run": self.dry_run,
@@ -132,7 +135,13 @@ impl Summary {
             "error": error.as_ref().map(AdminError::to_string),
             "next": next,
         });
+        if let Some(reached) = &self.reached {
+            result["archive"] = reached.json();
+        }
         output::done(json, &self.sentence(), &result);
+        if let Some(reached) = &self.reached {
+            reached.show(json);
+        }
         let Some(error) = error else {
             return Ok(());
         };
@@ -148,6 +157,7 @@ impl Summary {
         let verb = match (self.dry_run, self.created) {
             (true, true) => "would create the account and restore",
             (true, false) => "would restore",
+            (false, true) if self.reached.is_some() => "created the account, and restored",
             (false, true) => "created the account with its old password, and restored",
             (false, false) => "restored",
         };
@@ -157,8 +167,12 @@ impl Summary {
             (_, true) => format!(" and repair {lost}"),
             (_, false) => format!(" and repaired {lost}"),
         };
+        let origin = match self.reached {
+            Some(_) => "log archive at",
+            None => "backup of",
+        };
         format!(
-            "{}: {verb} {}{repaired} from the backup of {}; {} still present",
+            "{}: {verb} {}{repaired} from the {origin} {}; {} still present",
             self.address,
             output::counted(self.sum(|row| row.restored), "message", "messages"),
             output::time(self.taken_ms),

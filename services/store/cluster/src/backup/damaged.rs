@@ -342,7 +342,11 @@ fn load(
 }
 
 /// Records the bodies that the state needs, and that are in no intact chunk.
-pub(super) fn lose_bodies(intact: &Source, state: &Shard, scratch: &Scratch) -> Result<Findings, BackupError> {
+pub(super) fn lose_bodies(
+    intact: &Source,
+    state: &Shard,
+    scratch: &Scratch,
+) -> Result<Findings, BackupError> {
     let mut wanted = state.wanted(&scratch.db).map_err(unusable)?;
     let mut rows = intact.rows(state.number(), Scope::Bodies(&|_| true))?;
     while let Some(page) = rows.next()? {

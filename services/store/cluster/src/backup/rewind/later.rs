@@ -32,7 +32,13 @@ pub(super) fn read(
             }
             None => (leg.ends.positions(), leg.ends.time_ms),
         };
-        let scanned = scan(catalog, &claim.history, (from, since_ms), shards, &mut report.later);
+        let scanned = scan(
+            catalog,
+            &claim.history,
+            (from, since_ms),
+            shards,
+            &mut report.later,
+        );
         if let Err(error) = scanned {
             report.warnings.push(format!(
                 "later deliveries and purges are not all known: {}",
@@ -46,7 +52,9 @@ pub(super) fn read(
             report.later_until_ms = Some(ends.time_ms);
             report.warnings.extend(ends.gap_ms.map(|ms| {
                 let time = time_text(ms);
-                format!("the archive has a gap; legal holds and revocations after {time} are not kept")
+                format!(
+                    "the archive has a gap; legal holds and revocations after {time} are not kept"
+                )
             }));
             Some(replay)
         }

@@ -145,7 +145,14 @@ fn build(
     report.findings = mend(&replay.shards, &replay.scratch.db).map_err(unusable)?;
     if options.at_ms.is_some() {
         tell(Told::Line("reading the later changes"));
-        later::read(&mut catalog, &route, &replay.shards, options.purges, &mut report, tell)?;
+        later::read(
+            &mut catalog,
+            &route,
+            &replay.shards,
+            options.purges,
+            &mut report,
+            tell,
+        )?;
     }
     let rewound = Arc::new(Rewound::new(replay, report.reached_ms)?);
     let source = rewound.source();

@@ -76,7 +76,9 @@ impl Replay {
         let scratch = Scratch::new(catalog.archive().keys())?;
         let mut watch = Watch::new(&scratch.db, has_checksums);
         let taken = time_text(base.taken_ms());
-        tell(Told::Line(&format!("replaying from the base backup of {taken}")));
+        tell(Told::Line(&format!(
+            "replaying from the base backup of {taken}"
+        )));
         tell(Told::Begin(0));
         load(&base, route, &scratch, &watch, tell)?;
         let (mut count, began) = (base.shard_count(), Instant::now());
@@ -191,7 +193,10 @@ fn promote(
 ) -> Result<u32, BackupError> {
     let claim = &route.legs[number].claim;
     let plan = PromotionPlan::decode(&claim.plan[..]).map_err(|error| {
-        BackupError::Refused(format!("the claim of epoch {} is damaged: {error}", claim.epoch))
+        BackupError::Refused(format!(
+            "the claim of epoch {} is damaged: {error}",
+            claim.epoch
+        ))
     })?;
     let ends = plan.fork.as_ref().map_or(0, |fork| fork.ends.len());
     let count = u32::try_from(ends.saturating_sub(1)).unwrap_or(u32::MAX);

@@ -163,7 +163,9 @@ impl RewoundRows {
 
     pub(in crate::backup) fn damaged(&self, what: impl std::fmt::Display) -> BackupError {
         let shard = self.shard;
-        BackupError::Refused(format!("shard {shard} is incomplete after the replay: {what}"))
+        BackupError::Refused(format!(
+            "shard {shard} is incomplete after the replay: {what}"
+        ))
     }
 
     pub(in crate::backup) fn next(&mut self) -> Result<Option<Page>, BackupError> {

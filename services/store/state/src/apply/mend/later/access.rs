@@ -88,17 +88,24 @@ fn revoke(old: &Credential, new: Credential) -> (Credential, Vec<String>) {
         }
         // Also with the same secret: a recovery code works only once.
         web.totp = newest.totp;
-        web.enrolment.take_if(|it| Some(&*it) != newest.enrolment.as_ref());
+        web.enrolment
+            .take_if(|it| Some(&*it) != newest.enrolment.as_ref());
     }
     (kept, said)
 }
 
-pub(super) fn keep_grant(account: &Account<'_>, newest: &Shard) -> Result<Option<Finding>, DbError> {
+pub(super) fn keep_grant(
+    account: &Account<'_>,
+    newest: &Shard,
+) -> Result<Option<Finding>, DbError> {
     let (id, dir) = (account.id, account.directory);
     let Some(old) = grants::find(&dir.db, dir.space, id)? else {
         return Ok(None);
     };
-    let mut kept = common(&old, &grants::find(&newest.db, newest.space, id)?.unwrap_or_default());
+    let mut kept = common(
+        &old,
+        &grants::find(&newest.db, newest.space, id)?.unwrap_or_default(),
+    );
     for domain in std::mem::take(&mut kept.domains) {
         let key = directory::domain(dir.space, &domain);
         let row = Rows::get(&dir.db, Family::Directory, key)?;

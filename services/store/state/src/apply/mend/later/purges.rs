@@ -72,7 +72,10 @@ fn report(
 /// Those in mailboxes, and the recoverable ones.
 fn messages(shard: &Shard, id: u64) -> Result<Vec<Likeness>, DbError> {
     let mut found = Vec::new();
-    let (filed, kept) = (shard.owned(id, message::MESSAGE), shard.owned(id, recovery::KEPT));
+    let (filed, kept) = (
+        shard.owned(id, message::MESSAGE),
+        shard.owned(id, recovery::KEPT),
+    );
     shard.db.visit(Family::Mailbox, &filed, &mut |_, row| {
         let row = MessageRow::decode(row)?;
         found.push((row.size, row.date_ms));
@@ -93,7 +96,10 @@ fn erase_mail(
     let (id, home) = (account.id, account.home);
     let filed = home.owned(id, message::MESSAGE);
     home.each(Family::Mailbox, &filed, &mut |commit, key, value| {
-        let (row, number) = (MessageRow::decode(&value)?, u64_at(&key, filed.start.len())?);
+        let (row, number) = (
+            MessageRow::decode(&value)?,
+            u64_at(&key, filed.start.len())?,
+        );
         // The messages of a deleted mailbox are the reaper's.
         if left.contains(&(row.size, row.date_ms))
             || mailbox::find(&commit.rows, home.space, id, number)?.is_none()
@@ -122,7 +128,10 @@ fn erase_account(account: &Account<'_>) -> Result<(), DbError> {
     let (id, space) = (account.id, account.directory.space);
     account.directory.change(|commit| {
         for (stages, change) in [
-            (&[None, Some(RemovalStage::Restoring)][..], StatusChange::Remove),
+            (
+                &[None, Some(RemovalStage::Restoring)][..],
+                StatusChange::Remove,
+            ),
             (&[Some(RemovalStage::Removing)][..], StatusChange::Finish),
             (&[Some(RemovalStage::Removed)][..], StatusChange::Purge),
         ] {
