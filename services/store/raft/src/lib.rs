@@ -35,6 +35,7 @@ mod codec;
 mod counters;
 mod election;
 mod error;
+mod excerpt;
 mod exchange;
 mod group;
 mod growth;
@@ -60,6 +61,7 @@ mod settings;
 pub mod shares;
 mod shipments;
 mod snapshot;
+mod standalone;
 mod standing;
 mod status;
 mod stopped;
@@ -71,6 +73,8 @@ mod types;
 pub use address::NodeAddress;
 pub use counters::{CounterSnapshot, Counters};
 pub use error::{MembershipError, ProposeError, RaftError, ReadError};
+#[doc(hidden)]
+pub use excerpt::{Excerpt, ExcerptEnd, ExcerptReader, Mark, mark_at};
 pub use exchange::{Exchange, Exchanged};
 pub use group::{Applied, Group, Proposal};
 #[doc(hidden)]
@@ -90,6 +94,8 @@ pub use snapshot::{
     Cut, Seed, SnapshotError, Tally, applied_index, cut, hash_row, is_sent, seed, seed_among,
     unseed,
 };
+#[doc(hidden)]
+pub use standalone::{apply_entries, discard_unapplied, position, set_position};
 pub use status::{GroupStatus, Leadership, MemberProgress};
 #[doc(hidden)]
 pub use stopped::{Replayed, have_forked, replay, term_at};
