@@ -40,6 +40,8 @@ mod history;
 mod index;
 mod lineage;
 mod location;
+#[doc(hidden)]
+pub mod log;
 mod manifest;
 mod nodes;
 mod objects;

@@ -1,7 +1,7 @@
 //! The files of a backup, in a directory or in a bucket. Every operation blocks.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -120,6 +120,28 @@ impl Storage {
             } => {
                 let object = url.join(name);
                 runtime.block_on(bucket.get(object.prefix())).map_err(as_io)
+            }
+        };
+        self.checked(name, found(read))
+    }
+
+    /// The first `length` bytes of a file that is not empty, or all of a shorter one.
+    pub(super) fn get_start(&self, name: &str, length: u64) -> Result<Option<Bytes>, BackupError> {
+        let read = match self {
+            Self::Directory(path) => File::open(path.join(name)).and_then(|file| {
+                let mut start = Vec::new();
+                file.take(length).read_to_end(&mut start)?;
+                Ok(Bytes::from(start))
+            }),
+            Self::Bucket {
+                bucket,
+                url,
+                runtime,
+            } => {
+                let object = url.join(name);
+                runtime
+                    .block_on(bucket.get_range(object.prefix(), 0..length))
+                    .map_err(as_io)
             }
         };
         self.checked(name, found(read))
