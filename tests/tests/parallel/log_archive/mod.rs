@@ -1,5 +1,6 @@
 //! The log archive, restores from it, and the standby.
 
 mod bases;
+mod moves;
 mod outage;
 mod restore;

@@ -77,7 +77,7 @@ fn archiving(root: &Path) -> Builder {
 }
 
 /// Replaces a symbolic link in one step.
-fn point(link: &Path, target: &Path) -> Result<()> {
+pub(super) fn point(link: &Path, target: &Path) -> Result<()> {
     let next = link.with_extension("next");
     symlink(target, &next)?;
     Ok(fs::rename(next, link)?)
