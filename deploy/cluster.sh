@@ -4,6 +4,7 @@
 #
 # usage: cluster.sh up DIR [--stores 3] [--routings 1] [--queues 1] [--ingresses 1] [--accesses 1]
 #                          [--hosts FILE] [--restore BACKUP [--skip-damaged | --at TIME] [--key-file FILE]] [--tls]
+#                          [--standby]
 #                          [-- flags of "postino serve" for every process]
 #        cluster.sh down DIR          ends all processes; the data stays
 #        cluster.sh kill DIR NODE     kill -9
@@ -20,6 +21,9 @@
 #
 # BACKUP is a directory that "postino backup create" made: the cluster begins with it, instead of with
 # two accounts.
+#
+# With --standby no cluster is created, and only the stores become ready. Set archive.url and
+# archive.standby in the flags, and run "postino cluster promote" later.
 #
 # With --tls the processes show each other certificates: DIR/certificates/ROLE.pem. Commands need the
 # operator's then: POSTINO_CERTIFICATE=DIR/certificates/admin.pem POSTINO_KEY=…/admin.key
@@ -212,7 +216,7 @@ show() {
 postino() { "$POSTINO_BIN" "$@" --endpoint "http://$(address store-1 admin)" >/dev/null; }
 
 up() {
-    local stores=3 routings=1 queues=1 ingresses=1 accesses=1 hosts= backup= damaged= at= tls= n name address
+    local stores=3 routings=1 queues=1 ingresses=1 accesses=1 hosts= backup= damaged= at= standby= tls= n name address
     local others=() keys=()
     if [ -e "$dir/nodes.down" ]; then
         resume "$@"
@@ -230,6 +234,7 @@ up() {
             --skip-damaged) damaged=yes; shift ;;
             --at) at=$2; shift 2 ;;
             --key-file) keys=(--key-file "$2"); shift 2 ;;
+            --standby) standby=yes; shift ;;
             --tls) tls=yes; shift ;;
             --) shift; break ;;
             *) usage ;;
@@ -263,7 +268,7 @@ up() {
             grep -q '"reached_ms"' "$dir/restore.json" || fail "the restore failed: $(cat "$dir/restore.json")"
     elif [ -n "$backup" ]; then
         postino restore "$backup" "${others[@]}" "${keys[@]}"
-    else
+    elif [ -z "$standby" ]; then
         postino cluster init "${others[@]}"
     fi
     configure
@@ -273,9 +278,10 @@ up() {
     start_role ingress "$ingresses"
     start_role access "$accesses"
     for name in $(names); do
-        until_true "$patience" "$name is ready" ready "$name"
+        [ -n "$standby" ] && [ "$(role_of "$name")" != store ] ||
+            until_true "$patience" "$name is ready" ready "$name"
     done
-    if [ -z "$backup" ]; then
+    if [ -z "$backup$standby" ]; then
         postino domain add example.org
         for address in alice@example.org bob@example.org; do
             postino account add "$address" --password-stdin <<<postino-dev

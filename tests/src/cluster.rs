@@ -57,6 +57,7 @@ pub struct Builder {
     restore_at: Option<String>,
     restore_key: Option<PathBuf>,
     skips_damage: bool,
+    is_standby: bool,
     tls: bool,
 }
 
@@ -140,6 +141,14 @@ impl Builder {
         self
     }
 
+    /// Starts a standby of the archive at `root`, a directory or a URL. Only its stores are ready before
+    /// [`Cluster::promote`].
+    pub fn standby(mut self, root: impl AsRef<Path>) -> Self {
+        self.is_standby = true;
+        let builder = self.set("archive.url", root.as_ref().display());
+        builder.set("archive.standby", true)
+    }
+
     /// Restores what is intact of a damaged backup.
     pub fn skipping_damage(mut self) -> Self {
         self.skips_damage = true;
@@ -194,6 +203,9 @@ impl Builder {
         if self.skips_damage {
             arguments.push("--skip-damaged".to_owned());
         }
+        if self.is_standby {
+            arguments.push("--standby".to_owned());
+        }
         if self.tls {
             arguments.push("--tls".to_owned());
         }
@@ -235,6 +247,7 @@ impl Cluster {
             restore_at: None,
             restore_key: None,
             skips_damage: false,
+            is_standby: false,
             tls: false,
         }
     }

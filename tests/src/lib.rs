@@ -37,6 +37,7 @@ pub mod sharing_model;
 pub mod single;
 pub mod smtp;
 pub mod socks;
+pub mod standby;
 pub mod status;
 pub mod totp;
 pub mod wait;

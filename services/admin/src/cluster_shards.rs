@@ -32,6 +32,9 @@ pub enum ClusterCommand {
     Merge(postino_transfer::restore::merge::MergeArgs),
     /// Erase the messages that `cluster verify` lists as lost. Try `restore --account` first.
     DiscardLost(DiscardLost),
+    /// Put a standby in service. Name one store with --endpoint or --data, and the others as arguments.
+    /// Repeat the command after an interruption.
+    Promote(crate::promote::PromoteArgs),
     /// Turn stopped stores into a new cluster with new ids. Use it on a clone, or after all stores
     /// were rolled back to a snapshot.
     Renew(crate::backup::RenewArgs),
@@ -45,6 +48,7 @@ pub async fn run(command: ClusterCommand, target: Target) -> Result<(), AdminErr
         ClusterCommand::Demote(command) => return command.run(&target).await,
         ClusterCommand::Merge(arguments) => return arguments.run(&target).await,
         ClusterCommand::DiscardLost(command) => return command.run(&target).await,
+        ClusterCommand::Promote(arguments) => return arguments.run(&target).await,
         ClusterCommand::Renew(arguments) => return arguments.run(&target).await,
         ClusterCommand::Shards { count, wait } => (count, wait),
     };

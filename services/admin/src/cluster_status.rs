@@ -103,6 +103,10 @@ struct GroupRow {
 pub(crate) async fn show(target: &Target) -> Result<(), AdminError> {
     let answer = cluster_reach::own_status(target).await?;
     let Some(identity) = &answer.identity else {
+        if let Some(standby) = &answer.standby {
+            crate::promote::show(standby, target.json);
+            return Ok(());
+        }
         let sentence = "this node belongs to no cluster: postino cluster init, or cluster join. If it \
             has lost its data, do not create a cluster: ask another store for its status";
         let nothing = json!({ "identity": null, "groups": [] });

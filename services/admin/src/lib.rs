@@ -51,6 +51,7 @@ mod one_time;
 #[doc(hidden)]
 pub mod organisation;
 mod password;
+mod promote;
 pub mod provision;
 pub mod queue;
 mod queue_control;

@@ -22,6 +22,7 @@ mod quota_warning;
 mod reaper;
 mod scrub;
 mod service;
+mod standby;
 mod start;
 mod store;
 #[cfg(test)]
@@ -55,6 +56,8 @@ pub mod backup {
         BadObject, ObjectCheck, Objects, RENEWING, Renewed, SalvageReport, ShardOrigin, Skipped,
         check_objects, create_with, renew, salvage,
     };
+    #[doc(hidden)]
+    pub use postino_store_cluster::backup::{PromoteOptions, Promoted, cancel_promotion, promote};
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
     #[doc(hidden)]
     pub use postino_store_cluster::backup::{

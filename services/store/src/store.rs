@@ -52,6 +52,8 @@ use crate::{QuotaConfig, ReadsConfig, StartError, StartOptions, lead, metrics, q
 pub(crate) const DATABASE: &str = "db";
 /// How long a lead that comes to a node which stops may take to go again.
 const SHUN: Duration = Duration::from_secs(1);
+/// How long a standby that stops may take to end its work.
+const LAST_REPLAY: Duration = Duration::from_secs(5);
 
 /// Why the store could not start.
 #[derive(Debug, thiserror::Error)]
@@ -215,6 +217,10 @@ impl Store {
         }
         let cluster = cluster?;
         let stop = CancellationToken::new();
+        if let Some(root) = archive.archive().filter(|_| archive.config().standby) {
+            let (interval, peers) = (archive.config().interval.get(), others.clone());
+            tokio::spawn(cluster.stand_by(root.clone(), interval, peers, stop.clone()));
+        }
         let room = RoomWatch::new(db.clone(), config.database.room());
         tokio::spawn(disk::watch(room, cluster.nodes(), stop.clone()));
         let least = config.database.deleted_size.get();
@@ -328,6 +334,7 @@ impl Store {
         config: &crate::ObjectStorageConfig,
     ) -> Result<(), postino_bucket::BucketError> {
         if let Some(bucket) = config.open()? {
+            self.cluster.find_packs_in(bucket.clone());
             let probing = self.services.jobs.packs.configure(config, bucket);
             tokio::spawn(self.stop.clone().run_until_cancelled_owned(probing));
         }
@@ -503,6 +510,7 @@ impl Store {
     pub fn write_metrics(&self, exposition: &mut Exposition) {
         metrics::write(&self.services, exposition);
         self.encryption.write_metrics(exposition);
+        crate::standby::write_metrics(&self.cluster, exposition);
     }
 
     /// Gives every lead to other nodes, and from now on gives away those that come: before the
@@ -534,6 +542,7 @@ impl Store {
         self.stop.cancel();
         self.services.jobs.scrubber.comparer.checksummer.close();
         self.services.search.shutdown().await;
+        let _ = tokio::time::timeout(LAST_REPLAY, self.cluster.standby_ends()).await;
         if let Some(node) = self.cluster.node() {
             node.transfer_leaderships(deadline).await;
             self.services.jobs.archiver.finish().await;

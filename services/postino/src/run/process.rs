@@ -232,7 +232,10 @@ impl Process {
         let (store, readiness) = (self.store.clone(), self.readiness.clone());
         let refresh = self.config.store_client.topology_refresh.get().max(LOOK);
         let shutdown = self.tiers.shutdown(Place::Base);
-        readiness.wait_for("the store");
+        // A standby has no topology. Without another role, the store's own readiness decides.
+        if !(self.config.archive.standby && self.roles == [Role::Store]) {
+            readiness.wait_for("the store");
+        }
         self.tiers.spawn(Place::Base, "readiness", async move {
             let reached = async {
                 while store.topology().await.is_err() {

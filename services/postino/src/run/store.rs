@@ -88,6 +88,8 @@ pub(crate) async fn start(process: &mut Process, grpc: &mut Grpc) -> Result<()> 
             loop {
                 let missing = match store.readiness() {
                     Readiness::Ready => None,
+                    // It serves nobody, and must not hold up a rollout while it loads a base backup.
+                    Readiness::NoCluster if store.cluster().is_standby() => None,
                     Readiness::NoCluster | Readiness::NoLeader(_) => Some(LEADERS),
                     Readiness::Behind(_) => Some(REPLICAS),
                     Readiness::Newcomer => Some(COMING),

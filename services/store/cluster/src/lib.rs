@@ -146,6 +146,7 @@ struct Inner {
     changing: Arc<Mutex<()>>,
     loads: restore::Loads,
     gate: OnceLock<Gate>,
+    standby: backup::Standby,
 }
 
 impl Cluster {
@@ -156,6 +157,7 @@ impl Cluster {
         let peers = Peers::load(parts.db.clone());
         let newcomer = Newcomer::load(parts.db.clone()).map_err(IdentityError::from)?;
         let count = count::KnownCount::load(parts.db.clone()).map_err(IdentityError::from)?;
+        let standby = backup::Standby::load(&parts.db).map_err(IdentityError::from)?;
         let cluster = Self {
             inner: Opaque::new(Inner {
                 parts,
@@ -167,6 +169,7 @@ impl Cluster {
                 changing: Arc::default(),
                 loads: restore::Loads::default(),
                 gate: OnceLock::new(),
+                standby,
             }),
         };
         if let Some(identity) = identity {
@@ -249,6 +252,7 @@ impl Cluster {
     }
 
     fn check_not_restoring(&self) -> Result<(), ClusterError> {
+        self.check_not_standby()?;
         let under_way = restore::is_under_way(&self.inner.parts.db).map_err(IdentityError::from)?;
         match under_way {
             true => Err(ClusterError::Restoring),

@@ -22,7 +22,7 @@ use tokio::sync::{OwnedMutexGuard, mpsc};
 use super::{Cluster, ClusterError, FIRST_NODE};
 use crate::backup::{Renewal, epoch_of};
 
-pub(crate) use planned::Loads;
+pub(crate) use planned::{Loads, record_placement};
 pub(crate) use progress::is_under_way;
 
 /// Why a node cannot be restored.
@@ -65,6 +65,7 @@ impl Cluster {
     /// Starts to take a backup in, on a node that belongs to no cluster.
     #[postino_boxed::boxed]
     pub async fn begin_restore(&self, shard_count: u32) -> Result<Restoring, RestoreError> {
+        self.check_not_standby()?;
         let changing = Arc::clone(&self.inner.changing).lock_owned().await;
         let parts = &self.inner.parts;
         let identity = Identity::new(

@@ -140,6 +140,7 @@ impl Cluster {
             lowest_level: levels.lowest,
             highest_level: levels.highest,
             volume: self.inner.parts.db.volume().id,
+            standby: self.standby_status(),
             ..proto::StatusResponse::default()
         };
         let Some(node) = self.node() else {
@@ -193,11 +194,13 @@ impl Cluster {
     /// The node, or the status that says that it belongs to no cluster.
     pub(crate) fn running(&self) -> Result<RaftNode, Status> {
         self.node().ok_or_else(|| {
-            Fault::new(
-                FaultKind::Uninitialised,
-                "this node belongs to no cluster yet: postino cluster init, or cluster join",
-            )
-            .into()
+            let why = match self.is_standby() {
+                true => "this node is a standby, and serves nothing until: postino cluster promote",
+                false => {
+                    "this node belongs to no cluster yet: postino cluster init, or cluster join"
+                }
+            };
+            Fault::new(FaultKind::Uninitialised, why).into()
         })
     }
 
@@ -235,6 +238,7 @@ impl From<ClusterError> for Status {
                 Self::invalid_argument(error.to_string())
             }
             ClusterError::Restoring => Self::failed_precondition(error.to_string()),
+            ClusterError::Foreign(fault) => Self::failed_precondition(fault.message.clone()),
             ClusterError::Busy => Self::unavailable(error.to_string()),
             ClusterError::Identity(IdentityError::StateLost { .. }) => {
                 Self::failed_precondition(error.to_string())

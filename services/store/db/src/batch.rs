@@ -1,7 +1,10 @@
 //! Writes to several families that happen together or not at all.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 
+use super::journal::Touched;
 use super::shared::LinkChange;
 use super::{Db, Family, KeyRange, ShareId};
 
@@ -10,6 +13,8 @@ pub struct WriteBatch {
     db: Db,
     rocks: rocksdb::WriteBatch,
     links: Vec<LinkChange>,
+    /// Only while the database has a journal.
+    touched: Option<Touched>,
 }
 
 impl WriteBatch {
@@ -18,8 +23,10 @@ impl WriteBatch {
     }
 
     pub(super) fn with_capacity(db: Db, bytes: usize) -> Self {
+        let is_journaled = db.inner.is_journaled.load(Ordering::Relaxed);
         Self {
             db,
+            touched: is_journaled.then(Touched::new),
             rocks: rocksdb::WriteBatch::with_capacity_bytes(bytes),
             links: Vec::new(),
         }
@@ -31,6 +38,18 @@ impl WriteBatch {
 
     pub(super) fn take_link_changes(&mut self) -> Vec<LinkChange> {
         std::mem::take(&mut self.links)
+    }
+
+    pub(super) fn take_touched(&mut self) -> Option<Touched> {
+        self.touched.take()
+    }
+
+    fn touch(&mut self, family: Family, key: &[u8]) {
+        if let Some(touched) = &mut self.touched
+            && Family::STATE.contains(&family)
+        {
+            touched.insert((family.name(), key.to_vec()));
+        }
     }
 
     /// Sets the row of a body to a link. The bytes are written only if the node lacks them.
@@ -48,6 +67,7 @@ impl WriteBatch {
 
     /// Sets a row.
     pub fn put(&mut self, family: Family, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
+        self.touch(family, key.as_ref());
         let handle = self.db.handle(family, key.as_ref());
         let value = self.db.seal(family, key.as_ref(), value.as_ref());
         self.rocks.put_cf(handle, key, value);
@@ -55,6 +75,7 @@ impl WriteBatch {
 
     /// Removes a row; one that is not there is no error.
     pub fn delete(&mut self, family: Family, key: impl AsRef<[u8]>) {
+        self.touch(family, key.as_ref());
         let handle = self.db.handle(family, key.as_ref());
         if family == Family::Bodies {
             self.links.push(LinkChange::Remove(key.as_ref().to_vec()));
@@ -69,7 +90,7 @@ impl WriteBatch {
         family: Family,
         rows: &mut dyn Iterator<Item = (Vec<u8>, Option<Bytes>)>,
     ) {
-        if family == Family::Bodies {
+        if family == Family::Bodies || self.touched.is_some() {
             for (key, value) in rows {
                 match value {
                     Some(value) => self.put(family, key, value),

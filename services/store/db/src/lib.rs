@@ -42,6 +42,7 @@ mod fault;
 mod generation;
 pub mod identity;
 mod ingest;
+mod journal;
 mod lookup;
 mod number;
 mod overlay;
@@ -59,6 +60,7 @@ mod wal_cache;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use rocksdb::DBRecoveryMode;
 use tokio::sync::watch;
@@ -79,6 +81,8 @@ pub use fault::{Image, Point};
 use generation::Generations;
 pub use generation::NewGeneration;
 pub use ingest::{SortedFile, SortedFiles};
+#[doc(hidden)]
+pub use journal::Journal;
 pub use number::{last_u32, last_u64};
 pub use range::{Direction, KeyRange};
 pub use read::{LentRow, Read, Row, Scan, Snapshot};
@@ -110,6 +114,7 @@ struct Inner {
     generations: Generations,
     deleted: Deleted,
     sharing: Sharing,
+    is_journaled: AtomicBool,
     remote: std::sync::OnceLock<Arc<dyn RemoteBodies>>,
     volume: std::sync::OnceLock<Volume>,
     /// How much room the disk has, as the last look found it.
@@ -176,6 +181,7 @@ impl Db {
                 generations: Generations::default(),
                 deleted: Deleted::default(),
                 sharing: Sharing::default(),
+                is_journaled: AtomicBool::new(false),
                 remote: std::sync::OnceLock::new(),
                 volume: std::sync::OnceLock::new(),
                 room: watch::Sender::new(Room::Ample),
@@ -210,6 +216,7 @@ impl Db {
 
     /// Writes a batch, all of it or nothing, without waiting for the disk.
     pub fn write(&self, mut batch: WriteBatch) -> Result<(), DbError> {
+        self.save_old(&mut batch)?;
         let _counted = self.count_links(&mut batch)?;
         let _paused = self.pause_conversion();
         self.inner.wal_cache.written(batch.size());
@@ -219,6 +226,7 @@ impl Db {
     /// Writes a batch and returns once it is durable, by RocksDB's own means. The store never does
     /// this: it is what the group commit is measured against.
     pub fn write_synced(&self, mut batch: WriteBatch) -> Result<(), DbError> {
+        self.save_old(&mut batch)?;
         let _counted = self.count_links(&mut batch)?;
         let mut synced = rocksdb::WriteOptions::default();
         synced.set_sync(true);

@@ -95,6 +95,8 @@ pub use snapshot::{
     unseed,
 };
 #[doc(hidden)]
+pub use snapshot::{Staged, enrol, stage};
+#[doc(hidden)]
 pub use standalone::{apply_entries, discard_unapplied, position, set_position};
 pub use status::{GroupStatus, Leadership, MemberProgress};
 #[doc(hidden)]

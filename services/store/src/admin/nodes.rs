@@ -5,4 +5,5 @@ pub(crate) mod checksums;
 mod console;
 pub(super) mod placement;
 pub(super) mod restores;
+mod standby;
 pub(super) mod switchover;

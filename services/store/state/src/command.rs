@@ -25,6 +25,9 @@ const ARCHIVED: [u8; 3] = [VERSION, 0xc2, 0x25];
 /// What the commands start with that accept a letter, and file it.
 const LETTERS: [&[u8]; 2] = [&[VERSION, 0x0a], &[VERSION, 0x82, 0x01]];
 
+/// What a `CommitPack` starts with.
+const COMMIT_PACK: [u8; 3] = [VERSION, 0xda, 0x0f];
+
 /// Bytes of such a command that has no room for hundreds of recipients.
 const FEW_RECIPIENTS: usize = 2048;
 
@@ -62,6 +65,12 @@ pub fn decode(bytes: Bytes) -> Result<Kind, CommandError> {
     }
     let command = Command::decode(bytes.slice(1..))?;
     command.kind.ok_or(CommandError::Kind)
+}
+
+/// Whether a command is a `CommitPack`, without decoding it.
+#[doc(hidden)]
+pub fn is_commit_pack(bytes: &[u8]) -> bool {
+    bytes.starts_with(&COMMIT_PACK)
 }
 
 /// Whether a command is to be taken while the disk has little room: all but those that bring

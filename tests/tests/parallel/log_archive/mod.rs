@@ -4,3 +4,4 @@ mod bases;
 mod moves;
 mod outage;
 mod restore;
+mod standby;

@@ -13,6 +13,7 @@
 //! | [`check_objects`] | `objects`, which also copies the objects of packs into a backup and back |
 //! | [`restore()`] | `restore`; `renew` says which rows change |
 //! | a moment of a log archive | `rewind` replays it in a scratch database |
+//! | [`promote`] | `standby` follows an archive; `finalise` and `renew::promoted` make a cluster of it |
 //! | without a quorum, or with damage | `salvage` reads stopped stores; `restore::in_place` renews them; `damaged` skips files |
 //!
 //! How the cuts of the shards fit together is in `apply/hold.rs`.
@@ -36,6 +37,7 @@ mod destination;
 mod earlier;
 mod error;
 mod file;
+mod finalise;
 mod history;
 mod index;
 mod lineage;
@@ -59,6 +61,7 @@ mod rows;
 mod salvage;
 mod series;
 mod source;
+mod standby;
 mod storage;
 mod summary;
 mod transfer;
@@ -94,6 +97,9 @@ pub use rows::Page;
 pub use salvage::{SalvageReport, ShardOrigin, salvage};
 pub use series::Series;
 pub use source::{ShardReader, Source};
+pub(crate) use standby::Standby;
+#[doc(hidden)]
+pub use standby::{PromoteOptions, Promoted, cancel_promotion, promote};
 pub use summary::Summary;
 pub use verify::{read_back, verify};
 

@@ -18,6 +18,7 @@
 //! second time is known.
 
 mod ids;
+mod promoted;
 
 use std::collections::HashSet;
 
@@ -34,6 +35,7 @@ use super::aftermath;
 use super::references::place;
 use ids::Ids;
 pub(crate) use ids::epoch_of;
+pub(super) use promoted::{Ending, renew_in_place};
 
 /// Ends the backup's name in a plan whose nodes draw an epoch.
 pub(super) const WITH_EPOCH: &str = "+epoch";

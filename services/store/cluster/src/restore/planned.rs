@@ -14,13 +14,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use postino_proto::admin::v1::{BeginRestoreRequest, RestoreTarget, ShardHead};
+use postino_proto::admin::v1::{BeginRestoreRequest, RestorePlan, RestoreTarget, ShardHead};
 use postino_proto::cluster::v1::StatusRequest;
 use postino_proto::raft::v1::SnapshotPart;
 use postino_proto::store::v1::NodeState;
 use postino_store_db::identity::{Identity, IdentityError};
 use postino_store_db::{Db, DbError, Family, WriteBatch};
-use postino_store_raft::{NodeAddress, Seed, seed_among};
+use postino_store_raft::{NodeAddress, Seed, enrol, position, seed_among};
 use postino_store_state::model::directory::{self, ControlRow, NodeRow, ReplicasRow};
 use postino_store_state::model::{Rows, encode, packs};
 use postino_types::ShardId;
@@ -70,6 +70,7 @@ impl Cluster {
     /// Begins a plan, or resumes it. Returns the shards that are yet to be loaded.
     #[postino_boxed::boxed]
     pub async fn begin_plan(&self, request: BeginRestoreRequest) -> Result<Vec<u32>, Status> {
+        self.check_not_standby()?;
         let invalid = |why| Status::invalid_argument(format!("the plan is invalid: {why}"));
         let assignment = Assignment::new(request).map_err(invalid)?;
         let changing = Arc::clone(&self.inner.changing).lock_owned().await;
@@ -136,11 +137,49 @@ impl Cluster {
             renewal.record(&db, &assignment.plan.backup)?;
             let mut batch = db.batch();
             if shard.is_control() {
-                record_placement(&db, &assignment, &mut batch)?;
+                record_placement(&db, &assignment.plan, &mut batch)?;
             }
             progress::mark_loaded(&mut batch, shard);
             Ok(db.write_synced(batch)?)
         }))
+    }
+
+    /// Makes the shards that this node has its replicas in a plan, so that it is loaded. Can be repeated until the
+    /// node starts. Blocks.
+    pub(crate) fn load_in_place(&self, request: BeginRestoreRequest) -> Result<(), DbError> {
+        let (assignment, db) = (
+            Assignment::new(request).map_err(DbError::corrupt)?,
+            self.db(),
+        );
+        let mut batch = db.batch();
+        for shard in assignment.shards() {
+            let end = position(db, shard)?;
+            let seed = Seed {
+                shard,
+                term: end.term,
+                index: end.index,
+                member: NodeAddress {
+                    id: assignment.identity.node,
+                    endpoint: self.endpoint().to_owned(),
+                },
+            };
+            enrol(db, &seed, &assignment.voters(shard)).map_err(DbError::corrupt)?;
+            progress::mark_loaded(&mut batch, shard);
+        }
+        db.write(batch)?;
+        assignment.store(db)
+    }
+
+    /// Whether all its shards of the plan for this cluster are loaded.
+    pub(crate) fn is_loaded_for(&self, cluster_id: &[u8]) -> bool {
+        self.loaded()
+            .is_some_and(|it| it.plan.cluster_id == cluster_id)
+    }
+
+    /// Forgets the plan and the votes of a node that has never been a member. Blocks.
+    pub(crate) fn unload(&self) -> Result<(), DbError> {
+        progress::begin(self.db())?;
+        progress::end(self.db())
     }
 
     /// Makes this loaded node a member of the plan's cluster. Returns whether its shards refer to
@@ -231,11 +270,15 @@ impl Cluster {
 }
 
 /// Adds the plan's nodes and replicas to the directory, the same on each of its replicas.
-fn record_placement(db: &Db, to: &Assignment, batch: &mut WriteBatch) -> Result<(), DbError> {
+pub(crate) fn record_placement(
+    db: &Db,
+    plan: &RestorePlan,
+    batch: &mut WriteBatch,
+) -> Result<(), DbError> {
     let space = db.space(ShardId::CONTROL)?;
     let control: Option<ControlRow> = db.row(Family::Directory, directory::control(space))?;
     let mut control = control.unwrap_or_default();
-    for node in &to.plan.nodes {
+    for node in &plan.nodes {
         let row = NodeRow {
             endpoint: node.endpoint.clone(),
             zone: node.zone.clone(),
@@ -256,7 +299,7 @@ fn record_placement(db: &Db, to: &Assignment, batch: &mut WriteBatch) -> Result<
         directory::control(space),
         encode(&control),
     );
-    for (number, shard) in (0..).zip(&to.plan.shards) {
+    for (number, shard) in (0..).zip(&plan.shards) {
         // The first report of the shard's leader adds the index.
         let row = ReplicasRow {
             voters: shard.voters.clone(),

@@ -1,5 +1,6 @@
 //! Who makes a call, as far as that can be known.
 
+use postino_proto::admin::v1::AuditAct;
 use postino_store_cluster::shards::FORWARDED;
 use postino_telemetry::Role;
 use postino_tls::{Party, Peer};
@@ -30,6 +31,17 @@ impl Caller {
             from: "this process".to_owned(),
             program: name.to_owned(),
             ..Self::default()
+        }
+    }
+
+    /// For a record that is written without the audit log's command.
+    pub(in crate::admin) fn into_act(self) -> AuditAct {
+        AuditAct {
+            parties: self.parties,
+            certificate: self.certificate,
+            from: self.from,
+            program: self.program,
+            ..AuditAct::default()
         }
     }
 

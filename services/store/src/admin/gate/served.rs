@@ -48,9 +48,9 @@ handlers! {
     nodes: crate::admin::NodeAdmin = nodes;
     nodes.placer: postino_store_placement::Context = growth placement;
     backups: crate::admin::Backups = backup backup_objects backup_reader;
-    restores: crate::admin::RestoreAdmin = restores;
     archiver: postino_store_archive::Archiver = log_archive;
     switchover: crate::admin::SwitchoverAdmin = switchover;
+    restores: crate::admin::RestoreAdmin = restores standby;
     packs: crate::admin::Packs = bucket;
     audit: crate::admin::AuditLog = audit;
 }

@@ -36,6 +36,7 @@ impl Restores for RestoreAdmin {
         &self,
         _: Request<InspectNodeRequest>,
     ) -> Result<Response<RestoreTarget>, Status> {
+        self.cluster.check_not_standby()?;
         let node = self.clone();
         let target = tokio::task::spawn_blocking(move || node.describe()).await;
         target.map_err(internal)?.map(Response::new)
@@ -93,7 +94,7 @@ impl Restores for RestoreAdmin {
 
 impl RestoreAdmin {
     /// Blocks.
-    fn describe(&self) -> Result<RestoreTarget, Status> {
+    pub(super) fn describe(&self) -> Result<RestoreTarget, Status> {
         let db = self.cluster.db();
         // Without an identity, all sorted files are of an interrupted restore.
         let free = db.disk().map_err(broken)?.free + sorted_bytes(db.path());

@@ -108,7 +108,7 @@ pub use flags::unchanged_flags;
 use postino_store_db::{Db, Space};
 use postino_store_raft::{ApplyHalt, CommittedEntry, Machine, Progress};
 #[doc(hidden)]
-pub use restored::record_restore;
+pub use restored::{record_act, record_restore};
 
 /// The state of every shard of this node.
 pub struct Applier {

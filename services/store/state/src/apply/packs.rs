@@ -174,7 +174,7 @@ impl Commit<'_> {
         Ok(())
     }
 
-    fn release_place(&mut self, place: PackedBody) -> Result<(), DbError> {
+    pub(super) fn release_place(&mut self, place: PackedBody) -> Result<(), DbError> {
         let pack = packs::find(&self.rows, self.space(), place.pack)?;
         let mut pack = pack.ok_or_else(|| DbError::corrupt("a body without its pack"))?;
         pack.live_bodies = pack.live_bodies.saturating_sub(1);

@@ -75,7 +75,14 @@ pub fn record_restore(db: &Db, now_ms: u64, act: AuditAct) -> Result<(), DbError
     };
     let key = records::record(space, &name);
     batch.put(Family::Directory, key, encode(&pause));
+    db.write(batch)?;
+    record_act(db, now_ms, act)
+}
 
+/// The same without the pause.
+#[doc(hidden)]
+pub fn record_act(db: &Db, now_ms: u64, act: AuditAct) -> Result<(), DbError> {
+    let (space, mut batch) = (db.space(ShardId::CONTROL)?, db.batch());
     let control: Option<ControlRow> = db.row(Family::Directory, directory::control(space))?;
     let mut control = control.unwrap_or_default();
     // Records must lie in the order of their numbers, also if this clock is behind the backup's.

@@ -25,7 +25,7 @@ use crate::levels;
 use crate::model::account::AccountRow;
 use crate::model::mailbox::{self, ImportRow, MailboxRow};
 use crate::model::message::MessageRow;
-use crate::model::{Rows, fixed, spool};
+use crate::model::{Rows, spool};
 
 /// Above the mod-sequences of other servers, which CONDSTORE clients have cached with the UIDVALIDITY.
 const FOREIGN_MOD_SEQS: u64 = 1 << 40;
@@ -237,10 +237,8 @@ fn skip_to(commit: &mut Commit<'_>, opened: &mut Opened, uid: u32) {
     if uid <= row.uid_next {
         return;
     }
-    if row.run_first < row.uid_next {
-        let key = mailbox::run(commit.space(), opened.account_id, opened.id, row.run_first);
-        let last = (row.uid_next - 1).to_be_bytes();
-        commit.rows.put(Family::Mailbox, key, fixed(&[&last]));
+    if let Some((key, run)) = mailbox::open_run(commit.space(), opened.account_id, opened.id, row) {
+        commit.rows.put(Family::Mailbox, key, run);
     }
     row.run_first = uid;
     row.uid_next = uid;

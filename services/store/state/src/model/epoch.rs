@@ -65,6 +65,14 @@ pub fn skip_states(value: Bytes, jump: u64) -> Result<Bytes, DbError> {
     Ok(encode(&row))
 }
 
+/// How the keys start that [`renew`] changes.
+pub const RENEWED: [&[u8]; 4] = [
+    &[documents::STATE],
+    &[sieve::SIEVE, sieve::SET],
+    &[senders::SENDERS, senders::COUNTERS],
+    &[recovery::STATE],
+];
+
 /// Adds the epoch to an account's counters of documents, scripts, senders or deleted items. `key` follows
 /// the account's id in the family Mailbox. Other rows stay as they are.
 pub fn renew(key: &[u8], value: Bytes, epoch: u64) -> Result<Bytes, DbError> {

@@ -37,6 +37,13 @@ pub(crate) fn is_shard_count(put: &PutRecordRequest) -> bool {
     put.kind() == RecordKind::Cluster && put.key == SHARDS
 }
 
+/// The key of the shard count's row, without its space.
+#[doc(hidden)]
+pub fn shard_count_row() -> Vec<u8> {
+    let name = records::name(RecordKind::Cluster.into(), SHARDS);
+    [&[records::RECORD][..], &name[..]].concat()
+}
+
 /// Whether a key of the directory, without its space, is that of the shard count.
 pub fn is_shard_count_row(key: &[u8]) -> bool {
     key.split_first().is_some_and(|(tag, name)| {

@@ -13,11 +13,12 @@
 //! SELECT and STATUS read the mailbox row alone. The UIDs of a mailbox are the closed runs and the
 //! open one, from `run_first` to the last UID; appending touches no run.
 
+use bytes::Bytes;
 use postino_proto::store::v1::UidRange;
 use postino_store_db::{DbError, Family, Key, Space};
 
 use super::keywords::KeywordSet;
-use super::{Range, Rows, decode, last_u32, last_u64};
+use super::{Range, Rows, decode, fixed, last_u32, last_u64};
 
 pub const MAILBOX: u8 = 3;
 pub(crate) const NAME: u8 = 4;
@@ -262,6 +263,13 @@ fn run_prefix(space: Space, account: u64, mailbox: u64) -> Key {
 
 pub fn run(space: Space, account: u64, mailbox: u64, first: u32) -> Key {
     run_prefix(space, account, mailbox).u32(first)
+}
+
+/// The row that closes a mailbox's open run before UIDs are skipped; `None` if the run is empty.
+#[doc(hidden)]
+pub fn open_run(space: Space, account: u64, id: u64, row: &MailboxRow) -> Option<(Key, Bytes)> {
+    let value = || fixed(&[&(row.uid_next - 1).to_be_bytes()]);
+    (row.run_first < row.uid_next).then(|| (run(space, account, id, row.run_first), value()))
 }
 
 pub fn runs(space: Space, account: u64, mailbox: u64) -> Range {

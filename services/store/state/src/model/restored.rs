@@ -15,6 +15,9 @@ use super::{Rows, decode, encode, records};
 /// The cluster record that pauses erasure. Its value is the restore's time: Unix milliseconds, big-endian.
 pub const ERASURE_PAUSED: &str = "erasure-paused";
 
+/// The cluster record of the last promotion. Its value is a `postino.admin.v1.Fork`.
+pub const FORK: &str = "fork";
+
 /// Whether erasure is paused, by the rows of the control group.
 pub fn is_erasure_paused(rows: &impl Rows, space: Space) -> Result<bool, DbError> {
     let record = records::find(rows, space, (RecordKind::Cluster, ERASURE_PAUSED), 0)?;

@@ -27,6 +27,7 @@ use super::{BackupError, Location, Told, blocking};
 
 pub use schedule::Schedule;
 pub use watch::owner_is_writing;
+pub(super) use watch::segments_arrive;
 
 /// Marks the directory of a history's bases.
 const MARKER: &str = "archive.txt";

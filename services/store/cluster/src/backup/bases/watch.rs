@@ -19,8 +19,17 @@ pub async fn owner_is_writing(archive: &Archive, claim: &Claim) -> Result<bool, 
     if blocking(move || reader.demotion(&history)).await?.is_some() {
         return Ok(false);
     }
+    segments_arrive(archive, claim, Duration::ZERO).await
+}
+
+/// The same for any owner, of which the caller knows that it has been `silent` for some time.
+pub(in crate::backup) async fn segments_arrive(
+    archive: &Archive,
+    claim: &Claim,
+    silent: Duration,
+) -> Result<bool, BackupError> {
     let first = segments(archive, claim).await?;
-    let deadline = Instant::now() + WATCH;
+    let deadline = Instant::now() + WATCH.saturating_sub(silent);
     while Instant::now() < deadline {
         sleep(POLL).await;
         if segments(archive, claim).await? != first {

@@ -3,6 +3,8 @@
 //! Counters of 64 bits jump by the [`epoch`]. Those of 32 bits cannot: JMAP shows mod-sequences
 //! together with the epoch, and IMAP's UIDs and mod-sequences get a new UIDVALIDITY. Without an epoch,
 //! which is below feature level 10, all jumps are constants.
+//!
+//! A promotion keeps the UIDVALIDITYs, so its UIDs and mod-sequences jump.
 
 use bytes::Bytes;
 use postino_store_db::DbError;
@@ -34,6 +36,12 @@ const STATES: u64 = 1 << 24;
 /// Some IMAP clients have only 32 bits for a mod-sequence, so the jumps end here.
 const LAST_JUMP: u64 = 1 << 31;
 
+/// The least jump of UIDs in a promotion: more than a primary that is cut off gives to one mailbox.
+const UIDS: u32 = 1 << 20;
+
+/// No jump of UIDs ends above this; the rest is left for new mail.
+const LAST_UID: u32 = u32::MAX - (1 << 24);
+
 /// The epoch of a restore to the cluster with this id; 0 if the build has none. The id is random, and
 /// all nodes have it.
 pub(crate) fn epoch_of(cluster: ClusterId, build: Levels) -> u64 {
@@ -50,6 +58,7 @@ pub(crate) fn epoch_of(cluster: ClusterId, build: Levels) -> u64 {
 /// Renews the counters of one shard, whose rows come in order.
 pub(super) struct Ids {
     pub(super) epoch: u64,
+    pub(super) keeps_uid_validities: bool,
     now_s: u32,
     account: Account,
 }
@@ -59,6 +68,7 @@ pub(super) struct Ids {
 struct Account {
     id: u64,
     next_uid_validity: u32,
+    highest_mod_seq: u64,
     /// The UIDVALIDITY that its INBOX has in the backup.
     inbox_uid_validity: Option<u32>,
     /// The new version of its collections.
@@ -69,6 +79,7 @@ impl Ids {
     pub(super) fn new(now_ms: u64) -> Self {
         Self {
             epoch: 0,
+            keeps_uid_validities: false,
             now_s: u32::try_from(now_ms / 1000).unwrap_or(u32::MAX),
             account: Account::default(),
         }
@@ -147,16 +158,25 @@ impl Ids {
             ..Account::default()
         };
         row.last_uid_validity = first.saturating_add(row.mailboxes);
+        let may_jump = self.epoch == 0 || !(LAST_JUMP..1 << 32).contains(&row.highest_mod_seq);
+        let jump = match row.catalog {
+            _ if self.keeps_uid_validities => STATES,
+            Some(_) if may_jump => STATES,
+            Some(_) => 1,
+            None => 0,
+        };
+        row.highest_mod_seq = row.highest_mod_seq.saturating_add(jump);
+        self.account.highest_mod_seq = row.highest_mod_seq;
         if let Some(catalog) = &mut row.catalog {
-            let may_jump = self.epoch == 0 || !(LAST_JUMP..1 << 32).contains(&row.highest_mod_seq);
-            let jump = if may_jump { STATES } else { 1 };
-            row.highest_mod_seq = row.highest_mod_seq.saturating_add(jump);
             catalog.history_floor = row.highest_mod_seq;
         }
         encode(&row)
     }
 
     fn mailbox(&mut self, id: u64, mut row: MailboxRow) -> Bytes {
+        if self.keeps_uid_validities && self.skip_uids(&mut row) {
+            return encode(&row);
+        }
         if id == INBOX {
             self.account.inbox_uid_validity = Some(row.uid_validity);
         }
@@ -166,6 +186,23 @@ impl Ids {
             import.spent = true;
         }
         encode(&row)
+    }
+
+    /// Moves a mailbox past the UIDs and mod-sequences that the primary may have issued. The caller has closed
+    /// its open run. Returns false if too few UIDs are left, so that it needs a new UIDVALIDITY.
+    fn skip_uids(&self, row: &mut MailboxRow) -> bool {
+        // QRESYNC then reports all UIDs that are not there, including the lost ones.
+        row.highest_mod_seq = self.account.highest_mod_seq;
+        row.tombstone_floor = row.highest_mod_seq;
+        // Separates a drill from the promotion that follows it.
+        let random = u32::try_from(self.epoch % SPREAD).expect("the spread has 20 bits");
+        let next = row.uid_next.saturating_add(UIDS + random);
+        let fits = next <= LAST_UID;
+        if fits {
+            row.uid_next = next;
+        }
+        row.run_first = row.uid_next;
+        fits
     }
 
     /// Stores the UIDL that POP3 has derived from the UIDVALIDITY so far (RFC 1939 section 7).

@@ -21,6 +21,7 @@ mod gap;
 mod later;
 mod mailboxes;
 mod moves;
+mod promotion;
 mod queue;
 mod sorter;
 
@@ -176,6 +177,15 @@ pub struct Shard {
 
 /// Mends the state of all shards, which are given from shard 0 on. `scratch` takes the keys that are sorted. Blocks.
 pub fn mend(shards: &[Shard], scratch: &Db) -> Result<Findings, DbError> {
+    mend_and_renew(shards, scratch, &|| Ok(()))
+}
+
+/// The same. It calls `renew` when each account is whole, and before a returning message takes a UID.
+pub fn mend_and_renew(
+    shards: &[Shard],
+    scratch: &Db,
+    renew: &dyn Fn() -> Result<(), DbError>,
+) -> Result<Findings, DbError> {
     let mut findings = Findings::default();
     let Some((directory, mail)) = shards.split_first() else {
         return Ok(findings);
@@ -206,6 +216,7 @@ pub fn mend(shards: &[Shard], scratch: &Db) -> Result<Findings, DbError> {
         queue::list_old(shard, forgotten_ms, &mut findings)?;
     }
     accounts::reconcile(shards, is_cut, &mut findings)?;
+    renew()?;
     moves::repair_messages(shards, &mut findings)?;
     moves::redirect_queued(shards)?;
     if !directory.gaps.is_empty() {
