@@ -1,7 +1,7 @@
 //! Formats 1 and 2, which earlier releases wrote.
 
 mod chunks;
-mod fixture;
+pub(super) mod fixture;
 mod objects;
 mod older;
 mod pruning;

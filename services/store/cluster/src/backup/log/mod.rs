@@ -48,3 +48,6 @@ pub fn time_text(ms: u64) -> String {
         _ => format!("{ms} ms"),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -108,7 +108,7 @@ pub(super) fn end(rows: &[Stored]) -> SnapshotEnd {
 }
 
 /// The current master key is the first.
-pub(super) fn keys(seeds: &[u8]) -> Keyring {
+pub(in crate::backup) fn keys(seeds: &[u8]) -> Keyring {
     let mut keys = seeds
         .iter()
         .map(|seed| DataKey::from_bytes(&[*seed; 32]).unwrap());
@@ -218,7 +218,7 @@ impl Run {
 }
 
 /// A whole backup.
-pub(super) fn take(
+pub(in crate::backup) fn take(
     directory: &Path,
     earlier: Option<&Path>,
     keys: Option<&Keyring>,
