@@ -90,6 +90,15 @@ impl Catalog {
             self.follow(history, from, since_ms)?;
             ends = self.ends(history, from, 0, None, aim);
         }
+        let reaches = ends.stalled.iter().map(|stalled| stalled.reach_ms);
+        let stalled_ms = reaches.filter(|reach_ms| *reach_ms > 0).min();
+        if tails == Tails::Include
+            && let Some(reach_ms) = stalled_ms
+        {
+            // The tail of a stalled shard may be older than `since_ms`, and no hole would show that.
+            self.load(history, reach_ms.saturating_sub(MARGIN_MS)..=u64::MAX)?;
+            ends = self.ends(history, from, 0, None, aim);
+        }
         let searched = self.history(history).searched;
         if let Some(gap_ms) = ends.gap_ms
             && searched.is_none_or(|at| at.elapsed() >= SEARCH_INTERVAL)
