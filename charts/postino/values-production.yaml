@@ -29,6 +29,9 @@ backup:
 # For more mail than the store volumes hold:
 # objectStorage: {url: s3://example-mail/bodies, region: eu-central-1, existingSecret: mail-bucket}
 
+# To restore to any second, and for a standby in another region:
+# archive: {url: s3://example-mail-archive, region: eu-west-1, existingSecret: mail-archive}
+
 # With the Prometheus operator:
 # podMonitor: {enabled: true}
 # prometheusRule: {enabled: true}

@@ -165,6 +165,8 @@ cluster:
   restore: ""
   # Restore what is intact if the backup is damaged or objects are missing. The Job's log lists the losses.
   restoreSkipDamaged: false
+  # In place of a backup: restore `archive` to this time at the first install, such as 2026-01-02T11:59:30Z, or "latest".
+  restoreAt: ""
 
 # Postino's settings, by section and with units as `postino config default` prints them: "50 MiB", "5d". The chart sets
 # addresses, endpoints, hostname, TLS, shards and drain itself. It does not trust loopback by default: auth.plaintext is
@@ -484,6 +486,32 @@ backup:
     storageClassName: ""
     accessModes: [ReadWriteOnce]
     annotations: {}
+
+# Archives the log continuously, for a restore to any second and for a standby. config.archive has the intervals.
+archive:
+  # s3://BUCKET or s3://BUCKET/PREFIX, outside the cluster's region. Empty, and without existingClaim: no archive.
+  url: ""
+  # In place of a bucket: a ReadWriteMany claim, which all store pods mount.
+  existingClaim: ""
+  # How far back a restore can go.
+  keepFor: 14d
+  # Follow the archive until `postino cluster promote`. The release then creates no cluster, takes no backups and
+  # provisions nothing. Set it to false after the promotion.
+  standby: false
+  # The archive's own key, as in `encryption`. Without it, the master key of `encryption` is used, if there is one.
+  encryption: {existingSecret: "", key: key, previousKeys: []}
+  # The bucket's values are those of objectStorage, for the store pods and the restore Job.
+  endpoint: ""
+  region: ""
+  existingSecret: ""
+  accessKeyIdKey: AWS_ACCESS_KEY_ID
+  secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+  # With `create`, the default name is NAME-store. If objectStorage has one too, name the same one here.
+  serviceAccount: {create: false, name: "", annotations: {}}
+  ca: {existingConfigMap: "", key: ca.crt}
+  virtualHosted: false
+  kmsKeyId: ""
+  egress: []
 
 # ---- Client access ----------------------------------------------------------------------------
 # One Service per protocol. externalTrafficPolicy Local preserves client addresses, which limits and logs use.

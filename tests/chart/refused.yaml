@@ -109,3 +109,13 @@
 - {values: {encryption: {existingSecret: keys, key: "BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="}}, says: "at '/encryption/key'"}
 - {values: {config: {encryption: {key_file: /key}}}, says: additional properties 'encryption' not allowed}
 - {values: {config: {object_storage: {url: "s3://mail"}}}, says: additional properties 'object_storage' not allowed}
+- {values: {archive: {standby: true}}, says: need the archive}
+- {values: {cluster: {restoreAt: latest}}, says: need the archive}
+- {values: {cluster: {restoreAt: noon}, archive: {existingClaim: nfs}}, says: "at '/cluster/restoreAt'"}
+- {values: {cluster: {restoreAt: latest}, archive: {existingClaim: nfs, standby: true}}, says: set only one of them}
+- {values: {archive: {url: "s3://log", existingSecret: s3, existingClaim: nfs}}, says: set only one of them}
+- {values: {archive: {url: "s3://log"}}, says: archive needs exactly one source of credentials}
+- {values: {archive: {existingClaim: nfs, existingSecret: s3}}, says: archive.url is not set}
+- {values: {archive: {existingClaim: nfs, encryption: {previousKeys: [old]}}}, says: needs archive.encryption.existingSecret}
+- {values: {archive: {url: "s3://mail/log", existingSecret: s3}, objectStorage: {url: "s3://mail", existingSecret: s3}}, says: overlap}
+- {values: {archive: {url: "s3://log", serviceAccount: {name: a}}, objectStorage: {url: "s3://mail", serviceAccount: {name: b}}}, says: one ServiceAccount}

@@ -15,6 +15,9 @@ OWNED = {
     "telemetry.log", "telemetry.format", "telemetry.sampling", "telemetry.otlp_endpoint",
     "acme.enabled", "web.console", "web.tls", "web.proxies", "web.hostname", "web.imap_hostname", "web.pop3_hostname",
     "web.submission_hostname", "ingress.relay", "ingress.lmtp", "ingress_client", "object_storage", "encryption",
+    *(f"archive.{name}" for name in (
+        "url", "keep_for", "standby", "key_file", "previous_key_files", "endpoint", "region", "access_key_id_file",
+        "secret_access_key_file", "ca_file", "virtual_hosted", "kms_key_id")),
 }
 
 
@@ -79,7 +82,7 @@ OBJECT_NAME = {"type": "string", "pattern": r"^$|^[a-z0-9]([-a-z0-9.]*[a-z0-9])?
 # A key of a Secret that is also a file name.
 FILE = {"type": "string", "pattern": r"^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$"}
 SERVER = {"type": "string", "pattern": r"^$|^https?://([-._A-Za-z0-9]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[^\s@#?]*)?$"}
-# The values that objectStorage and backup.bucket share.
+# The values that objectStorage, archive and backup.bucket share.
 BUCKET = {
     "url": {"type": "string", "pattern": r"^$|^s3://[A-Za-z0-9][-._A-Za-z0-9]*(/\.*[^/.\s][^/\s]*)*/?$"},
     "endpoint": SERVER, "stsEndpoint": SERVER,
@@ -169,6 +172,8 @@ RULES = {
     "grpc.tls.trustDomain": {"type": "string", "pattern": r"^[a-z0-9._-]+$"},
     "grpc.tls.existingSecrets": {"type": "string", "pattern": r"^$|^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"},
     "cluster.restore": {"type": "string", "pattern": r"^$|^[A-Za-z0-9][A-Za-z0-9._-]*$"},
+    # RFC 3339. A relative time would differ between the Job's attempts.
+    "cluster.restoreAt": {"type": "string", "pattern": r"^$|^latest$|^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]{8,}(Z|[-+][0-9:]{5})$"},
     "store.replicas": {"type": "integer", "minimum": 1, "not": {"const": 2}},
     "store.repairRevision": {"type": "integer", "minimum": 0},
     "store.quorumWaitSeconds": {"type": "integer", "minimum": 0},
@@ -198,7 +203,7 @@ RULES = {
     "*.networkPolicy.extraEgress": OBJECTS,
     "keda.prometheus": WEB,
     "keda.pollingInterval": {"type": "integer", "minimum": 1},
-    **{f"{bucket}.{key}": what for bucket in ("objectStorage", "backup.bucket") for key, what in BUCKET.items()},
+    **{f"{bucket}.{key}": what for bucket in ("objectStorage", "archive", "backup.bucket") for key, what in BUCKET.items()},
     "objectStorage.age": DURATION,
     "objectStorage.deleteWithin": DURATION,
     "objectStorage.timeout": {"anyOf": [{"const": ""}, DURATION]},
@@ -206,6 +211,11 @@ RULES = {
     "encryption.existingSecret": OBJECT_NAME,
     "encryption.key": FILE,
     "encryption.previousKeys": {"type": "array", "items": FILE, "uniqueItems": True},
+    "archive.existingClaim": OBJECT_NAME,
+    "archive.keepFor": DURATION,
+    "archive.encryption.existingSecret": OBJECT_NAME,
+    "archive.encryption.key": FILE,
+    "archive.encryption.previousKeys": {"type": "array", "items": FILE, "uniqueItems": True},
     "backup.schedule": {"type": "string", "pattern": r"^(@[a-z]+|\S+( \S+){4})$"},
     "backup.increments": {"type": "integer", "minimum": 0},
     "backup.keep.count": {"type": "integer", "minimum": 1},

@@ -18,6 +18,7 @@ FEATURES = {
     "identity": {"ldap": {"enabled": True}, "oidc": {"enabled": True}},
     "backup": {"enabled": True, "bucket": {"url": "s3://backups", "existingSecret": "backups"}},
     "objectStorage": {"url": "s3://bodies", "existingSecret": "bodies"},
+    "archive": {"url": "s3://archive", "existingSecret": "archive", "encryption": {"existingSecret": "archive-key"}},
     "encryption": {"existingSecret": "master"},
     "smartHost": {"host": "smtp.example.net", "username": "u", "existingSecret": "s", "oauth": {"tokenKey": "token"}},
     "provision": {"domains": ["example.org"]},

@@ -7,6 +7,30 @@ removable:
 - services.web.ingress.annotations
 - services.web.ports
 values:
+  archive:
+    accessKeyIdKey: AWS_ACCESS_KEY_ID
+    ca:
+      existingConfigMap: ''
+      key: ca.crt
+    egress: []
+    encryption:
+      existingSecret: ''
+      key: key
+      previousKeys: []
+    endpoint: ''
+    existingClaim: ''
+    existingSecret: ''
+    keepFor: 14d
+    kmsKeyId: ''
+    region: ''
+    secretAccessKeyKey: AWS_SECRET_ACCESS_KEY
+    serviceAccount:
+      annotations: {}
+      create: false
+      name: ''
+    standby: false
+    url: ''
+    virtualHosted: false
   backup:
     bucket:
       accessKeyIdKey: AWS_ACCESS_KEY_ID
@@ -31,6 +55,7 @@ values:
       virtualHosted: false
     withObjects: false
   cluster:
+    restoreAt: ''
     restoreSkipDamaged: false
   console:
     enabled: false

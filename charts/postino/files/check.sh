@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # What `helm test` runs: every store belongs to the cluster and knows all leaders, and every
-# protocol greets through its Service.
+# protocol greets through its Service. On a standby: every store follows the archive.
 #
 # STORES   the stores' gRPC endpoints, separated by spaces
 # PATIENCE seconds in which a store may get well: leads move, and machines are busy [60]
@@ -12,7 +12,7 @@ failed=0
 no() { echo "FAILED: $*"; failed=1; }
 
 # look STORE: sets "wrong" to what is wrong with it; to nothing, if it is well.
-cluster=
+cluster='' standby=
 look() {
     local answer id
     wrong=
@@ -21,7 +21,10 @@ look() {
         return
     fi
     id=$(awk '$1 == "\"cluster\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer")
-    if [ -z "$id" ]; then
+    if grep -q '^  "standby": {' <<<"$answer"; then
+        standby=yes
+        grep -q '"phase": "following"' <<<"$answer" || wrong="does not follow the archive yet"
+    elif [ -z "$id" ]; then
         wrong="belongs to no cluster"
     elif [ "${cluster:=$id}" != "$id" ]; then
         wrong="belongs to a different cluster than the previous stores"
@@ -50,6 +53,8 @@ greeting() {
     exec 3>&-
 }
 
+# A standby serves no clients.
+[ -z "$standby" ] || exit $failed
 for entry in ${GREETS:-}; do
     IFS='=' read -r name address wanted <<<"$entry"
     wanted=${wanted//_/ }

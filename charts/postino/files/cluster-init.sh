@@ -5,6 +5,7 @@
 # SHARDS   mail shards of a new cluster
 # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
 # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+# RESTORE_AT  instead: a time or "latest", to which a new cluster is restored from the log archive $ARCHIVE
 # SKIP_DAMAGED  yes: the restore goes on without damaged files and missing objects
 # KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
 #
@@ -43,12 +44,17 @@ if [ -z "$existing" ]; then
         say "no store belongs to a cluster, and this is not a first install: have the volumes been lost?"
         exit 1
     fi
+    keys=() flag=--key-file
+    for file in ${KEY_FILES:-}; do
+        keys+=("$flag" "$file")
+        flag=--previous-key-file
+    done
+    if [ -n "${RESTORE_AT:-}" ]; then
+        # It also exits with 1 if it has restored the cluster and lists losses.
+        postino restore "${ARCHIVE:?}" --at "$RESTORE_AT" "${keys[@]}" --endpoint "${stores[@]}" || [ -n "$(status "${stores[0]}" | cluster_of)" ]
+        exit
+    fi
     if [ -n "${RESTORE:-}" ]; then
-        keys=() flag=--key-file
-        for file in ${KEY_FILES:-}; do
-            keys+=("$flag" "$file")
-            flag=--previous-key-file
-        done
         restore=(restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}")
         [ "${SKIP_DAMAGED:-no}" = yes ] || exec postino "${restore[@]}" --endpoint "${stores[@]}"
         # It also exits with 1 if it has restored the rest.

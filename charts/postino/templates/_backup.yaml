@@ -1,4 +1,4 @@
-{{- if .Values.backup.enabled }}
+{{- if and .Values.backup.enabled (not .Values.archive.standby) }}
 {{- $full := include "postino.fullname" . -}}
 {{- $backup := .Values.backup -}}
 apiVersion: batch/v1

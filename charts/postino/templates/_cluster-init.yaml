@@ -8,7 +8,7 @@ Not a hook: `helm install --wait` waits for the stores, which are ready only aft
 {{- $before := dig "spec" "replicas" 0 $set | int -}}
 {{- $unfinished := include "postino.unfinished" . -}}
 {{- $grows := and (gt $before 0) (gt (int .Values.store.replicas) $before) -}}
-{{- if and .Values.cluster.init (or .Release.IsInstall $unfinished $grows) }}
+{{- if and .Values.cluster.init (not .Values.archive.standby) (or .Release.IsInstall $unfinished $grows) }}
 {{- $spec := include "postino.clusterInit" (list . (or .Release.IsInstall (eq $unfinished "yes"))) -}}
 apiVersion: batch/v1
 kind: Job
@@ -30,15 +30,17 @@ template:
       {{- include "postino.jobLabels" (list $ "cluster-init") | nindent 6 }}
   spec:
     {{- $backup := ternary $.Values.cluster.restore "" $found -}}
+    {{- $time := ternary $.Values.cluster.restoreAt "" $found -}}
     {{- $env := dict
           "STORES" (include "postino.storeEndpoints" $ | fromJsonArray | join " ")
           "SHARDS" ($.Values.cluster.shards | int | toString)
           "FOUND" (ternary "yes" "no" $found) -}}
     {{- with $backup }}{{- $env = set $env "RESTORE" . }}{{- end -}}
+    {{- with $time }}{{- $env = set $env "RESTORE_AT" . }}{{- end -}}
     {{- if and $backup $.Values.cluster.restoreSkipDamaged }}{{- $env = set $env "SKIP_DAMAGED" "yes" }}{{- end -}}
     {{- include "postino.command" (dict
-          "at" $ "name" "cluster-init" "restart" "OnFailure" "env" $env "backups" (ne $backup "")
-          "resources" (ternary $.Values.backup.resources dict (ne $backup ""))) | nindent 4 }}
+          "at" $ "name" "cluster-init" "restart" "OnFailure" "env" $env "backups" (ne $backup "") "archive" (ne $time "")
+          "resources" (ternary $.Values.backup.resources dict (ne (print $backup $time) ""))) | nindent 4 }}
 {{- end -}}
 
 {{- /*

@@ -7,15 +7,18 @@ The pod of a script that does the work of an operator. It runs where store pods 
   env         variables of the script, a map
   resources   those of the container; by default those of one that only asks
   backups     true if it needs the backups: their volume or bucket, and the master keys
+  archive     true if it needs the log archive in the same way, and scratch space of any size
   sources     of a projected volume, mounted at /etc/postino/NAME
 */}}
 {{- define "postino.command" -}}
 {{- $ := .at -}}
 {{- $pod := list $ .name -}}
-{{- $storage := ternary list (include "postino.storage.volumes" (list $ "backup") | fromJsonArray) (empty .backups) -}}
+{{- $needs := ternary (ternary "" "backup" (empty .backups)) "archive" (empty .archive) -}}
+{{- $storage := ternary list (include "postino.storage.volumes" (list $ $needs) | fromJsonArray) (empty $needs) -}}
+{{- $archive := and .archive $.Values.archive.existingClaim -}}
 {{- $claim := and .backups (not (include "postino.bucket" (list $ "backup.bucket") | fromJson)) -}}
 restartPolicy: {{ .restart }}
-serviceAccountName: {{ include "postino.serviceAccountOf" (list $ (ternary "" "backup" (empty .backups))) }}
+serviceAccountName: {{ include "postino.serviceAccountOf" (list $ $needs) }}
 {{ include "postino.commandPod" $ }}
 containers:
   - name: {{ .name }}
@@ -38,6 +41,9 @@ containers:
         value: {{ $value | quote }}
       {{- end }}
       {{- with and .backups (include "postino.backupEnv" $ | fromJsonArray) }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+      {{- with and .archive (include "postino.archive.env" $ | fromJsonArray) }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
       {{- with include "postino.adminEnv" $ }}
@@ -64,6 +70,9 @@ containers:
       - name: backups
         mountPath: /backups
       {{- end }}
+      {{- if $archive }}
+      - {name: archive, mountPath: /archive, readOnly: true}
+      {{- end }}
       {{- if .sources }}
       - name: input
         mountPath: /etc/postino/{{ .name }}
@@ -76,8 +85,12 @@ volumes:
       name: {{ include "postino.fullname" $ }}-scripts
   {{- end }}
   - name: tmp
+    {{- if .archive }}
+    emptyDir: {}
+    {{- else }}
     emptyDir:
       sizeLimit: 64Mi
+    {{- end }}
   {{- with include "postino.certificateVolumes" $pod | trim }}
   {{- . | nindent 2 }}
   {{- end }}
@@ -88,6 +101,9 @@ volumes:
   - name: backups
     persistentVolumeClaim:
       claimName: {{ include "postino.backupClaim" $ }}
+  {{- end }}
+  {{- with $archive }}
+  - {name: archive, persistentVolumeClaim: {claimName: {{ quote . }}}}
   {{- end }}
   {{- with .sources }}
   - name: input

@@ -131,7 +131,7 @@ these are others than before, its pods must start anew.
       "store_client" (dict "endpoints" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
 {{- $sections := list "store_client" "directory" "net" "grpc" "telemetry" -}}
 {{- if eq $role "store" -}}
-{{- $sections = append $sections "store" -}}
+{{- $sections = concat $sections (list "store" "archive") -}}
 {{- $own = set $own "store" (dict "shards" (int $.Values.cluster.shards) "join" (include "postino.storeEndpoints" $ | fromJsonArray)) -}}
 {{- $own = merge $own (include "postino.storage.settings" $ | fromJson) -}}
 {{- else if eq $role "routing" -}}

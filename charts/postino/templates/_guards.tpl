@@ -41,6 +41,7 @@
 {{- if and .Values.cluster.restore (not (or .Values.backup.enabled .Values.backup.persistence.existingClaim (include "postino.bucket" (list . "backup.bucket") | fromJson))) -}}
 {{- fail (printf "\n\ncluster.restore needs the volume or the bucket that holds the backup %s:\n  helm … --set backup.persistence.existingClaim=NAME\n  helm … --set backup.bucket.url=s3://BUCKET/PREFIX" .Values.cluster.restore) -}}
 {{- end -}}
+{{- include "postino.guards.archive" . -}}
 {{- include "postino.guards.buckets" . -}}
 {{- include "postino.guards.web" . -}}
 {{- include "postino.guards.private" . -}}

@@ -138,6 +138,9 @@ spec:
 {{- end }}
 {{- end }}
 {{- $out = concat $out (include "postino.bucketOf" (list $ $role) | fromJson | include "postino.bucketEgress" | fromJsonArray) }}
+{{- range ternary (include "postino.bucketOf" (list $ "archive") | fromJson | include "postino.bucketEgress" | fromJsonArray) list (eq $role "store") }}
+{{- if not (has . $out) }}{{- $out = append $out . }}{{- end }}
+{{- end }}
 {{- with get $scans $role }}
 {{- $out = append $out (include "postino.edge" (list $ "to" .to .port) | fromYaml) }}
 {{- end }}

@@ -104,6 +104,7 @@ by which the others know it again when it comes back without its disk.
 {{- $trains := and (eq $name "access") $.Values.rspamd.enabled $.Values.rspamd.training -}}
 {{- $outboundCa := and (has $name (list "routing" "queue")) $.Values.outboundCa.existingConfigMap -}}
 {{- $storage := ternary (include "postino.storage.volumes" . | fromJsonArray) list (eq $name "store") -}}
+{{- $archive := ternary $.Values.archive.existingClaim "" (eq $name "store") -}}
 {{- /* Balancers outside the cluster lead to these only; the others' clients know sooner. */ -}}
 {{- $preStop := ternary (int $.Values.preStopSeconds) (min 5 (int $.Values.preStopSeconds) | int) $front -}}
 {{- $grace := add $preStop (mul 2 (int $.Values.drainSeconds)) 15 -}}
@@ -297,6 +298,9 @@ spec:
         {{- range $storage }}
         - {name: {{ .name }}, mountPath: /etc/postino/{{ .name }}, readOnly: true}
         {{- end }}
+        {{- if $archive }}
+        - {name: archive, mountPath: /archive}
+        {{- end }}
         {{- with $tier.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -339,6 +343,9 @@ spec:
     {{- end }}
     {{- with $storage }}
     {{- toYaml . | nindent 4 }}
+    {{- end }}
+    {{- with $archive }}
+    - {name: archive, persistentVolumeClaim: {claimName: {{ quote . }}}}
     {{- end }}
     {{- with $tier.extraVolumes }}
     {{- toYaml . | nindent 4 }}

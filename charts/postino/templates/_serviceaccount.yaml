@@ -10,14 +10,14 @@ metadata:
 automountServiceAccountToken: false
 {{- end }}
 {{- /* Only the pods that use a bucket get its role. */}}
-{{- range $component := list "store" "backup" }}
+{{- range $component := list "store" "archive" "backup" }}
 {{- $account := (include "postino.bucketOf" (list $ $component) | fromJson).serviceAccount | default dict }}
 {{- if $account.create }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  {{- include "postino.metadata" (list $ $account.name $component) | nindent 2 }}
+  {{- include "postino.metadata" (list $ $account.name (ternary "store" $component (eq $component "archive"))) | nindent 2 }}
   {{- with $account.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}

@@ -1,14 +1,14 @@
 {{/*
-A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket"). Empty without a URL.
+A bucket's values, as JSON: (list $ "objectStorage"), (list $ "archive") or (list $ "backup.bucket"). Empty without a URL.
 */}}
 {{- define "postino.bucket" -}}
 {{- $ := index . 0 -}}
 {{- $path := index . 1 -}}
-{{- $bodies := eq $path "objectStorage" -}}
-{{- $bucket := ternary $.Values.objectStorage $.Values.backup.bucket $bodies | deepCopy -}}
+{{- $ofStore := ne $path "backup.bucket" -}}
+{{- $bucket := ternary (get $.Values $path) $.Values.backup.bucket $ofStore | deepCopy -}}
 {{- $account := $bucket.serviceAccount -}}
 {{- if and $account.create (not $account.name) -}}
-{{- $_ := set $account "name" (printf "%s-%s" (include "postino.fullname" $) (ternary "store" "backup" $bodies)) -}}
+{{- $_ := set $account "name" (printf "%s-%s" (include "postino.fullname" $) (ternary "store" "backup" $ofStore)) -}}
 {{- end -}}
 {{- if not $bucket.url -}}
 {{- if or $bucket.endpoint $bucket.region $bucket.existingSecret $bucket.ca.existingConfigMap $account.name $account.annotations $bucket.egress
@@ -22,18 +22,20 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 {{- fail (printf "\n\n%s.serviceAccount.annotations needs %s.serviceAccount.create: the chart does not change an existing ServiceAccount" $path $path) -}}
 {{- else if eq $bucket.accessKeyIdKey $bucket.secretAccessKeyKey -}}
 {{- fail (printf "\n\n%s.accessKeyIdKey and %s.secretAccessKeyKey must differ" $path $path) -}}
-{{- else if and $bucket.kmsKeyId (eq $bucket.serverSideEncryption "AES256") -}}
+{{- else if and $bucket.kmsKeyId (eq ($bucket.serverSideEncryption | default "") "AES256") -}}
 {{- fail (printf "\n\n%s.kmsKeyId needs %s.serverSideEncryption=aws:kms" $path $path) -}}
 {{- end -}}
 {{- toJson $bucket -}}
 {{- end -}}
 
-{{/* The bucket that a component's pods use, as JSON: (list $ "store"). */}}
+{{/* The bucket that a component's pods use, as JSON: (list $ "store"). The store pods also use that of "archive". */}}
 {{- define "postino.bucketOf" -}}
 {{- $ := index . 0 -}}
 {{- $name := index . 1 -}}
 {{- if eq $name "store" -}}
 {{- include "postino.bucket" (list $ "objectStorage") -}}
+{{- else if or (eq $name "archive") (and (eq $name "cluster-init") $.Values.cluster.restoreAt) -}}
+{{- include "postino.bucket" (list $ "archive") -}}
 {{- else if or (eq $name "backup") (and (eq $name "cluster-init") $.Values.cluster.restore) -}}
 {{- include "postino.bucket" (list $ "backup.bucket") -}}
 {{- else -}}
@@ -43,7 +45,11 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 
 {{/* The ServiceAccount of a component's pods: (list $ "store"). */}}
 {{- define "postino.serviceAccountOf" -}}
-{{- include "postino.bucketOf" . | fromJson | dig "serviceAccount" "name" "" | default (include "postino.serviceAccount" (index . 0)) -}}
+{{- $name := include "postino.bucketOf" . | fromJson | dig "serviceAccount" "name" "" -}}
+{{- if and (not $name) (eq (index . 1) "store") -}}
+{{- $name = include "postino.bucketOf" (list (index . 0) "archive") | fromJson | dig "serviceAccount" "name" "" -}}
+{{- end -}}
+{{- $name | default (include "postino.serviceAccount" (index . 0)) -}}
 {{- end -}}
 
 {{/* The egress rules for a bucket, as a JSON list. */}}
@@ -88,7 +94,7 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 {{- toJson $files -}}
 {{- end -}}
 
-{{/* The store's sections [object_storage] and [encryption], as JSON. */}}
+{{/* The store's sections [object_storage], [encryption] and [archive], as JSON. */}}
 {{- define "postino.storage.settings" -}}
 {{- $sections := dict -}}
 {{- with include "postino.bucketOf" (list . "store") | fromJson -}}
@@ -109,6 +115,7 @@ A bucket's values, as JSON: (list $ "objectStorage") or (list $ "backup.bucket")
 {{- with include "postino.keyFiles" . | fromJsonArray -}}
 {{- $sections = set $sections "encryption" (dict "key_file" (first .) "previous_key_files" (rest .)) -}}
 {{- end -}}
+{{- with include "postino.archive.settings" . | fromJson }}{{- $sections = set $sections "archive" . }}{{- end -}}
 {{- toJson $sections -}}
 {{- end -}}
 
@@ -125,30 +132,37 @@ The volumes with a pod's master keys and bucket files, as a JSON list: (list $ "
 {{- range .keys }}{{- $items = append $items (dict "key" . "path" .) }}{{- end -}}
 {{- $volumes = append $volumes (dict "name" "encryption" "secret" (dict "secretName" .secret "items" $items "defaultMode" 0440)) -}}
 {{- end -}}
-{{- with include "postino.bucketOf" . | fromJson -}}
+{{- $ofArchive := eq (index . 1) "archive" -}}
+{{- with include "postino.bucketFiles" (list (ternary dict (include "postino.bucketOf" . | fromJson) $ofArchive) $store) | fromJsonArray -}}
+{{- $volumes = append $volumes (dict "name" (ternary "object-storage" "backup-bucket" $store) "projected" (dict "sources" . "defaultMode" 0440)) -}}
+{{- end -}}
+{{- if or $store $ofArchive }}{{- $volumes = concat $volumes (include "postino.archive.volumes" $ | fromJsonArray) }}{{- end -}}
+{{- toJson ($volumes | default list) -}}
+{{- end -}}
+
+{{/* The sources of a projected volume with a bucket's CA, as a JSON list: (list BUCKET WITH_ACCESS_KEY). */}}
+{{- define "postino.bucketFiles" -}}
 {{- $sources := list -}}
-{{- if and $store .existingSecret -}}
+{{- with index . 0 -}}
+{{- if and (index $ 1) .existingSecret -}}
 {{- $sources = append $sources (dict "secret" (dict "name" .existingSecret "items" (list
       (dict "key" .accessKeyIdKey "path" "access-key-id") (dict "key" .secretAccessKeyKey "path" "secret-access-key")))) -}}
 {{- end -}}
 {{- if .ca.existingConfigMap -}}
 {{- $sources = append $sources (dict "configMap" (dict "name" .ca.existingConfigMap "items" (list (dict "key" .ca.key "path" "ca.crt")))) -}}
 {{- end -}}
-{{- with $sources -}}
-{{- $volumes = append $volumes (dict "name" (ternary "object-storage" "backup-bucket" $store) "projected" (dict "sources" . "defaultMode" 0440)) -}}
 {{- end -}}
-{{- end -}}
-{{- toJson $volumes -}}
+{{- toJson $sources -}}
 {{- end -}}
 
-{{/* The variables with which a script finds the backups and their keys, as a JSON list. */}}
-{{- define "postino.backupEnv" -}}
+{{/* The AWS_* variables of a bucket, as a JSON list: (list BUCKET VOLUME MORE). MORE is a map of further variables. */}}
+{{- define "postino.bucketEnv" -}}
 {{- $env := list -}}
-{{- with include "postino.bucket" (list . "backup.bucket") | fromJson -}}
-{{- $ca := ternary "" "/etc/postino/backup-bucket/ca.crt" (empty .ca.existingConfigMap) -}}
-{{- range $name, $value := dict "BACKUPS" (trimAll "/" .url) "AWS_ENDPOINT_URL" .endpoint "AWS_REGION" .region "AWS_CA_BUNDLE" $ca
+{{- with index . 0 -}}
+{{- $ca := ternary "" (printf "/etc/postino/%s/ca.crt" (index $ 1)) (empty .ca.existingConfigMap) -}}
+{{- range $name, $value := merge (index $ 2) (dict "AWS_ENDPOINT_URL" .endpoint "AWS_REGION" .region "AWS_CA_BUNDLE" $ca
       "AWS_VIRTUAL_HOSTED_STYLE_REQUEST" .virtualHosted "AWS_PROXY_URL" .proxy "AWS_ENDPOINT_URL_STS" .stsEndpoint
-      "AWS_SERVER_SIDE_ENCRYPTION" .serverSideEncryption "AWS_SSE_KMS_KEY_ID" .kmsKeyId "AWS_STORAGE_CLASS" .storageClass -}}
+      "AWS_SERVER_SIDE_ENCRYPTION" .serverSideEncryption "AWS_SSE_KMS_KEY_ID" .kmsKeyId "AWS_STORAGE_CLASS" .storageClass) -}}
 {{- if $value }}{{- $env = append $env (dict "name" $name "value" (toString $value)) }}{{- end -}}
 {{- end -}}
 {{- $secret := .existingSecret -}}
@@ -156,28 +170,43 @@ The volumes with a pod's master keys and bucket files, as a JSON list: (list $ "
 {{- $env = append $env (dict "name" $name "valueFrom" (dict "secretKeyRef" (dict "name" $secret "key" $key))) -}}
 {{- end -}}
 {{- end -}}
+{{- toJson $env -}}
+{{- end -}}
+
+{{/* The variables with which a script finds the backups and their keys, as a JSON list. */}}
+{{- define "postino.backupEnv" -}}
+{{- $env := list -}}
+{{- with include "postino.bucket" (list . "backup.bucket") | fromJson -}}
+{{- $env = include "postino.bucketEnv" (list . "backup-bucket" (dict "BACKUPS" (trimAll "/" .url))) | fromJsonArray -}}
+{{- end -}}
 {{- with include "postino.keyFiles" . | fromJsonArray -}}
 {{- $env = append $env (dict "name" "KEY_FILES" "value" (join " " .)) -}}
 {{- end -}}
 {{- toJson $env -}}
 {{- end -}}
 
-{{/* Refuses values of the two buckets that contradict each other or the other values. */}}
+{{/* Refuses values of the buckets that contradict each other or the other values. */}}
 {{- define "postino.guards.buckets" -}}
 {{- $bodies := include "postino.bucket" (list . "objectStorage") | fromJson -}}
 {{- $backups := include "postino.bucket" (list . "backup.bucket") | fromJson -}}
 {{- if and $backups .Values.backup.persistence.existingClaim -}}
 {{- fail "\n\nbackup.bucket.url and backup.persistence.existingClaim: set only one of them" -}}
 {{- end -}}
-{{- if and $bodies $backups (eq ($bodies.endpoint | default "" | trimSuffix "/") ($backups.endpoint | default "" | trimSuffix "/")) -}}
-{{- $one := printf "%s/" (trimAll "/" $bodies.url) -}}
-{{- $other := printf "%s/" (trimAll "/" $backups.url) -}}
+{{- $archive := include "postino.bucket" (list . "archive") | fromJson -}}
+{{- $buckets := dict "objectStorage" $bodies "backup.bucket" $backups "archive" $archive -}}
+{{- range $pair := list (list "objectStorage" "backup.bucket") (list "objectStorage" "archive") (list "backup.bucket" "archive") -}}
+{{- $first := get $buckets (first $pair) -}}
+{{- $second := get $buckets (last $pair) -}}
+{{- if and $first $second (eq ($first.endpoint | default "" | trimSuffix "/") ($second.endpoint | default "" | trimSuffix "/")) -}}
+{{- $one := printf "%s/" (trimAll "/" $first.url) -}}
+{{- $other := printf "%s/" (trimAll "/" $second.url) -}}
 {{- if or (hasPrefix $one $other) (hasPrefix $other $one) -}}
-{{- fail "\n\nobjectStorage.url and backup.bucket.url overlap. Use two buckets, or two prefixes such as s3://mail/bodies and s3://mail/backups" -}}
+{{- fail (printf "\n\n%s.url and %s.url overlap. Use two buckets, or two prefixes such as s3://mail/bodies and s3://mail/backups" (first $pair) (last $pair)) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- $created := ternary (list (include "postino.serviceAccount" .)) list .Values.serviceAccount.create -}}
-{{- range $bucket := list $bodies $backups -}}
+{{- range $bucket := list $bodies $backups $archive -}}
 {{- if dig "serviceAccount" "create" false $bucket -}}
 {{- if has $bucket.serviceAccount.name $created -}}
 {{- fail (printf "\n\nThe ServiceAccount %s would be created twice. To share it, set its name without create" $bucket.serviceAccount.name) -}}

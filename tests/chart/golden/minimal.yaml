@@ -1065,6 +1065,7 @@ data:
     # SHARDS   mail shards of a new cluster
     # FOUND    yes: a new cluster may be made. Anything else: only an existing one is joined.
     # RESTORE  the backup in $BACKUPS [/backups] that a new cluster begins with; it has its own number of shards
+    # RESTORE_AT  instead: a time or "latest", to which a new cluster is restored from the log archive $ARCHIVE
     # SKIP_DAMAGED  yes: the restore goes on without damaged files and missing objects
     # KEY_FILES  the master keys of that backup, separated by spaces; the current one is first
     #
@@ -1103,12 +1104,17 @@ data:
             say "no store belongs to a cluster, and this is not a first install: have the volumes been lost?"
             exit 1
         fi
+        keys=() flag=--key-file
+        for file in ${KEY_FILES:-}; do
+            keys+=("$flag" "$file")
+            flag=--previous-key-file
+        done
+        if [ -n "${RESTORE_AT:-}" ]; then
+            # It also exits with 1 if it has restored the cluster and lists losses.
+            postino restore "${ARCHIVE:?}" --at "$RESTORE_AT" "${keys[@]}" --endpoint "${stores[@]}" || [ -n "$(status "${stores[0]}" | cluster_of)" ]
+            exit
+        fi
         if [ -n "${RESTORE:-}" ]; then
-            keys=() flag=--key-file
-            for file in ${KEY_FILES:-}; do
-                keys+=("$flag" "$file")
-                flag=--previous-key-file
-            done
             restore=(restore "${BACKUPS:-/backups}/$RESTORE" "${keys[@]}")
             [ "${SKIP_DAMAGED:-no}" = yes ] || exec postino "${restore[@]}" --endpoint "${stores[@]}"
             # It also exits with 1 if it has restored the rest.
@@ -1180,7 +1186,7 @@ data:
   check.sh: |
     #!/usr/bin/env bash
     # What `helm test` runs: every store belongs to the cluster and knows all leaders, and every
-    # protocol greets through its Service.
+    # protocol greets through its Service. On a standby: every store follows the archive.
     #
     # STORES   the stores' gRPC endpoints, separated by spaces
     # PATIENCE seconds in which a store may get well: leads move, and machines are busy [60]
@@ -1192,7 +1198,7 @@ data:
     no() { echo "FAILED: $*"; failed=1; }
     
     # look STORE: sets "wrong" to what is wrong with it; to nothing, if it is well.
-    cluster=
+    cluster='' standby=
     look() {
         local answer id
         wrong=
@@ -1201,7 +1207,10 @@ data:
             return
         fi
         id=$(awk '$1 == "\"cluster\":" { gsub(/[",]/, "", $2); print $2 }' <<<"$answer")
-        if [ -z "$id" ]; then
+        if grep -q '^  "standby": {' <<<"$answer"; then
+            standby=yes
+            grep -q '"phase": "following"' <<<"$answer" || wrong="does not follow the archive yet"
+        elif [ -z "$id" ]; then
             wrong="belongs to no cluster"
         elif [ "${cluster:=$id}" != "$id" ]; then
             wrong="belongs to a different cluster than the previous stores"
@@ -1230,6 +1239,8 @@ data:
         exec 3>&-
     }
     
+    # A standby serves no clients.
+    [ -z "$standby" ] || exit $failed
     for entry in ${GREETS:-}; do
         IFS='=' read -r name address wanted <<<"$entry"
         wanted=${wanted//_/ }
