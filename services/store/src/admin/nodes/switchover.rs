@@ -18,7 +18,7 @@ use postino_proto::store::v1::{ClosedCommand, Closure, MergeAnswer, MergePoint};
 use postino_store_archive::Archiver;
 use postino_store_cluster::shards::{Shards, broken};
 use postino_store_db::Family;
-use postino_store_raft::Group;
+use postino_store_raft::{Group, applied_index};
 use postino_store_spool::lease::Leases;
 use postino_store_state::model::archive::{self, ClosedRow};
 use postino_store_state::model::merge::POINT;
@@ -62,6 +62,10 @@ impl Switchover for SwitchoverAdmin {
             self.set(&unsealed, Closure::Sealed).await?;
             self.archiver.upload_soon();
             return Ok(awaiting(Stage::Archiving, unsealed));
+        }
+        let undoing = select(&closures, |it| it.index == 0);
+        if !undoing.is_empty() {
+            return Ok(awaiting(Stage::Archiving, undoing));
         }
         let ends: Vec<u64> = closures.iter().map(|it| it.index).collect();
         let undrained = select(&closures, |it| it.leased);
@@ -168,16 +172,24 @@ impl SwitchoverAdmin {
         let term = group.leadership().borrow().term;
         let rows = self.shards.read(group, |rows, space| {
             let lease = rows.row::<LeaseRow>(Family::Spool, spool::lease(space));
-            let closed = archive::closed(rows, space).map_err(broken)?;
-            Ok((closed, lease.map_err(broken)?.unwrap_or_default()))
+            // A promotion would revert the undo rows, so a shard that has some has no end yet.
+            let index = match archive::waits(rows, space).map_err(broken)?.is_empty() {
+                true => applied_index(rows, space).map_err(broken)?,
+                false => 0,
+            };
+            let closure = ShardClosure {
+                index,
+                ..shown(archive::closed(rows, space).map_err(broken)?)
+            };
+            Ok((closure, lease.map_err(broken)?.unwrap_or_default()))
         });
-        let (closed, lease) = rows.await?;
+        let (closure, lease) = rows.await?;
         let now = Instant::now();
         let remaining = self.leases.remaining(group.shard(), term, &lease, now);
         Ok(ShardClosure {
             leased: !lease.holder.is_empty(),
             working: !remaining.is_zero(),
-            ..shown(closed)
+            ..closure
         })
     }
 
@@ -198,7 +210,6 @@ fn shown(row: Option<ClosedRow>) -> ShardClosure {
         closed: true,
         sealed: row.sealed,
         fenced_by: row.fenced_by,
-        index: row.index,
         ..ShardClosure::default()
     };
     row.map(closed).unwrap_or_default()
