@@ -5,3 +5,4 @@ mod moves;
 mod outage;
 mod restore;
 mod standby;
+mod switch;

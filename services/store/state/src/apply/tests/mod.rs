@@ -22,6 +22,7 @@ mod levels;
 mod lineage;
 mod mailboxes;
 mod mending;
+mod merging;
 mod moving;
 mod moving_cuts;
 mod names;
