@@ -27,8 +27,13 @@ RUN deploy/build.sh
 FROM dependencies AS binary
 COPY proto/ proto/
 COPY services/ services/
+# Releases use optimise.sh, which takes twice as long and needs these files.
+ARG BUILD=build.sh
+COPY deploy/optimise.sh deploy/optimise-rustc.sh deploy/cluster.sh deploy/
+COPY tests/bench/training.py tests/bench/lab.py tests/bench/deployment.py tests/bench/imap_workload.py tests/bench/
+COPY tests/chart/name_server.py tests/chart/
 # cargo compares modification times, and the sources may be older than the stubs that it compiled.
-RUN find proto services -type f -exec touch {} + && built=$(deploy/build.sh) && strip -o /postino "$built"
+RUN find proto services -type f -exec touch {} + && built=$("deploy/$BUILD") && strip -o /postino "$built"
 ENV POSTINO_BIN=/postino
 COPY LICENSE ./
 COPY charts/postino/Chart.yaml charts/postino/

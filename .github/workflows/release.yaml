@@ -23,7 +23,7 @@ jobs:
           - {architecture: amd64, runner: ubuntu-24.04}
           - {architecture: arm64, runner: ubuntu-24.04-arm}
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 120
+    timeout-minutes: 180
     permissions:
       contents: read
     env:
@@ -43,10 +43,10 @@ jobs:
 
       - name: Build the image and the Debian package
         run: |
-          docker build -f deploy/Dockerfile --tag "postino:$ARCHITECTURE" \
+          docker build -f deploy/Dockerfile --build-arg BUILD=optimise.sh --tag "postino:$ARCHITECTURE" \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
             --label "org.opencontainers.image.revision=$GITHUB_SHA" .
-          docker build -f deploy/Dockerfile --target package --output dist .
+          docker build -f deploy/Dockerfile --build-arg BUILD=optimise.sh --target package --output dist .
           docker save --output "image-$ARCHITECTURE.tar" "postino:$ARCHITECTURE"
 
       - name: Check that both run
