@@ -159,6 +159,35 @@ export interface components {
             createdAt: number;
             name: string;
         };
+        Archive: {
+            /**
+             * Format: int64
+             * @description The time of the newest base backup.
+             */
+            baseAt?: number | null;
+            /** @description The times that can be restored, oldest first. */
+            intervals: components["schemas"]["ArchiveInterval"][];
+            /** @description Why nothing is archived, or what fails, in English. */
+            problems: string[];
+            /**
+             * Format: int64
+             * @description All shards are archived up to this time.
+             */
+            reachesAt?: number | null;
+            state: components["schemas"]["ArchiveState"];
+            url: string;
+        };
+        ArchiveInterval: {
+            /** Format: int64 */
+            from: number;
+            /** Format: int64 */
+            to: number;
+        };
+        /**
+         * @description `foreign`: this cluster has not claimed the archive. `fenced`: another one has taken it over.
+         * @enum {string}
+         */
+        ArchiveState: "off" | "starting" | "archiving" | "gap" | "foreign" | "fenced";
         Argument: {
             name: string;
             value: string;
