@@ -3,7 +3,7 @@
 use super::catalog::SEARCH_MS;
 use super::ends::Aim;
 use super::layout::MARGIN_MS;
-use super::{Base, Catalog, Claim, End, Ends, Positions, Tails, time_text};
+use super::{Base, Catalog, Claim, End, Ends, Positions, Tails, Window, time_text};
 use crate::backup::BackupError;
 
 /// The moment to restore.
@@ -68,7 +68,8 @@ impl Catalog {
             approach.route.legs.push(Leg { claim, ends });
             return Ok(approach.route);
         }
-        Err(self.refusal(target, "no base backup is that old"))
+        let window = self.archive().window()?;
+        Err(self.refusal(target, "no base backup is that old", &window))
     }
 
     /// The newest state of a history that is neither after `time_ms` nor beyond `fork`: a base, or else
@@ -182,14 +183,18 @@ impl Catalog {
             None if ends.stalled.len() < ends.shards.len() => return Ok(ends),
             None => "the archive does not reach it".to_owned(),
         };
-        Err(self.refusal(Target::Time(time_ms), &why))
+        let mut window = self.archive().window()?;
+        if let Some(gap_ms) = ends.gap_ms {
+            // The window knows nothing of damaged and deleted segments.
+            let bases = self.archive().bases(history)?;
+            let mut times = bases.iter().map(|base| base.taken_ms);
+            let next_ms = times.find(|taken_ms| *taken_ms > time_ms);
+            window.leave_out(history, gap_ms, next_ms.unwrap_or(u64::MAX));
+        }
+        Err(self.refusal(Target::Time(time_ms), &why, &window))
     }
 
-    fn refusal(&self, target: Target, why: &str) -> BackupError {
-        let window = match self.archive().window() {
-            Ok(window) => window,
-            Err(error) => return error,
-        };
+    fn refusal(&self, target: Target, why: &str, window: &Window) -> BackupError {
         let damaged = self.damaged().into_iter().take(3);
         let damaged: String = damaged.map(|what| format!("; {what}")).collect();
         BackupError::Refused(match target {

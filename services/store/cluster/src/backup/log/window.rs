@@ -72,6 +72,23 @@ pub struct Reached {
     pub reach_ms: u64,
 }
 
+impl Window {
+    /// Takes the times between these two out of a history's intervals.
+    pub(super) fn leave_out(&mut self, history: &str, after_ms: u64, before_ms: u64) {
+        for interval in std::mem::take(&mut self.intervals) {
+            if interval.history != history {
+                self.intervals.push(interval);
+                continue;
+            }
+            let (mut earlier, mut later) = (interval.clone(), interval);
+            earlier.to_ms = earlier.to_ms.min(after_ms);
+            later.from_ms = later.from_ms.max(before_ms);
+            self.intervals.extend([earlier, later]);
+        }
+        self.intervals.retain(|it| it.from_ms <= it.to_ms);
+    }
+}
+
 impl fmt::Display for Window {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text =

@@ -140,6 +140,19 @@ fn a_time_outside_the_window_or_in_a_gap_is_refused_with_the_possible_times() {
 }
 
 #[test]
+fn a_refusal_offers_no_time_after_a_deleted_segment() {
+    let it = Fixture::new();
+    it.base("a", 10);
+    it.upload("a", 21, vec![run(0, 11..=20, 21)]);
+    it.upload("a", 41, vec![run(0, 31..=40, 41)]);
+    let refusal = it.route(Target::Time(33)).unwrap_err();
+    assert!(
+        refusal.ends_with(" to 1970-01-01T00:00:00.021Z"),
+        "{refusal}"
+    );
+}
+
+#[test]
 fn a_route_finds_late_uploads_and_reads_no_later_headers() {
     let it = Fixture::new();
     it.base("a", 10);
