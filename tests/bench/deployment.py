@@ -42,7 +42,9 @@ class Process:
 
 
 class Deployment:
-    """Runs until its lab ends. `flags` are those of `postino serve`; `environment` has NAME=VALUE words."""
+    """Runs until its lab ends. `flags` are those of `postino serve`; `environment` has NAME=VALUE words.
+
+    `options` are those of `cluster.sh up`."""
 
     def __init__(
         self,
@@ -52,10 +54,12 @@ class Deployment:
         ingresses: int = 1,
         hosts: Path | None = None,
         environment: Sequence[str] = (),
+        options: Sequence[str] = (),
     ) -> None:
         self.lab, self.directory = lab, lab.directory / "cluster"
         self.environment = [f"POSTINO_BIN={lab.programs / 'postino'}", *environment]
         placed = ["--hosts", str(hosts)] if hosts else []
+        placed += options
         lab.callback(self.script, "down")
         self.script("up", "--tls", "--stores", str(stores), "--ingresses", str(ingresses), *placed, "--", *flags)
         files = {"--certificate": "admin.pem", "--key": "admin.key", "--authorities": "authority.pem"}
