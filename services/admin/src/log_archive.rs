@@ -7,6 +7,7 @@ use postino_client::Channel;
 use postino_proto::admin::v1::archive_status::{Interval, Shard, State};
 use postino_proto::admin::v1::log_archive_client::LogArchiveClient;
 use postino_proto::admin::v1::{AdoptArchiveRequest, ArchiveStatus, GetArchiveStatusRequest};
+use postino_store::backup::log::time_text;
 use serde_json::{Value, json};
 
 use super::cluster_status::OVERVIEW;
@@ -165,6 +166,14 @@ fn headline(status: &ArchiveStatus) -> String {
     output::harmless(&format!("the archive {} {state}", status.url))
 }
 
+/// The ends of an interval as times that can be restored: whole seconds, if it contains any.
+pub(crate) fn restorable(from_ms: u64, to_ms: u64) -> (String, String) {
+    match from_ms.next_multiple_of(1000) {
+        first_ms if first_ms <= to_ms => (output::time(first_ms), output::time(to_ms)),
+        _ => (time_text(from_ms), time_text(to_ms)),
+    }
+}
+
 fn described(status: &ArchiveStatus) -> String {
     let mut lines = vec![headline(status)];
     lines.extend(text(&status.reason).map(str::to_owned));
@@ -175,9 +184,7 @@ fn described(status: &ArchiveStatus) -> String {
         ));
     }
     for interval in &status.intervals {
-        // Rounded inwards, so that the printed times can be restored.
-        let from = output::time(interval.from_ms.next_multiple_of(1000));
-        let until = output::time(interval.until_ms);
+        let (from, until) = restorable(interval.from_ms, interval.until_ms);
         lines.push(format!("restorable: {from} to {until}"));
     }
     if status.base_ms > 0 {
@@ -207,6 +214,16 @@ fn described(status: &ArchiveStatus) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_printed_ends_lie_within_the_interval() {
+        let printed = |from_ms, to_ms| {
+            let (from, to) = restorable(from_ms, to_ms);
+            format!("{from} {to}").replace("1970-01-01T00:00:", "")
+        };
+        assert_eq!(printed(1200, 3900), "02Z 03Z");
+        assert_eq!(printed(1201, 1901), "01.201Z 01.901Z");
+    }
 
     #[test]
     fn a_stalled_shard_is_named_and_is_bad_news() {

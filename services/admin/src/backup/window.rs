@@ -3,6 +3,7 @@
 use postino_store::backup::log::Window;
 use serde_json::{Value, json};
 
+use crate::log_archive::restorable;
 use crate::output;
 
 /// The intervals and gaps, oldest first. They have the keys that every listed backup has.
@@ -14,8 +15,10 @@ pub(super) fn rows(window: &Window) -> Vec<Value> {
     let mut spans: Vec<_> = intervals.chain(gaps).collect();
     spans.sort_unstable();
     let row = |(from_ms, to_ms, state, history): (u64, Option<u64>, &str, &String)| {
-        // Rounded up, so that the printed start of an interval can be restored.
-        let from = output::time(from_ms.next_multiple_of(1000));
+        let (from, to) = match to_ms.filter(|_| state == "restorable") {
+            Some(to_ms) => Some(restorable(from_ms, to_ms)).unzip(),
+            None => (Some(output::time(from_ms)), to_ms.map(output::time)),
+        };
         json!({
             "name": format!("{history}/log"),
             "state": state,
@@ -27,7 +30,7 @@ pub(super) fn rows(window: &Window) -> Vec<Value> {
             "own": null,
             "unverified": false,
             "from": from,
-            "to": to_ms.map(output::time),
+            "to": to,
             "from_ms": from_ms,
             "to_ms": to_ms,
         })
