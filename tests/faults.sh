@@ -5,7 +5,7 @@
 # Needs root: each store gets a network namespace of its own, one of them a disk in memory.
 # usage: faults.sh [--seed N] [--seconds N] [--kinds KIND,…] [--fault-seconds N] [--pairs] [--no-limits]
 #                  [--stores 3] [--accounts 30] [--senders 8] [--rate MESSAGES-A-SECOND] [--bucket]
-#                  [--keep FOLDER]
+#                  [--archive] [--keep FOLDER]
 #        faults.sh --judge FOLDER/history.json
 #   faults.sh                                  a short fault of each kind, in six minutes
 #   faults.sh --kinds hung --fault-seconds 25  one fault
@@ -19,6 +19,8 @@
 # 12 and 19 GiB. The limits need an otherwise idle machine: each violation names the runner's own stalls.
 # With --bucket, bodies move to SeaweedFS, which has faults too. Mail is deleted and backups are taken
 # meanwhile. In the end one backup is restored, all accounts are removed, and the bucket must become empty.
+# With --archive, the stores archive their logs: to a directory, or with --bucket to SeaweedFS. In the end
+# the archive is restored at three random times. Each restore must have exactly the mail of its time.
 # A run that fails says its seed, and where it left history and logs.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)

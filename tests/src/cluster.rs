@@ -437,6 +437,21 @@ impl Cluster {
         until("the queue is empty", limit, empty).await
     }
 
+    /// Releases and retries the messages that a restore or a promotion has left in the queue, until it is empty.
+    pub async fn flush_queue(&self, limit: Duration) -> Result<()> {
+        let mut list = String::new();
+        let is_empty = async || {
+            for verb in ["release", "retry"] {
+                self.command(&["queue", verb]).await.ok()?;
+            }
+            let listed = self.command(&["queue", "list", "--json"]).await;
+            list = listed.ok()?.success().ok()?;
+            (list.trim() == "[]").then_some(())
+        };
+        let emptied = until("the queue is empty", limit, is_empty).await;
+        emptied.with_context(|| list.chars().take(4000).collect::<String>())
+    }
+
     /// The store node that leads a shard, as a living node sees it.
     pub async fn leader(&self, shard: u32) -> Result<String> {
         let known = async || {

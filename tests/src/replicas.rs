@@ -21,6 +21,9 @@ pub struct Replica {
     pub index: u64,
     /// The checksum of all that it holds there, if it could be had.
     pub checksum: Option<String>,
+    /// The same without the bodies.
+    #[serde(default)]
+    pub rows_checksum: Option<String>,
     /// What the command thinks of it.
     pub result: String,
 }

@@ -57,6 +57,9 @@ struct Cli {
     /// Move bodies to a bucket that has faults too, and take backups. Needs SeaweedFS.
     #[arg(long)]
     bucket: bool,
+    /// Archive the log, to a directory or with --bucket to the bucket, and restore it at random times.
+    #[arg(long)]
+    archive: bool,
     /// Keep the history and all logs in this folder, also of a run that holds.
     #[arg(long, value_name = "FOLDER")]
     keep: Option<PathBuf>,
@@ -99,6 +102,7 @@ impl Cli {
             keep: self.keep.clone().unwrap_or_else(keep),
             always: self.keep.is_some(),
             bucket: self.bucket,
+            archive: self.archive,
             accounts: self.accounts,
             has_limits: !self.no_limits,
             pace,
@@ -215,6 +219,13 @@ async fn inside(cli: &Cli, seed: u64, name: &str) -> Result<ExitCode> {
             bucket.expunged,
             bucket.backups,
             bucket.restored
+        );
+    }
+    if let Some(archive) = &report.archive {
+        println!(
+            "archive: {} restores at random times, {} acknowledged messages found once, {} later ones \
+             absent; {} checksums equal to the replicas'; {} gaps",
+            archive.restores, archive.found, archive.absent, archive.checksums, archive.gaps
         );
     }
     let missing = report.faults.iter().filter(|(_, count)| **count == 0);

@@ -11,6 +11,7 @@ use base64::prelude::*;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
+use super::archive::Archive;
 use super::bucket::Storage;
 use super::clock::Clocks;
 use super::disk::Disk;
@@ -45,6 +46,7 @@ const LOG: u32 = 200;
 pub struct Arena {
     pub(super) cluster: Cluster,
     pub(super) storage: Option<Storage>,
+    pub(super) archive: Option<Archive>,
     pub(super) disk: Disk,
     pub(super) proxy: Proxy,
     pub(super) clocks: Clocks,
@@ -89,6 +91,14 @@ impl Arena {
             true => Cluster::builder().set("store.database.block_cache", "4MiB"),
             false => Cluster::builder(),
         };
+        let archive = match plan.archive {
+            true => Some(Archive::new(storage.as_ref())?),
+            false => None,
+        };
+        let builder = match &archive {
+            Some(archive) => archive.configure(plan, builder),
+            None => builder,
+        };
         let cluster = storage
             .iter()
             .fold(builder, |builder, it| it.configure(builder))
@@ -120,6 +130,7 @@ impl Arena {
         let arena = Self {
             cluster,
             storage,
+            archive,
             disk,
             proxy,
             clocks,

@@ -22,6 +22,7 @@ use crate::status::list;
 use crate::wait::{seconds, until};
 
 const PREFIX: &str = "bodies";
+const ARCHIVE: &str = "log-archive";
 const FAULTS: [Fault; 5] = [
     Fault::Unavailable,
     Fault::Silent,
@@ -90,12 +91,28 @@ impl Storage {
 
     /// Bodies move and leave within seconds.
     pub(super) fn configure(&self, builder: Builder) -> Builder {
+        // The log archive and the commands that read it use the variables.
+        let builder = self.s3.with_environment(builder);
         self.s3
             .with_settings(builder, PREFIX)
+            .environment("AWS_ENDPOINT_URL", &self.endpoint)
+            .environment("AWS_ENDPOINT_URL_S3", &self.endpoint)
             .set("object_storage.endpoint", &self.endpoint)
             .set("object_storage.age", "2s")
             .set("object_storage.delete_within", "8s")
             .set("recovery.period", "2s")
+    }
+
+    /// The place for a log archive.
+    pub(super) fn archive_url(&self) -> String {
+        self.s3.url(ARCHIVE)
+    }
+
+    /// Lets a restored cluster read the bucket.
+    pub(super) fn configure_restored(&self, builder: Builder) -> Builder {
+        let builder = self.s3.with_settings(self.s3.with_environment(builder), PREFIX);
+        // It must add no objects, even if a wrong clock has dated some mail long ago.
+        builder.set("object_storage.age", "36500d")
     }
 
     /// Injects faults, changes mail and takes backups until `stop`.
@@ -112,7 +129,7 @@ impl Storage {
         let passed = requests.iter().filter(|request| request.fault.is_none());
         let packs = passed
             .clone()
-            .filter(|it| !it.key.contains(crate::bucket::OWNER));
+            .filter(|it| !it.key.contains(crate::bucket::OWNER) && !it.key.contains(ARCHIVE));
         let count = |method| packs.clone().filter(|it| it.method == method).count();
         let outcome = Outcome {
             requests: (requests.len(), requests.len() - passed.clone().count()),
@@ -178,7 +195,12 @@ impl Storage {
         let emptied = until("the bucket is empty", RECOVERY, is_empty).await;
         emptied.with_context(|| format!("{left:#?}"))?;
 
-        let counts = [outcome.requests.1, outcome.objects.1, outcome.restored];
+        // An archive's pins keep every object until the end.
+        let objects = match plan.archive {
+            true => outcome.objects.0,
+            false => outcome.objects.1,
+        };
+        let counts = [outcome.requests.1, objects, outcome.restored];
         let is_short = plan.length < seconds(60);
         ensure!(is_short || !counts.contains(&0), "too little: {outcome:?}");
         Ok(outcome)
@@ -186,9 +208,7 @@ impl Storage {
 
     /// Returns how many messages the restored cluster has. It must read them all.
     async fn restore(&self, backup: &Backup) -> Result<usize> {
-        let builder = self.s3.with_settings(Cluster::builder(), PREFIX);
-        // It must add no objects, even if a wrong clock has dated some mail long ago.
-        let builder = builder.set("object_storage.age", "36500d");
+        let builder = self.configure_restored(Cluster::builder());
         let builder = builder.environment("POSTINO_ENCRYPTION_KEY_FILE", &backup.key);
         let cluster = builder.restore(&backup.path).start().await?;
         let found = texts::read(cluster.imap()?, addresses(&cluster).await?.iter()).await?;
@@ -242,7 +262,8 @@ async fn back_up(
 
 async fn unpin_others(cluster: &Cluster, store: &str, kept: Option<&Path>) -> Result<()> {
     for pin in list(&status(cluster, store).await?, "pins") {
-        if pin["location"].as_str().map(Path::new) != kept {
+        let location = pin["location"].as_str();
+        if location.map(Path::new) != kept && !location.is_some_and(|it| it.contains(ARCHIVE)) {
             let unpin = ["bucket", "unpin", &text(&pin["backup"])?];
             cluster.command_at(store, &unpin).await?;
         }
@@ -265,7 +286,7 @@ async fn until_status(cluster: &Cluster, what: &str, holds: fn(&Value) -> bool) 
     found.with_context(|| format!("{last:#}"))
 }
 
-async fn done(cluster: &Cluster, arguments: &[&str]) -> Result<String> {
+pub(super) async fn done(cluster: &Cluster, arguments: &[&str]) -> Result<String> {
     let output = cluster.command(arguments).await?.success();
     output.with_context(|| arguments.join(" "))
 }

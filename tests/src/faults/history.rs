@@ -139,7 +139,7 @@ impl History {
         Ok((count, shards.len()))
     }
 
-    fn letters(&self) -> Result<Verdict> {
+    pub(super) fn letters(&self) -> Result<Verdict> {
         let verdict = judge(&self.letters, &self.mailboxes);
         verdict.check()?;
         ensure!(verdict.found > 0, "no letter was accepted");

@@ -18,12 +18,14 @@
 //! - the replicas of a shard hold the same at the same place of its log, at any time
 //!   ([`crate::replicas`]);
 //! - with a [`bucket`], no object that a replica or a backup needs is deleted, and all others are;
+//! - with an [`archive`], a restore to a random time has the mail of that time, and the replicas' checksums;
 //! - JMAP, DAV and POP3 clients find their acknowledged changes ([`protocols`], [`ledger`]);
 //! - while a quorum is healthy, no probed account is without service for over 10 s, and
 //!   `cluster status` shows a store's fault within 20 s ([`timeline`], [`outage`]).
 //!
 //! Disks fail by [`drive`] and [`volume`], and links by the [`firewall`]. [`rig`] offers these to short tests.
 
+pub mod archive;
 pub mod arena;
 pub mod bucket;
 mod churn;
@@ -92,6 +94,9 @@ use schedule::{Kind, Pace};
 /// its own host.
 const PASSWORD: &str = "faults-and-outages";
 
+/// The journal of the main load, in the cluster's directory.
+const JOURNAL: &str = "journal";
+
 /// How long a cluster may take to serve again once all faults are over.
 const RECOVERY: Duration = Duration::from_secs(120);
 
@@ -116,6 +121,8 @@ pub struct Plan {
     pub always: bool,
     /// Whether bodies move to a bucket, which has faults too.
     pub bucket: bool,
+    /// Whether the log is archived, and restored at random times. With a bucket, the archive is there.
+    pub archive: bool,
     /// Accounts whose service is probed.
     pub accounts: usize,
     /// Whether a long outage or a late status fails the run.
@@ -155,6 +162,8 @@ pub struct Report {
     pub proof: Proof,
     /// What happened to the bucket, if there was one.
     pub bucket: Option<bucket::Outcome>,
+    /// The restores from the archive, if there was one.
+    pub archive: Option<archive::Outcome>,
     /// The service during the faults. Its check is still to be made.
     pub timeline: timeline::Timeline,
 }
@@ -218,7 +227,10 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     let stores = (1..=plan.stores).map(|n| cluster.address(&format!("store-{n}"), "admin"));
     let (stores, grpc) = (stores.collect::<Result<_>>()?, follower::as_access(cluster));
     let sessions = Sessions::fill(imap, stores, grpc, plan.pause(15)).await?;
-    let path = cluster.path().join("journal");
+    if let Some(archive) = &arena.archive {
+        archive.until_current(cluster).await?;
+    }
+    let path = cluster.path().join(JOURNAL);
     let sending = smtp::send(letters(plan, arena, &people)?, Some(Journal::open(&path)?));
     let sending = tokio::spawn(sending);
     let (load, journal) = scripts::load(cluster, plan)?;
@@ -280,6 +292,10 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     history.ledgers = clients.into_ledgers();
     let (faults, recovery) = checked?;
     let proof = history.check()?;
+    let archive = match &arena.archive {
+        Some(archive) => Some(archive.check(plan, arena, &people, history).await?),
+        None => None,
+    };
     let bucket = match arena.storage.as_ref().zip(stored) {
         Some((storage, work)) => Some(storage.check(plan, cluster, work?).await?),
         None => None,
@@ -298,6 +314,7 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
         recovery,
         proof,
         bucket,
+        archive,
         timeline: history.timeline.clone(),
     };
     // A few faults of a given length may leave no time for anything else.
@@ -403,6 +420,7 @@ mod tests {
                 replicas: None,
             },
             bucket: None,
+            archive: None,
             timeline: timeline::Timeline::default(),
         }
     }

@@ -247,6 +247,7 @@ impl Model {
             node: Some(node),
             index: 40 + u64::from(shard),
             checksum: Some(format!("{shard:064x}")),
+            rows_checksum: None,
             result: "agrees".into(),
         };
         let shards = (1..3).flat_map(|shard| (1..4).map(move |node| replica(shard, node)));

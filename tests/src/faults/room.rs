@@ -87,6 +87,7 @@ mod tests {
             keep: "/".into(),
             always: false,
             bucket: false,
+            archive: false,
             accounts: 0,
             has_limits: false,
             pace: Default::default(),

@@ -10,12 +10,14 @@ use serde::{Deserialize, Serialize};
 use super::{PASSWORD, Plan};
 use crate::Cluster;
 use crate::load::journal::{Fate, Journal};
-use crate::load::mailboxes::{Contents, ids_in};
+use crate::load::mailboxes::{Contents, Fates, ids_in};
 use crate::load::smtp;
 use crate::wait::{seconds, until};
 
 /// The account with the script.
 pub(super) const FILTERED: &str = "filtered0@example.org";
+/// The journal of its messages, in the cluster's directory.
+pub(super) const JOURNAL: &str = "scripts.journal";
 const SENDER: &str = "sender@example.org";
 const TARGET: &str = "target@example.org";
 /// The script's load is the main load divided by this.
@@ -47,8 +49,12 @@ pub struct Filtered {
 impl Filtered {
     /// Reads the journal and the mailboxes.
     pub(super) async fn read(cluster: &Cluster) -> Result<Self> {
-        let sent = Journal::read(&cluster.path().join("scripts.journal"))?.remove(FILTERED);
-        let sent = sent.unwrap_or_default();
+        Self::of(cluster, Journal::read(&cluster.path().join(JOURNAL))?).await
+    }
+
+    /// Reads the effects of the messages in `journal`.
+    pub(super) async fn of(cluster: &Cluster, mut journal: Fates) -> Result<Self> {
+        let sent = journal.remove(FILTERED).unwrap_or_default();
         ensure!(
             sent.values().any(|fate| *fate == Fate::Acknowledged),
             "no message for the script was accepted"
@@ -119,7 +125,7 @@ pub(super) fn load(cluster: &Cluster, plan: &Plan) -> Result<(smtp::Plan, Journa
     load.accounts.pattern = FILTERED.replace('0', "{}");
     Ok((
         load,
-        Journal::open(&cluster.path().join("scripts.journal"))?,
+        Journal::open(&cluster.path().join(JOURNAL))?,
     ))
 }
 

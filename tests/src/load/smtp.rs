@@ -198,10 +198,10 @@ impl Shared {
         (n < self.plan.messages).then_some(n)
     }
 
-    fn note(&self, fate: Fate, recipient: &str, id: &str) -> Result<()> {
+    fn note(&self, fate: Fate, recipient: &str, id: &str, start: Instant) -> Result<()> {
         self.journal
             .as_ref()
-            .map_or(Ok(()), |journal| journal.add(fate, recipient, id))
+            .map_or(Ok(()), |journal| journal.add(fate, recipient, id, start.elapsed()))
     }
 
     fn note_acceptance(&self) {
@@ -235,7 +235,7 @@ async fn connection(shared: Arc<Shared>) -> Result<Tally> {
             .await
         {
             Ok(reply) if reply.code == 250 => {
-                shared.note(Fate::Acknowledged, &recipient, &id)?;
+                shared.note(Fate::Acknowledged, &recipient, &id, start)?;
                 shared.note_acceptance();
                 tally.accepted += 1;
                 tally.microseconds.push(start.elapsed().as_micros() as u64);
@@ -243,14 +243,14 @@ async fn connection(shared: Arc<Shared>) -> Result<Tally> {
             }
             Ok(reply) if reply.code < 500 => {
                 // 451 after an outcome that stayed unknown: the letter may yet come.
-                shared.note(Fate::Unknown, &recipient, &id)?;
+                shared.note(Fate::Unknown, &recipient, &id, start)?;
                 tally.deferred += 1;
                 smtp = Some(session);
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
             Ok(reply) => bail!("refused: {} {}", reply.code, reply.text()),
             Err(error) => {
-                shared.note(Fate::Unknown, &recipient, &id)?;
+                shared.note(Fate::Unknown, &recipient, &id, start)?;
                 tally.unknown += 1;
                 let text = error.to_string();
                 if text.starts_with("refused: 5") {
