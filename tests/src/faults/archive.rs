@@ -95,7 +95,11 @@ impl Archive {
         self.until_current(cluster).await?;
         let last = decided(cluster, "store-1").await?.replicas;
         let end = self.until_current(cluster).await?;
-        let replicas = history.comparisons.iter().chain(&history.replicas).flatten();
+        let replicas = history
+            .comparisons
+            .iter()
+            .chain(&history.replicas)
+            .flatten();
         let replicas: Vec<&Replica> = replicas.chain(&last).collect();
 
         let listed = done(cluster, &["backup", "list", &self.url, "--json"]).await?;
@@ -204,7 +208,9 @@ async fn check_mail(
         ..History::default()
     };
     let is_there = |id: &String| history.mailboxes.values().any(|it| it.contains_key(id));
-    let mut later = journals[0].iter().filter(|it| it.began_ms > at + CLEARLY_MS);
+    let mut later = journals[0]
+        .iter()
+        .filter(|it| it.began_ms > at + CLEARLY_MS);
     let later = later.find(|it| is_there(&it.id));
     ensure!(later.is_none(), "{later:?} began after {at}, but is there");
     let found = history.letters()?.found;

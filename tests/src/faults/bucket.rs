@@ -110,7 +110,9 @@ impl Storage {
 
     /// Lets a restored cluster read the bucket.
     pub(super) fn configure_restored(&self, builder: Builder) -> Builder {
-        let builder = self.s3.with_settings(self.s3.with_environment(builder), PREFIX);
+        let builder = self
+            .s3
+            .with_settings(self.s3.with_environment(builder), PREFIX);
         // It must add no objects, even if a wrong clock has dated some mail long ago.
         builder.set("object_storage.age", "36500d")
     }

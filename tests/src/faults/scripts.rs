@@ -123,10 +123,7 @@ pub(super) fn load(cluster: &Cluster, plan: &Plan) -> Result<(smtp::Plan, Journa
         ..smtp::Plan::to_aliases(cluster.smtp()?, 1, plan.length)
     };
     load.accounts.pattern = FILTERED.replace('0', "{}");
-    Ok((
-        load,
-        Journal::open(&cluster.path().join(JOURNAL))?,
-    ))
+    Ok((load, Journal::open(&cluster.path().join(JOURNAL))?))
 }
 
 #[cfg(test)]

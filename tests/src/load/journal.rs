@@ -14,7 +14,9 @@ use super::mailboxes::Fates;
 
 /// The present, in Unix milliseconds.
 pub fn now_ms() -> u64 {
-    UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64)
+    UNIX_EPOCH
+        .elapsed()
+        .map_or(0, |since| since.as_millis() as u64)
 }
 
 /// What is known of a letter.
@@ -139,7 +141,10 @@ mod tests {
             ended_ms,
         };
         let fates = fates_at(&[sent(1, 9), sent(8, 10), sent(13, 14)], 10, 12);
-        let expected = [("1".into(), Fate::Acknowledged), ("8".into(), Fate::Unknown)];
+        let expected = [
+            ("1".into(), Fate::Acknowledged),
+            ("8".into(), Fate::Unknown),
+        ];
         assert_eq!(fates["a@b"], BTreeMap::from(expected));
     }
 }

@@ -199,9 +199,9 @@ impl Shared {
     }
 
     fn note(&self, fate: Fate, recipient: &str, id: &str, start: Instant) -> Result<()> {
-        self.journal
-            .as_ref()
-            .map_or(Ok(()), |journal| journal.add(fate, recipient, id, start.elapsed()))
+        self.journal.as_ref().map_or(Ok(()), |journal| {
+            journal.add(fate, recipient, id, start.elapsed())
+        })
     }
 
     fn note_acceptance(&self) {
