@@ -68,6 +68,20 @@ impl Book {
         }
     }
 
+    /// Keeps the other nodes' answers. What they have uploaded stays known when they fall silent.
+    fn hear(&mut self, peers: Vec<NodeProgress>) {
+        let is_owner = self.standing == ArchiveStanding::Owner;
+        if let Some(claim) = self.claim.as_ref().filter(|_| is_owner) {
+            let writers = peers.iter().filter(|peer| peer.history == claim.history);
+            for shard in writers.flat_map(|peer| &peer.shards) {
+                let sent = self.shards.entry(shard.shard).or_default();
+                sent.uploaded = sent.uploaded.max(shard.uploaded);
+                sent.reach_ms = sent.reach_ms.max(shard.reach_ms);
+            }
+        }
+        self.peers = Some(peers);
+    }
+
     /// Turns to another history, which has `shards`.
     pub(crate) fn begin(&mut self, claim: &Claim, shards: BTreeMap<u32, Sent>) {
         self.standing = ArchiveStanding::Checking;
@@ -186,7 +200,7 @@ impl Archiver {
         peers.retain(|peer| Some(peer.id) != own);
         let answers = join_all(peers.iter().map(|peer| self.ask(&peer.endpoint))).await;
         let answers: Vec<NodeProgress> = answers.into_iter().flatten().collect();
-        self.book().peers = Some(answers);
+        self.book().hear(answers);
         let survey = self.with_last_answers(self.own_progress().await);
         if survey.has_majority() {
             self.book().clock_is_agreed = survey.confirms_clock();
@@ -225,5 +239,30 @@ impl ArchiveProgress for Archiver {
     ) -> Result<Response<NodeProgress>, Status> {
         self.shards().check_cluster(&request.get_ref().cluster_id)?;
         Ok(Response::new(self.own_progress().await))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::survey::tests::survey;
+
+    #[test]
+    fn a_silent_leaders_reach_stays_known() {
+        let mut book = Book::new(true);
+        let claim = Claim {
+            history: "h".into(),
+            ..Claim::default()
+        };
+        book.begin(&claim, BTreeMap::new());
+        book.standing = ArchiveStanding::Owner;
+        let mut peers = survey(&[ArchiveStanding::Owner; 2]).nodes;
+        (peers[0].shards[1].uploaded, peers[0].shards[1].reach_ms) = (7, 1000);
+        peers[1].history = "other".into();
+        peers[1].shards[1].uploaded = 99;
+        book.hear(peers);
+        book.hear(Vec::new());
+        let sent = book.shards[&1];
+        assert_eq!((sent.uploaded, sent.reach_ms), (7, 1000));
     }
 }
