@@ -15,9 +15,11 @@ pub(crate) fn state_of(letter: &Letter, recipient: u32) -> Option<&RecipientStat
     states.find(|state| state.recipient == recipient)
 }
 
-/// Whether a restore or promotion has made a settled recipient pending again. Its sender has had any DSN.
-pub(crate) fn is_repeated(letter: &Letter, recipient: u32) -> bool {
-    state_of(letter, recipient).is_some_and(|state| state.repeated)
+/// Whether the sender has had any DSN for this outcome: it is the success of a recipient that a restore or
+/// promotion has made pending again. A failure or delay may be new.
+pub(crate) fn is_reported(letter: &Letter, recipient: u32, decision: &Decision) -> bool {
+    *decision == Decision::Delivered
+        && state_of(letter, recipient).is_some_and(|state| state.repeated)
 }
 
 /// The history of a recipient that is being tried.
@@ -111,6 +113,22 @@ pub(crate) fn worst(decisions: &[Decision]) -> &'static str {
 mod tests {
     use super::*;
     use crate::outcome::Reason;
+
+    #[test]
+    fn a_repeated_recipient_gets_a_dsn_for_a_failure_but_not_for_a_success() {
+        let state = |recipient| RecipientState {
+            recipient,
+            repeated: recipient == 1,
+            ..RecipientState::default()
+        };
+        let letter = Letter {
+            recipients: vec![state(0), state(1)],
+            ..Letter::default()
+        };
+        assert!(!is_reported(&letter, 0, &Decision::Delivered));
+        assert!(is_reported(&letter, 1, &Decision::Delivered));
+        assert!(!is_reported(&letter, 1, &Decision::Bounced(Reason::Refused)));
+    }
 
     #[test]
     fn a_group_is_what_its_worst_recipient_is() {

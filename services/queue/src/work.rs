@@ -24,7 +24,7 @@ use crate::metrics::Metrics;
 use crate::notify::{NotNow, Notifier, Reported};
 use crate::outcome::{Attempted, Decision, decide};
 use crate::ports::Store;
-use crate::record::{all_legal, history, is_repeated, outcome_of, worst};
+use crate::record::{all_legal, history, is_reported, outcome_of, worst};
 use crate::remote::{Prefetched, Remote};
 use crate::resubmit::resubmit;
 use crate::schedule::{Notice, Schedule, millis};
@@ -358,7 +358,8 @@ impl Desk {
                 attempted,
                 decision,
             })
-            .filter(|it| it.is_wanted() && !is_repeated(job.letter, it.attempted.recipient))
+            .filter(Reported::is_wanted)
+            .filter(|it| !is_reported(job.letter, it.attempted.recipient, it.decision))
             .collect();
         if pairs.is_empty() {
             return Ok(Vec::new());
