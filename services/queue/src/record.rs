@@ -127,7 +127,11 @@ mod tests {
         };
         assert!(!is_reported(&letter, 0, &Decision::Delivered));
         assert!(is_reported(&letter, 1, &Decision::Delivered));
-        assert!(!is_reported(&letter, 1, &Decision::Bounced(Reason::Refused)));
+        assert!(!is_reported(
+            &letter,
+            1,
+            &Decision::Bounced(Reason::Refused)
+        ));
     }
 
     #[test]

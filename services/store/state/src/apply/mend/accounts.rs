@@ -233,6 +233,10 @@ impl<'a> Account<'a> {
             if is_ahead && is_intact {
                 moves::drop_false_marks(shard, home.shard, id)?;
             }
+            // The former shard ends before the move closed the account, as when its clock was ahead.
+            if !old.gone && old.last_move < home.row.last_move && shard.gaps.is_empty() {
+                moves::drop_lost_redirects(home.shard, shard, id)?;
+            }
             if old.gone && old.moved_to == to {
                 continue;
             }

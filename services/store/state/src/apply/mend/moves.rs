@@ -6,6 +6,7 @@ use bytes::Bytes;
 use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::AppendEntry;
 use postino_store_db::{DbError, Family};
+use postino_types::QueueId;
 use prost::Message;
 
 use super::accounts::Held;
@@ -14,7 +15,7 @@ use crate::apply::{undo_leave, undo_move};
 use crate::model::account::{self, AccountRow, Standing};
 use crate::model::moves::{self, MovedMessageRow};
 use crate::model::spool::{self, LetterRow};
-use crate::model::{Flow, Rows, decode, directory, last_u64};
+use crate::model::{Flow, Rows, decode, directory, last_u64, sieve};
 
 /// Clears away each account that has left and has arrived elsewhere. The others become leaving accounts
 /// again, and `accounts` opens them.
@@ -137,11 +138,34 @@ pub(super) fn redirect_queued(shards: &[Shard]) -> Result<(), DbError> {
 /// Deletes the deduplication records that a move has copied to `shard`, of deliveries that `home` lacks.
 /// They would suppress the repeated delivery.
 pub(super) fn drop_false_marks(shard: &Shard, home: &Shard, id: u64) -> Result<(), DbError> {
+    drop_marks(shard, home, id, &|_| true)
+}
+
+/// Deletes the deduplication records on `home` of messages that were only redirected, if the `former` shard
+/// ends before it spooled the redirect. The repeated delivery then redirects them again.
+pub(super) fn drop_lost_redirects(home: &Shard, former: &Shard, id: u64) -> Result<(), DbError> {
+    let is_there = |queue_id: &String| {
+        let queue_id = queue_id.parse::<QueueId>();
+        queue_id.is_ok_and(|it| it.shard() == former.space.shard())
+    };
+    drop_marks(home, former, id, &|mark| {
+        let report = sieve::report(mark);
+        report.is_some_and(|it| it.mailboxes.is_empty() && it.queued.iter().any(is_there))
+    })
+}
+
+/// Deletes those of an account's deduplication records on `shard` that are chosen, and that `other` lacks.
+fn drop_marks(
+    shard: &Shard,
+    other: &Shard,
+    id: u64,
+    is_chosen: &dyn Fn(&[u8]) -> bool,
+) -> Result<(), DbError> {
     let (mut keys, marks) = (Vec::new(), spool::filed_all(shard.space));
     shard.db.visit(Family::Dedupe, &marks, &mut |key, value| {
-        if spool::filed_account(value) == Some(id) {
-            let same = home.space.key().bytes(shard.tail(key));
-            if Rows::get(&home.db, Family::Dedupe, same)?.is_none() {
+        if spool::filed_account(value) == Some(id) && is_chosen(value) {
+            let same = other.space.key().bytes(shard.tail(key));
+            if Rows::get(&other.db, Family::Dedupe, same)?.is_none() {
                 keys.push(key.to_vec());
             }
         }

@@ -426,6 +426,25 @@ fn an_account_is_not_handed_over_before_its_redirects_and_moved_messages_are_arc
     }
 }
 
+#[test]
+fn a_redirect_is_queued_or_can_be_repeated_wherever_the_accounts_move_is_cut() {
+    let mut world = World::new();
+    world.step(1, redirected(60), 100);
+    world.archive();
+    world.move_account();
+    world.each_cut(|world, ends| {
+        let is_queued = rows(&world.shards[1], spool::DUE) == 1;
+        let has_mark = |bench: &Bench| {
+            let key = spool::filed(bench.space, &id(60), 0);
+            let mark = Rows::get(&bench.db, Family::Dedupe, key).unwrap();
+            mark.is_some()
+        };
+        let is_here = |shard: &usize| matches!(world.standing(*shard), Standing::Here(_));
+        let home = (1..3).find(is_here).unwrap();
+        assert_eq!(has_mark(&world.shards[home]), is_queued, "{ends:?}");
+    });
+}
+
 /// A delivery that only redirects, always under the same id.
 fn redirected(number: u64) -> Kind {
     let mut command = accept_command(number, &[(0, 1)], 1);
