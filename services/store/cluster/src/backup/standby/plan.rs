@@ -155,6 +155,16 @@ impl Follower {
                 false => format!("it has no data yet: {problem}"),
             }));
         }
+        // The claim precedes the store's own copy of the plan, and has fenced the primary.
+        if thaw
+            && self.saved().plan.is_none()
+            && let Ok(Some(claim)) = self.archive().newest_claim()
+            && self.is_promoted_by(&claim)
+        {
+            return Err(refused(
+                "the promotion has claimed the archive, and can no longer be cancelled: repeat it",
+            ));
+        }
         self.save(|saved| saved.is_frozen = !thaw || saved.plan.is_some())?;
         let mut kept = Vec::new();
         for shard in self.saved().shards() {
