@@ -1,10 +1,17 @@
 //! The marker of a planned demotion. It tells the standby that the archive has all of the primary's mail.
 
+use std::time::Duration;
+
 use postino_store_cluster::backup::log::Demotion;
+use tokio::time::{Instant, sleep};
 use tonic::Status;
 
 use crate::survey::Survey;
 use crate::{Archiver, detached};
+
+/// How long one call waits for the uploads: above the longest `archive.interval`, below the client's timeout.
+const WAIT: Duration = Duration::from_secs(15);
+const POLL: Duration = Duration::from_millis(200);
 
 impl Archiver {
     /// Fails unless the archive leads from a base backup to the present without a gap.
@@ -33,7 +40,7 @@ impl Archiver {
     }
 
     /// Writes the marker once the archive reaches `ends`, the log indexes of the shards from 0. Returns the
-    /// shards that it does not reach yet.
+    /// shards that it does not reach in time.
     #[postino_boxed::boxed]
     pub async fn mark_demoted(
         &self,
@@ -46,17 +53,24 @@ impl Archiver {
             ends: (0..).zip(ends.iter().copied()).collect(),
             undrained: undrained.to_vec(),
         };
-        let survey = self.ask_all().await;
+        // A sealed log still grows a little, so the same ends must be awaited for longer than an upload takes.
+        let deadline = Instant::now() + WAIT;
+        let survey = loop {
+            let (survey, mut behind) = (self.ask_all().await, Vec::new());
+            for (shard, end) in &demotion.ends {
+                behind.extend((survey.uploaded(history, *shard) < *end).then_some(*shard));
+            }
+            if behind.is_empty() {
+                break survey;
+            } else if Instant::now() >= deadline {
+                return Ok(behind);
+            }
+            sleep(POLL).await;
+        };
         self.check_base(history, &survey).await?;
-        let mut behind = Vec::new();
-        for (shard, end) in &demotion.ends {
-            behind.extend((survey.uploaded(history, *shard) < *end).then_some(*shard));
-        }
-        if behind.is_empty() {
-            let (archive, history) = (self.reachable()?, history.to_owned());
-            detached(move || archive.demote(&history, &demotion)).await?;
-        }
-        Ok(behind)
+        let (archive, history) = (self.reachable()?, history.to_owned());
+        detached(move || archive.demote(&history, &demotion)).await?;
+        Ok(Vec::new())
     }
 
     /// Deletes the marker. Fails unless the newest claim is this cluster's, before and after.

@@ -1,17 +1,37 @@
 //! Whether a shard is closed, because its cluster is demoted or fenced.
 
+use std::sync::atomic::Ordering;
+
+use postino_proto::store::v1::command::Kind;
+use postino_store_raft::Group;
+use postino_store_state::apply::closed_refusal;
 use postino_store_state::model::archive::{self, ClosedRow};
 use postino_types::ShardId;
 use tonic::Status;
 
-use crate::shards::{Shards, broken};
+use crate::shards::{Shards, broken, refusal};
 
 impl Shards {
     /// How this node's replica is closed; `None` if it is open, or not here. Reads one cached row.
     #[doc(hidden)]
     pub fn closure(&self, shard: ShardId) -> Result<Option<ClosedRow>, Status> {
         let (snapshot, space) = self.db().view(shard).map_err(broken)?;
-        archive::closed(&snapshot, space).map_err(broken)
+        let row = archive::closed(&snapshot, space).map_err(broken)?;
+        if row.is_some() {
+            self.was_closed().store(true, Ordering::Relaxed);
+        }
+        Ok(row)
+    }
+
+    /// Refuses what apply would refuse, so that clients who keep trying fill neither the log nor the archive.
+    #[doc(hidden)]
+    pub fn check_open(&self, group: &Group, kind: &Kind) -> Result<(), Status> {
+        if !(self.was_closed().load(Ordering::Relaxed) && group.is_leader()) {
+            return Ok(());
+        }
+        let refused = self.closure(group.shard())?;
+        let refused = refused.and_then(|row| closed_refusal(row, kind));
+        refused.map_or(Ok(()), |refused| Err(refusal(refused)))
     }
 
     /// Whether jobs that change the shard, or act outside the cluster, must wait.

@@ -65,6 +65,7 @@ struct Inner {
     channels: Channels,
     patience: Duration,
     uses_leases: AtomicBool,
+    was_closed: AtomicBool,
     recovery: OnceLock<RecoveryConfig>,
 }
 
@@ -78,6 +79,7 @@ impl Shards {
                 channels,
                 patience,
                 uses_leases: AtomicBool::new(ReadsConfig::default().leases),
+                was_closed: AtomicBool::new(false),
                 recovery: OnceLock::new(),
             }),
         }
@@ -98,6 +100,11 @@ impl Shards {
     /// The recovery settings.
     pub fn recovery(&self) -> RecoveryConfig {
         self.inner.recovery.get().cloned().unwrap_or_default()
+    }
+
+    /// Set once this process has seen a closed shard.
+    pub(crate) fn was_closed(&self) -> &AtomicBool {
+        &self.inner.was_closed
     }
 
     /// The database of this node.
@@ -194,6 +201,7 @@ impl Shards {
         share: Option<ShareId>,
     ) -> Result<Committed, Status> {
         self.check_level(group.shard(), &kind)?;
+        self.check_open(group, &kind)?;
         let share = share.filter(|_| self.level(group.shard()) >= levels::SHARED_BODIES);
         let answer = commit(group, proposal(kind, body), share).await?;
         let answer = command::decode_answer(answer).map_err(internal)?;

@@ -41,6 +41,7 @@ impl Shards for ShardService {
         let kind = command::decode(request.command.clone())
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         self.shards.check_level(group.shard(), &kind)?;
+        self.shards.check_open(&group, &kind)?;
         let proposal = Proposal {
             command: request.command,
             body: Some(request.body).filter(|body| !body.is_empty()),

@@ -2,9 +2,9 @@
 
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::command_answer::Result as Answer;
-use postino_proto::store::v1::{ClosedCommand, Closure, Done, RecordKind, RefusalKind};
+use postino_proto::store::v1::{ClosedCommand, Closure, Done, RecordKind, RefusalKind, Refused};
 
-use super::commit::{Commit, Outcome, refuse};
+use super::commit::{Commit, Outcome, Rejection, refuse};
 use crate::model::archive::ClosedRow;
 use crate::model::layout;
 
@@ -28,16 +28,21 @@ pub(super) fn set(commit: &mut Commit<'_>, command: &ClosedCommand) -> Outcome {
 
 /// Refuses a command that must wait until the shard is reopened.
 pub(super) fn check(commit: &Commit<'_>, kind: &Kind) -> Outcome<()> {
-    match commit.extension.closed {
-        Some(row) if !is_allowed(kind, row) => {
-            let why = match row.fenced_by {
-                0 => "this cluster is demoted, and takes no changes",
-                _ => "another cluster has taken over; this one takes no changes",
-            };
-            Err(refuse(RefusalKind::Held, why))
-        }
-        _ => Ok(()),
-    }
+    let refused = commit.extension.closed.and_then(|row| refusal(row, kind));
+    refused.map_or(Ok(()), |refused| Err(Rejection::Refused(refused)))
+}
+
+/// The answer of a closed shard to a command, unless it allows it.
+pub fn refusal(row: ClosedRow, kind: &Kind) -> Option<Refused> {
+    let why = match row.fenced_by {
+        0 => "this cluster is demoted, and takes no changes",
+        _ => "another cluster has taken over; this one takes no changes",
+    };
+    (!is_allowed(kind, row)).then(|| Refused {
+        kind: RefusalKind::Held.into(),
+        message: why.to_owned(),
+        shard: 0,
+    })
 }
 
 /// What keeps the cluster running, readable and administered. No user misses it after a switchover.

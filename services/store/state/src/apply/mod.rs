@@ -102,6 +102,8 @@ use crate::checksum::Checksummer;
 use crate::command;
 use crate::levels::{self, Levels};
 use crate::notify::Notifier;
+#[doc(hidden)]
+pub use closed::refusal as closed_refusal;
 use commit::Outcome;
 pub(crate) use commit::{Commit, Rejection};
 pub use flags::unchanged_flags;
