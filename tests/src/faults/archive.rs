@@ -13,7 +13,7 @@ use super::arena::{Arena, KEY};
 use super::bucket::{Storage, done};
 use super::history::History;
 use super::people::People;
-use super::schedule::Kind;
+use super::schedule::{Fault, Kind, Step};
 use super::scripts::{self, Filtered};
 use super::{JOURNAL, PASSWORD, Plan, RECOVERY, texts};
 use crate::cluster::Builder;
@@ -87,6 +87,7 @@ impl Archive {
     pub(super) async fn check(
         &self,
         plan: &Plan,
+        steps: &[Step],
         arena: &Arena,
         people: &People,
         history: &History,
@@ -121,15 +122,16 @@ impl Archive {
         for at in times.with_context(|| format!("no time can be restored: {rows:#?}"))? {
             let time = time_text(at).await?;
             println!("restoring at {time}");
+            let unsure = at - skew_ms(steps)..at + skew_ms(steps) + CLEARLY_MS;
             let checked = async {
                 outcome.checksums += self.compare(cluster, at, &replicas).await?;
                 let restored = self.restore(arena, &time).await?;
-                let mail = check_mail(&restored, people, [&letters, &filtered], at).await;
+                let mail = check_mail(&restored, people, [&letters, &filtered], &unsure).await;
                 mail.inspect_err(|_| eprintln!("{}", restored.logs()))
             };
             let checked = checked.await;
             outcome.found += checked.with_context(|| format!("the restore at {time}"))?;
-            let later = letters.iter().filter(|it| it.began_ms > at + CLEARLY_MS);
+            let later = letters.iter().filter(|it| it.began_ms > unsure.end);
             outcome.absent += later.count();
             outcome.restores += 1;
         }
@@ -192,14 +194,25 @@ impl Archive {
     }
 }
 
-/// Checks the mailboxes of a cluster that was restored to `at`. Returns the number of acknowledged messages there.
+/// The largest clock jump that the stores follow: they correct only those of over a minute.
+fn skew_ms(steps: &[Step]) -> u64 {
+    let jump = |fault| match fault {
+        Fault::Clock(_, seconds) => Some(seconds.unsigned_abs() * 1000),
+        _ => None,
+    };
+    let jumps = steps.iter().flat_map(Step::faults).filter_map(jump);
+    jumps.filter(|ms| *ms <= 60_000).max().unwrap_or(0)
+}
+
+/// Checks the mailboxes of a cluster that was restored to a time within `unsure`. Returns the number of
+/// acknowledged messages there.
 async fn check_mail(
     cluster: &Cluster,
     people: &People,
     journals: [&[Sent]; 2],
-    at: u64,
+    unsure: &Range<u64>,
 ) -> Result<usize> {
-    let [letters, filtered] = journals.map(|it| fates_at(it, at, at + CLEARLY_MS));
+    let [letters, filtered] = journals.map(|it| fates_at(it, unsure.start, unsure.end));
     let (imap, letters) = (cluster.imap()?, people.owed(&letters)?);
     let history = History {
         mailboxes: contents(imap, PASSWORD, letters.keys()).await?,
@@ -208,11 +221,9 @@ async fn check_mail(
         ..History::default()
     };
     let is_there = |id: &String| history.mailboxes.values().any(|it| it.contains_key(id));
-    let mut later = journals[0]
-        .iter()
-        .filter(|it| it.began_ms > at + CLEARLY_MS);
+    let mut later = journals[0].iter().filter(|it| it.began_ms > unsure.end);
     let later = later.find(|it| is_there(&it.id));
-    ensure!(later.is_none(), "{later:?} began after {at}, but is there");
+    ensure!(later.is_none(), "{later:?} began later, but is there");
     let found = history.letters()?.found;
     Filtered::of(cluster, filtered).await?.check()?;
     Ok(found)

@@ -293,7 +293,7 @@ async fn within(plan: &Plan, arena: &Arena, history: &mut History) -> Result<Rep
     let (faults, recovery) = checked?;
     let proof = history.check()?;
     let archive = match &arena.archive {
-        Some(archive) => Some(archive.check(plan, arena, &people, history).await?),
+        Some(archive) => Some(archive.check(plan, &steps, arena, &people, history).await?),
         None => None,
     };
     let bucket = match arena.storage.as_ref().zip(stored) {
