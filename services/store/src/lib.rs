@@ -61,7 +61,7 @@ pub mod backup {
     pub use postino_store_cluster::backup::{Restored, Skip, restore_from};
     #[doc(hidden)]
     pub use postino_store_cluster::backup::{
-        RewindOptions, RewindReport, ShardEnd, restorable_times, rewind,
+        RewindOptions, RewindReport, ShardEnd, check_nodes, restorable_times, rewind,
     };
     #[doc(hidden)]
     pub use postino_store_state::apply::mend::{Finding, Findings, Later, LostMessage, Purges};

@@ -19,7 +19,7 @@ use std::sync::LazyLock;
 use clap::Args;
 use postino_command::losses;
 use postino_store::backup::{
-    BackupError, Location, Skip, Skipped, Source, Tell, Told, restorable_times, restore_from,
+    BackupError, Location, Skip, Skipped, Source, Tell, Told, check_nodes, restorable_times, restore_from,
     rewind,
 };
 use postino_types::{EmailAddress, MailboxName};
@@ -120,6 +120,8 @@ impl RestoreCommand {
             // A replay takes long, so a wrong endpoint must fail before it.
             if let Some(address) = &self.account {
                 recreate::look_up(&self.target, address).await?;
+            } else {
+                check_nodes(&self.target.channels()?, &self.members()?).await?;
             }
             let rewound = rewind(&location, keys, options, TELL).await;
             PROGRESS.end();
@@ -139,9 +141,14 @@ impl RestoreCommand {
         }
     }
 
-    async fn cluster(self, source: &Source, reached: Option<Reached>) -> Result<(), AdminError> {
+    fn members(&self) -> Result<Vec<String>, AdminError> {
         let mut members = vec![self.target.new_node()?];
-        members.extend(self.nodes);
+        members.extend(self.nodes.iter().cloned());
+        Ok(members)
+    }
+
+    async fn cluster(self, source: &Source, reached: Option<Reached>) -> Result<(), AdminError> {
+        let members = self.members()?;
         let mut skip = Skip::default();
         (skip.verification, skip.space_check) = (self.no_verify, self.no_space_check);
         (skip.objects, skip.damaged) = (self.skip_objects, self.skip_damaged);

@@ -87,6 +87,8 @@ pub use prune::{expired, prune};
 pub use pruning::Pruning;
 pub(crate) use renew::{Renewal, epoch_of};
 #[doc(hidden)]
+pub use restore::check_nodes;
+#[doc(hidden)]
 pub use restore::in_place::{RENEWING, Renewed, renew};
 pub use restore::{Restored, Skip, restore, restore_from};
 pub use retention::Retention;

@@ -129,6 +129,18 @@ pub async fn restore_from(
     Ok(restored)
 }
 
+/// Fails if a node does not answer, or is in a cluster that no restore has made. It changes nothing.
+#[postino_boxed::boxed(local)]
+pub async fn check_nodes(channels: &Channels, members: &[String]) -> Result<(), BackupError> {
+    for node in nodes::inspect(channels, members).await?.unwrap_or_default() {
+        if let (Some(identity), None) = (&node.target.identity, &node.target.plan) {
+            let cluster = cluster_id(&identity.cluster_id)?;
+            return Err(not_empty(&node.target.endpoint, &cluster));
+        }
+    }
+    Ok(())
+}
+
 /// Uploads the objects before the rows that refer to them. The nodes get the plan first, so that a second run
 /// has the same cluster id, and finds the objects.
 async fn load(
