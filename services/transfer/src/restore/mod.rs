@@ -19,8 +19,8 @@ use std::sync::LazyLock;
 use clap::Args;
 use postino_command::losses;
 use postino_store::backup::{
-    BackupError, Location, Skip, Skipped, Source, Tell, Told, check_nodes, restorable_times, restore_from,
-    rewind,
+    BackupError, Location, Skip, Skipped, Source, Tell, Told, check_nodes, restorable_times,
+    restore_from, rewind,
 };
 use postino_types::{EmailAddress, MailboxName};
 use serde_json::json;
