@@ -76,8 +76,17 @@ impl Archiver {
     /// Deletes the marker. Fails unless the newest claim is this cluster's, before and after.
     #[postino_boxed::boxed]
     pub async fn clear_demotion(&self) -> Result<(), Status> {
-        let (archive, history) = (self.reachable()?, self.confirm().await?.history);
-        detached(move || archive.clear_demotion(&history)).await?;
+        let (archive, own) = (self.reachable()?, self.confirm().await?);
+        let (epoch, history) = (own.epoch, own.history);
+        let cleared = detached(move || {
+            archive.clear_demotion(&history)?;
+            archive.is_promoting(&history)
+        });
+        // A promotion that has read the marker wants the next epoch, and only one cluster gets that.
+        if cleared.await? {
+            self.claim(epoch + 1, &self.ask_all().await).await?;
+            self.upload_soon();
+        }
         self.confirm().await.map(drop)
     }
 }

@@ -81,7 +81,7 @@ impl Archiver {
         Ok(self.shards().node()?.identity().cluster.to_string())
     }
 
-    async fn claim(&self, epoch: u64, survey: &Survey) -> Result<Claim, Status> {
+    pub(crate) async fn claim(&self, epoch: u64, survey: &Survey) -> Result<Claim, Status> {
         let claim = Claim {
             epoch,
             history: new_history(),

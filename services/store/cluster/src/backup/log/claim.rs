@@ -10,7 +10,7 @@ use data_encoding::BASE64;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::layout::{self, DEMOTED, EPOCHS};
+use super::layout::{self, DEMOTED, EPOCHS, PROMOTING};
 use super::{Archive, End};
 use crate::backup::storage::{Lock, Storage};
 use crate::backup::{BackupError, random_id};
@@ -117,7 +117,21 @@ impl Archive {
         history.sync("")
     }
 
-    /// Deletes that marker, if there is one.
+    /// Says that a promotion relies on this marker, and returns whether the marker is still there. A cancellation
+    /// deletes the marker and then calls [`Self::is_promoting`], so at least one of them sees the other.
+    pub fn announce_promotion(&self, history: &str, marker: &Demotion) -> Result<bool, BackupError> {
+        let storage = self.root.child(history);
+        storage.put(PROMOTING, encode(marker))?;
+        storage.sync("")?;
+        Ok(self.demotion(history)?.as_ref() == Some(marker))
+    }
+
+    /// Whether a planned promotion was ever announced for a history.
+    pub fn is_promoting(&self, history: &str) -> Result<bool, BackupError> {
+        Ok(self.root.child(history).get(PROMOTING)?.is_some())
+    }
+
+    /// Deletes the marker, if there is one.
     pub fn clear_demotion(&self, history: &str) -> Result<(), BackupError> {
         let history = self.root.child(history);
         if history.get(DEMOTED)?.is_none() {

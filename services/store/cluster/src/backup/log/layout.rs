@@ -7,6 +7,7 @@
 //! | `HISTORY/log/DAY/SLOT/TIME-WRITER-SEQUENCE` | a segment                                    |
 //! | `HISTORY/gaps/SHARD-INDEX-TIME`             | nothing: entries up to `INDEX` were given up |
 //! | `HISTORY/demoted.json`                      | the marker of a demotion                     |
+//! | `HISTORY/promoting`                         | a promotion may rely on that marker          |
 //!
 //! `TIME` is in Unix milliseconds. `DAY` and `SLOT` count days and ten minutes, so that a reader lists
 //! only the times that it needs.
@@ -18,6 +19,7 @@ use crate::backup::BackupError;
 use crate::backup::storage::Storage;
 
 pub(super) const EPOCHS: &str = "epochs";
+pub(super) const PROMOTING: &str = "promoting";
 pub(super) const BASE: &str = "base";
 pub(super) const LOG: &str = "log";
 pub(super) const GAPS: &str = "gaps";

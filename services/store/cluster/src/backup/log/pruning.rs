@@ -77,6 +77,9 @@ impl Archive {
         }
         Pruned::default().delete(&storage, &storage.list(layout::GAPS)?)?;
         self.clear_demotion(history)?;
+        if self.is_promoting(history)? {
+            self.root.child(history).delete(super::layout::PROMOTING)?;
+        }
         for directory in [layout::LOG, layout::GAPS] {
             storage.child(directory).remove_if_empty();
         }

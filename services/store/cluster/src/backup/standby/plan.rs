@@ -222,6 +222,12 @@ impl Follower {
         let unpackings = self.unpackings()?;
         self.check_unpackings(&stores, &unpackings)?;
 
+        if let Some(marker) = &demotion
+            && !self.archive().announce_promotion(&saved.history, marker)?
+        {
+            return Err(refused("the primary's demotion has just been cancelled or repeated"));
+        }
+
         let now_ms = postino_clock::now_ms();
         let id = ClusterId::random().map_err(refused)?;
         let reaches = self.saved().reaches_ms;

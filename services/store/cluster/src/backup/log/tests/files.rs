@@ -182,7 +182,11 @@ fn claims_and_markers_are_golden_and_an_epoch_is_claimed_once() {
         "\n00bb34b0e7915ec35498e4f9a08801c103b247a825e4ede72d1571cead8ce5d6\n"
     );
     assert_eq!(text("b/demoted.json"), golden);
-    assert_eq!(archive.demotion("b").unwrap(), Some(demotion));
+    assert_eq!(archive.demotion("b").unwrap(), Some(demotion.clone()));
+    assert!(!archive.is_promoting("b").unwrap());
+    assert!(archive.announce_promotion("b", &demotion).unwrap());
     archive.clear_demotion("b").unwrap();
+    assert!(archive.is_promoting("b").unwrap());
+    assert!(!archive.announce_promotion("b", &demotion).unwrap());
     assert_eq!(archive.demotion("b").unwrap(), None);
 }
