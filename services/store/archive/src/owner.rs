@@ -196,6 +196,8 @@ impl Archiver {
             }
             self.inner.steer_now.notify_one();
         }
+        let newer = claim.as_ref().filter(|_| standing == Fenced);
+        self.shards().set_fenced_by(newer.map(|it| it.epoch));
         (book.claim, book.standing) = (claim, standing);
         (book.reason, book.rolled_back) = (reason, rolled_back);
     }

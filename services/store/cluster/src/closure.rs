@@ -23,14 +23,25 @@ impl Shards {
         Ok(row)
     }
 
+    /// While there is an epoch, this node proposes only what a fenced shard allows, even before it is closed.
+    #[doc(hidden)]
+    pub fn set_fenced_by(&self, epoch: Option<u64>) {
+        self.newer_epoch().store(epoch.unwrap_or(0), Ordering::Relaxed);
+    }
+
     /// Refuses what apply would refuse, so that clients who keep trying fill neither the log nor the archive.
     #[doc(hidden)]
     pub fn check_open(&self, group: &Group, kind: &Kind) -> Result<(), Status> {
-        if !(self.was_closed().load(Ordering::Relaxed) && group.is_leader()) {
+        let epoch = self.newer_epoch().load(Ordering::Relaxed);
+        let may_refuse = epoch != 0 || self.was_closed().load(Ordering::Relaxed);
+        if !(may_refuse && group.is_leader()) {
             return Ok(());
         }
-        let refused = self.closure(group.shard())?;
-        let refused = refused.and_then(|row| closed_refusal(row, kind));
+        let mut closure = self.closure(group.shard())?;
+        if epoch != 0 {
+            closure.get_or_insert_default().fenced_by = epoch;
+        }
+        let refused = closure.and_then(|row| closed_refusal(row, kind));
         refused.map_or(Ok(()), |refused| Err(refusal(refused)))
     }
 

@@ -1,7 +1,7 @@
 //! The shards as the services use them: propose, read, on this node or on the one that leads.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -66,6 +66,7 @@ struct Inner {
     patience: Duration,
     uses_leases: AtomicBool,
     was_closed: AtomicBool,
+    newer_epoch: AtomicU64,
     recovery: OnceLock<RecoveryConfig>,
 }
 
@@ -80,6 +81,7 @@ impl Shards {
                 patience,
                 uses_leases: AtomicBool::new(ReadsConfig::default().leases),
                 was_closed: AtomicBool::new(false),
+                newer_epoch: AtomicU64::new(0),
                 recovery: OnceLock::new(),
             }),
         }
@@ -105,6 +107,11 @@ impl Shards {
     /// Set once this process has seen a closed shard.
     pub(crate) fn was_closed(&self) -> &AtomicBool {
         &self.inner.was_closed
+    }
+
+    /// The epoch of the cluster that has taken over, as this process has last seen it, or 0.
+    pub(crate) fn newer_epoch(&self) -> &AtomicU64 {
+        &self.inner.newer_epoch
     }
 
     /// The database of this node.
