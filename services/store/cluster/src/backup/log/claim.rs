@@ -147,6 +147,10 @@ fn claim_name(epoch: u64) -> String {
 }
 
 fn epochs(root: &Storage) -> Result<Vec<u64>, BackupError> {
+    // A directory of backups may hold any file.
+    if matches!(root, Storage::Directory(path) if path.join(EPOCHS).is_file()) {
+        return Ok(Vec::new());
+    }
     let files = root.list(EPOCHS)?;
     let names = files.iter().filter_map(|(name, _)| name.rsplit('/').next());
     let numbers = names.filter_map(|name| name.strip_suffix(".json")?.parse::<u64>().ok());

@@ -122,6 +122,14 @@ fn a_run_with_a_hole_is_not_written() {
 }
 
 #[test]
+fn a_file_named_epochs_makes_no_archive() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("epochs"), "notes").unwrap();
+    let root = crate::backup::storage::Storage::Directory(directory.path().to_owned());
+    assert!(!crate::backup::log::holds_archive(&root).unwrap());
+}
+
+#[test]
 fn claims_and_markers_are_golden_and_an_epoch_is_claimed_once() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path().join("archive");
