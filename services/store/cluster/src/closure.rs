@@ -26,7 +26,8 @@ impl Shards {
     /// While there is an epoch, this node proposes only what a fenced shard allows, even before it is closed.
     #[doc(hidden)]
     pub fn set_fenced_by(&self, epoch: Option<u64>) {
-        self.newer_epoch().store(epoch.unwrap_or(0), Ordering::Relaxed);
+        self.newer_epoch()
+            .store(epoch.unwrap_or(0), Ordering::Relaxed);
     }
 
     /// Refuses what apply would refuse, so that clients who keep trying fill neither the log nor the archive.

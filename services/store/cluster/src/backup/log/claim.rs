@@ -119,7 +119,11 @@ impl Archive {
 
     /// Says that a promotion relies on this marker, and returns whether the marker is still there. A cancellation
     /// deletes the marker and then calls [`Self::is_promoting`], so at least one of them sees the other.
-    pub fn announce_promotion(&self, history: &str, marker: &Demotion) -> Result<bool, BackupError> {
+    pub fn announce_promotion(
+        &self,
+        history: &str,
+        marker: &Demotion,
+    ) -> Result<bool, BackupError> {
         let storage = self.root.child(history);
         storage.put(PROMOTING, encode(marker))?;
         storage.sync("")?;

@@ -225,7 +225,9 @@ impl Follower {
         if let Some(marker) = &demotion
             && !self.archive().announce_promotion(&saved.history, marker)?
         {
-            return Err(refused("the primary's demotion has just been cancelled or repeated"));
+            return Err(refused(
+                "the primary's demotion has just been cancelled or repeated",
+            ));
         }
 
         let now_ms = postino_clock::now_ms();
