@@ -41,17 +41,18 @@ def letter(to):
 
 
 class Postino(contextlib.ExitStack):
-    """`postino dev` and a routing process, with a Prometheus that scrapes them as pods of the chart."""
+    """`postino dev`, its standby and a routing process, with a Prometheus that scrapes them as pods of the chart."""
 
     def begin(self):
         """Starts them; whatever happens, leaving the context ends them."""
         self.scratch = self.enter_context(tempfile.TemporaryDirectory())
         data = f"{self.scratch}/data"
+        archive = ("--set", f"archive.url={self.scratch}/archive", "--set", "archive.interval=1s")
         log = self.enter_context(open(f"{self.scratch}/postino.log", "w"))
         self.callback(processes.end, subprocess.Popen(
             [binary.PATH, "dev", "--data", data, "--dns", DEAD, "--route", f"dead.example={DEAD}",
              "--route", f"secure.example={DEAD}",
-             "--set", "store.census_interval=1s", "--set", "routing.dns_timeout=100ms",
+             "--set", "store.census_interval=1s", "--set", "routing.dns_timeout=100ms", *archive,
              *(part for setting in (*CHECKS, *processes.unreachable_bucket(self.scratch)) for part in ("--set", setting)),
              *(part for name in LISTENERS for part in (f"--{name}", "127.0.0.1:0"))],
             # Nobody takes the traces, but there are some.
@@ -61,13 +62,17 @@ class Postino(contextlib.ExitStack):
             self.ports = {name: int(address.rsplit(":", 1)[1]) for name, address in json.load(file).items()}
         self.data = data
         # Only a process of its own has connections to a store.
-        http, = ports.reserve(1)
+        http, standby = ports.reserve(2)
         self.callback(processes.end, subprocess.Popen(
             [binary.PATH, "serve", "--roles", "routing", "--data", f"{self.scratch}/routing", "--dns", DEAD,
              "--set", f'store_client.endpoints=["http://127.0.0.1:{self.ports["admin"]}"]',
              "--admin", "127.0.0.1:0", "--http", f"127.0.0.1:{http}"],
             env={}, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
-        pods = {"mail-postino-store-0": self.ports["http"], "mail-postino-routing-0": http}
+        self.callback(processes.end, subprocess.Popen(
+            [binary.PATH, "serve", "--roles", "store", "--data", f"{self.scratch}/standby", *archive,
+             "--set", "archive.standby=true", "--admin", "127.0.0.1:0", "--http", f"127.0.0.1:{standby}"],
+            env={}, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+        pods = {"mail-postino-store-0": self.ports["http"], "mail-postino-store-1": standby, "mail-postino-routing-0": http}
         self.api = prometheus.start(self, PROMETHEUS, {pod: f"127.0.0.1:{port}" for pod, port in pods.items()}, 1)
 
     def page(self):
