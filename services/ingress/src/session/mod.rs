@@ -70,6 +70,8 @@ pub(crate) struct Session {
     checks: Option<Box<SessionChecks>>,
     resolving: Resolving,
     input: Input,
+    /// Whether the machine knows of the shutdown, which may begin while the session is not waiting.
+    is_draining: bool,
     /// Who has had no letter accepted by then has to go.
     accepted_by: Instant,
     /// When the letter that comes in has to be whole.
@@ -131,6 +133,7 @@ impl Session {
             checks: None,
             resolving: Resolving::default(),
             input: Input::Open,
+            is_draining: false,
             accepted_by,
             whole_by: accepted_by,
         }
@@ -262,7 +265,7 @@ impl Session {
         let enough = self.server.config.max_command_line.as_usize();
         let takes_more = self.resolving.is_empty() || self.machine.input().len() < enough;
         let reads = self.input == Input::Open && takes_more;
-        let waiting_for_stop = !self.server.shutdown.is_begun();
+        let waiting_for_stop = !self.is_draining;
         let shutdown = self.server.shutdown.clone();
         let is_body = self.machine.is_receiving_letter();
         let fill = async {
@@ -274,7 +277,7 @@ impl Session {
         tokio::select! {
             biased;
             Some(resolved) = self.resolving.join_next() => Box::pin(self.on_resolved(resolved?)).await,
-            () = shutdown.begun(), if waiting_for_stop => self.machine.handle(Event::Shutdown),
+            () = shutdown.begun(), if waiting_for_stop => {}
             read = timeout_at(deadline, fill), if reads => match read {
                 Ok(read) => match read? {
                     0 => self.input = Input::Ended,
@@ -285,6 +288,7 @@ impl Session {
             },
         }
         if shutdown.is_begun() {
+            self.is_draining = true;
             self.machine.handle(Event::Shutdown);
         }
         Ok(())
