@@ -67,8 +67,6 @@ def compare(row: str, options: argparse.Namespace) -> float:
                 # The last upload must not slow the other side.
                 time.sleep(6 * at)
         await_archive(lab)
-        for side in sides:
-            side.cluster.script("down")
         replay = replay_seconds(lab)
     off, on = (statistics.median(each.accepted for each in side) for side in rounds)
     say(row, f"accepted {on:.1f}/s with the archive, {off:.1f}/s without: {on / off:.2f} x")
@@ -114,7 +112,7 @@ def main() -> None:
     parser.add_argument("programs", type=Path, help="the directory with postino and load")
     parser.add_argument("rows", nargs="*", metavar="ROW")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--scale", type=float, default=3, help="of office.py's rounds, so that they span uploads")
+    parser.add_argument("--scale", type=float, default=2, help="of office.py's rounds, so that they span uploads")
     options = parser.parse_intermixed_args()
     if unknown := set(options.rows) - set(ROWS):
         parser.error(f"no row {', '.join(unknown)}; there are: {', '.join(ROWS)}")
