@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds Postino as it is published, with profile-guided optimisation and ThinLTO, and prints the path of the binary.
 # It compiles our crates twice, and runs tests/bench/training.py in between.
+# rustc warns of functions whose profile no longer matches; they are optimised without it.
 # It needs the llvm-profdata of rustc's LLVM version: $LLVM_PROFDATA, or else rustup's component llvm-tools.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
