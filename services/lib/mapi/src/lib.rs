@@ -1,0 +1,1 @@
+//! MAPI properties as MIME, iCalendar and vCard, without I/O.

@@ -1,0 +1,1 @@
+//! Readers of PST and MSG files.
