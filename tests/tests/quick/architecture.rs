@@ -8,7 +8,7 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 use postino_tests::process::top;
 
 /// Libraries that know no runtime, no transport, no database.
-const PURE: [&str; 20] = [
+const PURE: [&str; 21] = [
     "postino-textfile",
     "postino-calendar",
     "postino-contacts",
@@ -23,6 +23,7 @@ const PURE: [&str; 20] = [
     "postino-imap",
     "postino-pop3",
     "postino-message",
+    "postino-mapi",
     "postino-milter",
     "postino-dkim",
     "postino-sender-policy",
