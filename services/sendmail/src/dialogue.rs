@@ -4,9 +4,11 @@ use std::io::{BufRead, Read, Write};
 
 use postino_types::{EmailAddress, ReversePath};
 
+use crate::arguments::End;
 use crate::envelope::{Dsn, Envelope};
 use crate::error::Error;
-use crate::message::{MAX_SIZE, Message, read_line, too_large};
+use crate::input::{Input, without_end};
+use crate::message::Message;
 use crate::names::mailboxes;
 use crate::submission::Submitter;
 
@@ -29,8 +31,9 @@ pub(crate) fn serve(
     let mut reply = |text: &str| write!(output, "{text}\r\n").and_then(|()| output.flush());
     let (names, mut open, mut line) = (&submitter.names, None, Vec::new());
     reply(&format!("220 {} ESMTP Postino", names.domain))?;
-    while read_line(&mut Read::take(&mut input, MAX_COMMAND), &mut line)? {
-        let command = String::from_utf8_lossy(&line);
+    while Read::take(&mut input, MAX_COMMAND).read_until(b'\n', &mut line)? > 0 {
+        let command = String::from_utf8_lossy(without_end(&line)).into_owned();
+        line.clear();
         let (verb, argument) = command.split_once(' ').unwrap_or((&command, ""));
         let answer = match (verb.to_ascii_uppercase().as_str(), open.take()) {
             ("QUIT", _) => return Ok(reply("221 2.0.0 Bye")?),
@@ -93,18 +96,15 @@ fn path(argument: &str) -> &str {
 
 /// Reads up to the final dot (RFC 5321 section 4.5.2). A message without one is not sent.
 fn data(input: impl BufRead) -> Result<Message, Error> {
-    let (mut input, mut line) = (input.take(MAX_SIZE), Vec::new());
-    let mut message = Message::default();
-    while read_line(&mut input, &mut line)? {
-        match line.strip_prefix(b".") {
-            Some([]) => return Ok(message),
-            unstuffed => message.push(unstuffed.unwrap_or(&line)),
-        }
+    let input = Input::read(input, End::Dot)?;
+    if !input.has_final_dot {
+        let text = "the input ended before the final dot";
+        return Err(Error::Data(text.to_owned()));
     }
-    Err(match input.limit() {
-        0 => too_large(),
-        _ => Error::Data("the input ended before the final dot".to_owned()),
-    })
+    let lines = input.lines();
+    Ok(Message::of_lines(
+        lines.map(|line| line.strip_prefix(b".").unwrap_or(line)),
+    ))
 }
 
 fn refusal(error: &Error) -> String {

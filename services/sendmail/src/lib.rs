@@ -1,8 +1,9 @@
 //! The `sendmail` command: reads a message from standard input and submits it by SMTP.
 //!
-//! `arguments` reads the traditional flags and `settings` the file. `message` completes the header, and
-//! `names` and `aliases` turn the host's user names into addresses. `relay` speaks to the server. `spool`
-//! keeps the messages that no server took. `dialogue` is the SMTP session of `-bs`.
+//! `arguments` reads the traditional flags and `settings` the file. `input` reads the message, and
+//! `message` completes its header. `names` and `aliases` turn the host's user names into addresses. `relay`
+//! speaks to the server. `spool` keeps the messages that no server took.
+//! `dialogue` is the SMTP session of `-bs`.
 
 mod aliases;
 mod arguments;
@@ -10,6 +11,7 @@ mod dialogue;
 mod envelope;
 mod error;
 mod host;
+mod input;
 mod message;
 mod names;
 mod relay;

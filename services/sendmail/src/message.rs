@@ -8,10 +8,8 @@ use postino_message::{
 
 use crate::arguments::End;
 use crate::error::Error;
+use crate::input::Input;
 use crate::names::{Names, mailboxes};
-
-/// The message is held in memory. The server's own limit is usually lower.
-pub(crate) const MAX_SIZE: u64 = 256 << 20;
 
 const RECIPIENTS: [&str; 3] = ["To", "Cc", "Bcc"];
 const RESENT_RECIPIENTS: [&str; 3] = ["Resent-To", "Resent-Cc", "Resent-Bcc"];
@@ -37,19 +35,26 @@ pub(crate) struct Defaults<'a> {
 
 impl Message {
     pub(crate) fn read(input: impl BufRead, end: End) -> Result<Self, Error> {
-        let (mut input, mut line) = (input.take(MAX_SIZE + 1), Vec::new());
+        Ok(Self::of_lines(Input::read(input, end)?.lines()))
+    }
+
+    /// Takes lines without their ends.
+    pub(crate) fn of_lines<'a>(mut lines: impl Iterator<Item = &'a [u8]> + Clone) -> Self {
         let mut message = Self::default();
-        while read_line(&mut input, &mut line)? && !(end == End::Dot && line == b".") {
-            message.push(&line);
+        while message.body.is_none()
+            && let Some(line) = lines.next()
+        {
+            message.push(line);
         }
-        match input.limit() {
-            0 => Err(too_large()),
-            _ => Ok(message),
+        if let Some(body) = &mut message.body {
+            body.reserve_exact(lines.clone().map(|line| line.len() + 2).sum());
         }
+        lines.for_each(|line| message.push(line));
+        message
     }
 
     /// Adds a line, given without its end. The first line that is no field starts the body.
-    pub(crate) fn push(&mut self, mut line: &[u8]) {
+    fn push(&mut self, mut line: &[u8]) {
         if self.body.is_none() && self.header.is_empty() {
             line = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line);
             if line.starts_with(b"From ") {
@@ -102,23 +107,10 @@ impl Message {
     }
 }
 
-pub(crate) fn too_large() -> Error {
-    Error::Data(format!("the message is larger than {} MiB", MAX_SIZE >> 20))
-}
-
-/// Reads a line without its end; false at the end of the input.
-pub(crate) fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>) -> Result<bool, Error> {
-    line.clear();
-    let length = input.read_until(b'\n', line)?;
-    line.pop_if(|last| *last == b'\n');
-    // A program that adds CR to lines that have one already leaves two.
-    while line.pop_if(|last| *last == b'\r').is_some() {}
-    Ok(length > 0)
-}
-
 /// A bare CR becomes a space, as it does at the server.
 fn append(text: &mut Vec<u8>, line: &[u8]) {
     let is_bare = |at: usize| line[at] == b'\r' && line.get(at + 1) != Some(&b'\n');
+    text.reserve(line.len() + 2);
     text.extend((0..line.len()).map(|at| if is_bare(at) { b' ' } else { line[at] }));
     text.extend(b"\r\n");
 }

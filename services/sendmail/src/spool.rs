@@ -13,7 +13,7 @@ use rustix::fs::{Mode, OFlags};
 
 use crate::envelope::{Dsn, Envelope};
 use crate::error::Error;
-use crate::message::MAX_SIZE;
+use crate::input::MAX_SIZE;
 use crate::relay;
 use crate::settings::Settings;
 
@@ -56,14 +56,14 @@ fn open(path: &Path) -> io::Result<File> {
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
     match file.metadata()? {
-        metadata if metadata.is_file() && metadata.len() <= 2 * MAX_SIZE => Ok(file),
+        metadata if metadata.is_file() && metadata.len() <= 2 * MAX_SIZE as u64 => Ok(file),
         _ => Err(malformed()),
     }
 }
 
 fn read(file: &File) -> io::Result<(Envelope, Vec<u8>)> {
     let mut octets = Vec::new();
-    file.take(2 * MAX_SIZE).read_to_end(&mut octets)?;
+    file.take(2 * MAX_SIZE as u64).read_to_end(&mut octets)?;
     let end = octets.windows(2).position(|pair| pair == b"\n\n");
     let text = octets.split_off(end.ok_or_else(malformed)? + 2);
     let envelope = str::from_utf8(&octets).ok().and_then(envelope);
