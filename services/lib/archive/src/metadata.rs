@@ -86,7 +86,7 @@ pub(crate) fn of_mbox(header: &[u8], is_dovecot: bool) -> (Metadata, Vec<u8>) {
     }
     let (mut metadata, rest) = match is_dovecot {
         true => (dated(header), without(header, &DOVECOT)),
-        false => of_file(header),
+        false => of_thunderbird(header),
     };
     let separators: &[char] = if is_dovecot {
         &[' ', '\t']
@@ -104,6 +104,10 @@ pub(crate) fn of_mbox(header: &[u8], is_dovecot: bool) -> (Metadata, Vec<u8>) {
         for field in fields(header) {
             metadata.add_flags(&field, separators);
         }
+    } else if is_readpst(header)
+        && let Some(status) = first_field(header, "Status")
+    {
+        metadata.add_flags(&status, &[]);
     }
     let value = |name| first_field(header, name).map(|field| text(&field));
     metadata.content_length = value("Content-Length").and_then(|text| text.parse().ok());
@@ -115,12 +119,20 @@ pub(crate) fn of_mbox(header: &[u8], is_dovecot: bool) -> (Metadata, Vec<u8>) {
 
 /// The metadata of a message that has a file of its own, and its header without Thunderbird's fields.
 pub(crate) fn of_file(header: &[u8]) -> (Metadata, Vec<u8>) {
-    let mut metadata = dated(header);
-    if is_readpst(header)
+    let (mut metadata, rest) = of_thunderbird(header);
+    // `Status` can only mark the message as read. `X-Status` may be the sender's, and could delete it.
+    if rest.len() == header.len()
         && let Some(status) = first_field(header, "Status")
+        && text(&status).trim().chars().all(|c| "RO".contains(c))
     {
         metadata.add_flags(&status, &[]);
     }
+    (metadata, rest)
+}
+
+/// The date and Thunderbird's flags, and the header without Thunderbird's fields.
+fn of_thunderbird(header: &[u8]) -> (Metadata, Vec<u8>) {
+    let mut metadata = dated(header);
     // Only at most X-Account-Key and X-UIDL precede Thunderbird's own. A sender's field must not mark a
     // message as deleted.
     let mut own =

@@ -43,7 +43,7 @@ pub struct Reader<R> {
 
 impl<R: BufRead> Reader<R> {
     /// Reads messages from `source`, which starts with a `From ` line or is empty. A byte order mark
-    /// and empty lines may come first.
+    /// and blank lines may come first.
     pub fn new(source: R) -> Self {
         Self {
             input: Lookahead::new(source),
@@ -118,11 +118,12 @@ impl<R: BufRead> Reader<R> {
     }
 
     fn start(&mut self) -> io::Result<()> {
+        let is_blank = |line: &[u8]| !line.is_empty() && line.trim_ascii().is_empty();
         self.has_bom = self.input.peek(BOM.len())? == BOM;
         if self.has_bom {
             self.input.consume(BOM.len());
         }
-        while is_empty_line(self.input.line(0)?) {
+        while is_blank(self.input.line(0)?) {
             self.take_line(&mut Vec::new())?;
         }
         let first = self.input.line(0)?;

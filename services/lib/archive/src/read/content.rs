@@ -81,11 +81,15 @@ pub(super) fn identify(head: &[u8]) -> Content {
     }
 }
 
-/// The text after a byte order mark and empty lines.
+/// The text after a byte order mark and blank lines.
 pub(super) fn text_start(head: &[u8]) -> &[u8] {
     let text = head.strip_prefix(BOM).unwrap_or(head);
-    let empty = text.iter().take_while(|c| matches!(c, b'\r' | b'\n'));
-    &text[empty.count()..]
+    let space = &text[..text.len() - text.trim_ascii_start().len()];
+    match space.iter().rposition(|c| matches!(c, b'\r' | b'\n')) {
+        _ if space.len() == text.len() => &[],
+        Some(end) => &text[end + 1..],
+        None => text,
+    }
 }
 
 /// The first line with its end, and the rest.

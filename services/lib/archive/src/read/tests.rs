@@ -486,3 +486,26 @@ fn decompression_stops_at_the_budget() {
     let error = io::copy(&mut opened.buffered(), &mut io::sink()).unwrap_err();
     assert!(error.to_string().contains("expands to more"), "{error}");
 }
+
+#[test]
+fn the_status_of_a_single_message_marks_it_as_read() {
+    for (status, expected) in [
+        ("Status: RO\nX-Status: D\n", "INBOX a \\Seen"),
+        ("Status: O\n", "INBOX a"),
+        ("Status: Resolved\n", "INBOX a"),
+        ("X-Mozilla-Status: 0000\nStatus: RO\n", "INBOX a"),
+    ] {
+        let seen = read(tree(&[("1.eml", [status.into(), eml("a")].concat())]).path());
+        assert_eq!(seen.messages, [expected], "{status}");
+    }
+}
+
+#[test]
+fn blank_lines_may_precede_the_first_message() {
+    for content in [mbox(&["Subject: a"]), eml("a")] {
+        let clean = read_file(content.clone());
+        let seen = read_file([b" \t\n\r\n  \r\n".into(), content].concat());
+        assert_eq!(seen.messages.len(), 1);
+        assert_eq!(seen.contents, clean.contents);
+    }
+}
