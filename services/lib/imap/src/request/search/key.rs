@@ -64,11 +64,7 @@ impl Key {
         }
         Ok(match name {
             "NOT" => Self::Not(Box::new(Self::parse(cursor, charset)?)),
-            "OR" => {
-                let left = Self::parse(cursor, charset)?;
-                spaces(cursor)?;
-                Self::Or(Box::new(left), Box::new(Self::parse(cursor, charset)?))
-            }
+            "OR" => Self::parse_alternatives(cursor, charset)?,
             "UID" if cursor.take_word("$") => Self::Saved,
             "OLDER" => Self::Older(interval(cursor)?),
             "YOUNGER" => Self::Younger(interval(cursor)?),
@@ -89,6 +85,33 @@ impl Key {
             }
             _ => Self::Base(SearchKey::parse_argument(cursor, name)?),
         })
+    }
+
+    /// Reads what follows an `OR`. Clients list alternatives as a chain of them, which is not nesting: each
+    /// further `OR` asks for one more key. The keys form a balanced tree.
+    fn parse_alternatives(cursor: &mut Cursor<'_>, charset: &'static Encoding) -> Parsed<Self> {
+        let (mut keys, mut wanted) = (Vec::new(), 2);
+        loop {
+            if cursor.take_word("OR") {
+                cursor.count()?;
+                wanted += 1;
+            } else {
+                keys.push(Self::parse(cursor, charset)?);
+                if keys.len() == wanted {
+                    return Ok(Self::any_of(keys));
+                }
+            }
+            spaces(cursor)?;
+        }
+    }
+
+    /// `keys` is not empty.
+    fn any_of(mut keys: Vec<Self>) -> Self {
+        if keys.len() == 1 {
+            return keys.remove(0);
+        }
+        let right = keys.split_off(keys.len() / 2);
+        Self::Or(Box::new(Self::any_of(keys)), Box::new(Self::any_of(right)))
     }
 }
 

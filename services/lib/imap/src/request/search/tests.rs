@@ -134,3 +134,28 @@ fn invalid_searches_are_refused() {
     }
     assert!(parse(b"SEARCH BODY caf\xe9").is_err());
 }
+
+#[test]
+fn a_chain_of_alternatives_is_not_nesting() {
+    fn leaves(key: &Key) -> Vec<Key> {
+        match key {
+            Key::Or(left, right) => [leaves(left), leaves(right)].concat(),
+            key => vec![key.clone()],
+        }
+    }
+    let older = |n: u32| format!("OLDER {n}");
+    let listed: Vec<_> = (1..=100).map(older).collect();
+    let first = "OR ".repeat(99) + &listed.join(" ");
+    let between = format!("OR {} OLDER 100", listed[..99].join(" OR "));
+    for chain in [first, between] {
+        let found = keys(format!("SEARCH {chain} $"));
+        let expected: Vec<_> = (1..=100).map(Key::Older).collect();
+        assert_eq!(leaves(&found[0]), expected);
+        assert_eq!(found[1..], [Key::Saved]);
+    }
+    assert!(parse("SEARCH OR OR SEEN NEW").is_err());
+    assert_eq!(
+        parse(format!("SEARCH {}", "OR ".repeat(10_000))).err(),
+        Some(SyntaxError("too many arguments"))
+    );
+}
