@@ -108,10 +108,7 @@ impl AccountWatch {
 
     /// The first UID after those of [`Self::claim_recent`].
     pub(crate) fn first_unclaimed(&self, mailbox: u64) -> u32 {
-        let claimed = lock(&self.follower.claimed);
-        claimed
-            .get(&mailbox)
-            .map_or(1, |last| last.saturating_add(1))
+        self.follower.first_unclaimed(mailbox)
     }
 
     /// Links a span that tells of changes to the letters that came since `known` was heard.
@@ -137,6 +134,15 @@ struct Follower {
     feed: Arc<Feed>,
     /// By mailbox, see [`AccountWatch::claim_recent`].
     claimed: Mutex<HashMap<u64, u32>>,
+}
+
+impl Follower {
+    fn first_unclaimed(&self, mailbox: u64) -> u32 {
+        let claimed = lock(&self.claimed);
+        claimed
+            .get(&mailbox)
+            .map_or(1, |last| last.saturating_add(1))
+    }
 }
 
 impl Drop for Follower {
@@ -186,6 +192,12 @@ pub(crate) struct Watches {
 }
 
 impl Watches {
+    /// [`AccountWatch::first_unclaimed`] of any account, without following it.
+    pub(crate) fn first_unclaimed(&self, account: AccountId, mailbox: u64) -> u32 {
+        let follower = lock(&self.followers).get(&account).and_then(Weak::upgrade);
+        follower.map_or(1, |follower| follower.first_unclaimed(mailbox))
+    }
+
     /// Follows an account; the subscription ends with the last watch on it.
     pub(crate) fn follow(&self, account: &MailAccount) -> AccountWatch {
         let mut followers = lock(&self.followers);

@@ -164,6 +164,10 @@ pub(super) async fn own_expunge(
     advance(selected, delta);
     tell_expunges(session).await?;
     settle(session.selected()?);
+    // Another session has changed the mailbox just before, perhaps by expunging the same messages.
+    if session.selected()?.view.mod_seq().get() < delta.highest {
+        catch_up(session, Expunges::Tell).await?;
+    }
     if !session.enabled.qresync || delta.expunged.is_empty() {
         return Ok(None);
     }

@@ -315,6 +315,7 @@ conversations! {
     qresync
     suppressed_flag_changes
     silent_changes
+    expunging_twice
     recent_messages
     reading_from_a_full_disk
     keyword_case

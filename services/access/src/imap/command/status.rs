@@ -92,8 +92,10 @@ async fn recent(
 ) -> Result<u32, Failure> {
     let first = match state.first_recent {
         0 => 0,
-        first if store.id() != session.user()?.store.id() => first,
-        first => first.max(session.user()?.watch.first_unclaimed(state.mailbox)),
+        first => {
+            let watches = &session.server.watches;
+            first.max(watches.first_unclaimed(store.id(), state.mailbox))
+        }
     };
     if state.exists == 0 || !(1..state.uid_next).contains(&first) {
         return Ok(0);

@@ -44,6 +44,7 @@ pub(super) async fn rights_change_while_selected(site: &Site) -> Result<()> {
     let idling = &mut idle(site, &live).await?;
     append(alice, "Live").await?;
     hear(idling, "* 2 EXISTS").await?;
+    expect(bob, &format!("STATUS {live} (RECENT)"), "RECENT 0").await?;
     expect(bob, &format!("SELECT {live}"), "[PERMANENTFLAGS (\\Seen)]").await?;
     expect(bob, "SEARCH BODY figures", "* SEARCH 1 2").await?;
     expect(bob, "STORE 1 +FLAGS (\\Flagged)", "NO [NOPERM]").await?;
