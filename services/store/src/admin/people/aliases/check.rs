@@ -134,6 +134,11 @@ pub(super) fn check(row: &AddressRow, resolve: Resolve<'_>) -> Result<CheckAlias
             warnings.push(format!("{own}: target {target}: {why}"));
         }
     }
+    if let Some(domain) = own.strip_prefix("*@") {
+        warnings.push(format!(
+            "{own} takes only mail to this very address; the catch-all is @{domain}"
+        ));
+    }
     let reached = graph.recipients.len();
     if reached == 0 && row.account == 0 && !is_postmaster(own) {
         warnings.push(format!("{own} has no working target; its mail is refused"));
@@ -213,6 +218,20 @@ mod tests {
             "list has no working target; its mail is refused",
         ];
         assert_eq!(warnings("loop"), expected);
+    }
+
+    #[test]
+    fn an_asterisk_is_not_a_catch_all() {
+        let row = AddressRow {
+            address: "*@x.test".to_owned(),
+            targets: vec!["u1".to_owned()],
+            ..AddressRow::default()
+        };
+        let found = check(&row, &|_| Ok(Taker::Recipient)).unwrap();
+        assert_eq!(
+            found.warnings,
+            ["*@x.test takes only mail to this very address; the catch-all is @x.test"]
+        );
     }
 
     #[test]
