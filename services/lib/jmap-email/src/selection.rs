@@ -45,6 +45,9 @@ pub const CONTENT_PROPERTIES: [&str; 17] = [
 /// - `hasRemoteImages`: whether the [document](display::document) has remote images to load.
 /// - `senderCheck`: `{spf, dkim, dmarc}` as RFC 8601 results; null unless our MX checked the message.
 pub const WEBMAIL_PROPERTIES: [&str; 3] = ["safeHtml", "hasRemoteImages", "senderCheck"];
+/// Also under that capability: `safeHtml` with the URLs of its remote images, for a reply or a forward.
+#[doc(hidden)]
+pub const SAFE_HTML_WITH_IMAGES: &str = "safeHtmlWithImages";
 /// The properties that hold parts.
 const PART_LISTS: [&str; 4] = ["bodyStructure", "textBody", "htmlBody", "attachments"];
 /// The most names in `properties`, and in `bodyProperties`.
@@ -139,7 +142,7 @@ impl Selection {
 
     /// Whether a property needs the sanitiser.
     pub fn needs_display(&self) -> bool {
-        self.wants("safeHtml") || self.wants("hasRemoteImages")
+        self.wants("safeHtml") || self.wants(SAFE_HTML_WITH_IMAGES) || self.wants("hasRemoteImages")
     }
 
     fn needs_values(&self) -> bool {
@@ -287,7 +290,12 @@ impl Selection {
         put("headers", &|| header::all(header));
         put("hasAttachment", &|| record.has_attachment.into());
         put("preview", &|| text::preview(record, octets).into());
-        put("safeHtml", &|| display::fragment(message).into());
+        put("safeHtml", &|| {
+            display::fragment(message, display::RemoteImages::Block).into()
+        });
+        put(SAFE_HTML_WITH_IMAGES, &|| {
+            display::fragment(message, display::RemoteImages::Load).into()
+        });
         put("hasRemoteImages", &|| {
             display::has_remote_images(message).into()
         });

@@ -168,10 +168,18 @@ async fn web_mail_gets_safe_html_our_sender_check_and_addresses() -> Result<()> 
     let email = get(
         &jmap,
         &appended,
-        json!(["senderCheck", "safeHtml", "hasRemoteImages"]),
+        json!([
+            "senderCheck",
+            "safeHtml",
+            "safeHtmlWithImages",
+            "hasRemoteImages"
+        ]),
     )
     .await?;
-    let expected = json!({"id": appended, "senderCheck": null, "safeHtml": "<p>Hello<img></p>\n", "hasRemoteImages": true});
+    let expected = json!({
+        "id": appended, "senderCheck": null, "safeHtml": "<p>Hello<img></p>\n", "hasRemoteImages": true,
+        "safeHtmlWithImages": "<p>Hello<img src=\"https://remote.test/a\"></p>\n",
+    });
     assert_eq!(email, expected);
     for (query, loads) in [("", false), ("?images=1", true)] {
         let page = jmap.get(&format!("/jmap/view/{appended}{query}")).await?;

@@ -118,7 +118,7 @@ fn declarations(items: &[Item<'_>], policy: &Policy) -> String {
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
         let is_allowed = match policy.purpose {
             Purpose::Editor => suits_editor(&lower, value),
-            Purpose::Frame(_) => !FORBIDDEN.contains(&lower.as_str()),
+            Purpose::Frame => !FORBIDDEN.contains(&lower.as_str()),
         };
         if !is_plain || !is_allowed {
             return None;

@@ -59,21 +59,21 @@ pub(crate) fn ranges<'a>(root: &'a Node<'a>) -> Vec<ByteRange> {
 ///
 /// The message must have been read for [`Selection::for_display`](crate::Selection::for_display).
 pub fn document(message: &Message, downloads: &str, images: RemoteImages) -> String {
-    let rendered = render(message, downloads, Purpose::Frame(images));
+    let rendered = render(message, downloads, Purpose::Frame, images);
     format!(
         "{HEAD}{}</head><body>{}</body></html>",
         rendered.styles, rendered.html
     )
 }
 
-/// The property `safeHtml`: a fragment for the editor, without style sheets or remote images.
-pub(crate) fn fragment(message: &Message) -> String {
-    render(message, "", Purpose::Editor).html
+/// The properties `safeHtml` and `safeHtmlWithImages`: a fragment for the editor, without style sheets.
+pub(crate) fn fragment(message: &Message, images: RemoteImages) -> String {
+    render(message, "", Purpose::Editor, images).html
 }
 
 /// The property `hasRemoteImages`: whether [`RemoteImages::Load`] changes the document.
 pub(crate) fn has_remote_images(message: &Message) -> bool {
-    render(message, "", Purpose::Frame(RemoteImages::Block)).has_remote_images
+    render(message, "", Purpose::Frame, RemoteImages::Block).has_remote_images
 }
 
 struct Rendered {
@@ -83,7 +83,12 @@ struct Rendered {
     has_remote_images: bool,
 }
 
-fn render(message: &Message, downloads: &str, purpose: Purpose) -> Rendered {
+fn render(
+    message: &Message,
+    downloads: &str,
+    purpose: Purpose,
+    remote_images: RemoteImages,
+) -> Rendered {
     let root = Node::root(&message.record, &message.octets);
     let mut inline_images = HashMap::new();
     for node in root.leaves() {
@@ -114,6 +119,7 @@ fn render(message: &Message, downloads: &str, purpose: Purpose) -> Rendered {
     }
     let policy = Arc::new(Policy {
         purpose,
+        remote_images,
         inline_images,
         has_remote_images: false.into(),
     });

@@ -44,7 +44,7 @@ pub(super) fn to_html(text: &str, purpose: Purpose) -> String {
         push_escaped(&rest[url.len()..], &mut html);
     }
     match purpose {
-        Purpose::Frame(_) => {
+        Purpose::Frame => {
             format!("<div dir=\"auto\" style=\"white-space:pre-wrap\">{html}</div>")
         }
         Purpose::Editor => format!(

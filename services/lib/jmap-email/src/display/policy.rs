@@ -33,13 +33,14 @@ pub enum RemoteImages {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     /// As a document of its own.
-    Frame(RemoteImages),
+    Frame,
     /// Within our page.
     Editor,
 }
 
 pub(super) struct Policy {
     pub(super) purpose: Purpose,
+    pub(super) remote_images: RemoteImages,
     /// The URL for each Content-ID of an image.
     pub(super) inline_images: HashMap<String, String>,
     /// Set when a remote image is met.
@@ -66,7 +67,7 @@ impl Policy {
             "data" => is_raster_image(&url.path().split([';', ',']).next()?.to_ascii_lowercase()),
             "http" | "https" => {
                 self.has_remote_images.store(true, Ordering::Relaxed);
-                self.purpose == Purpose::Frame(RemoteImages::Load)
+                self.remote_images == RemoteImages::Load
             }
             _ => false,
         };

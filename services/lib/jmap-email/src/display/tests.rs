@@ -11,9 +11,13 @@ fn message(subtype: &str, text: &str) -> Message {
     load(message.as_bytes(), &Selection::for_display())
 }
 
+fn fragment(message: &Message) -> String {
+    super::fragment(message, RemoteImages::Block)
+}
+
 /// The style sheet and the body.
 fn frame(html: &str, images: RemoteImages) -> (String, String) {
-    let rendered = render(&message("html", html), "/d", Purpose::Frame(images));
+    let rendered = render(&message("html", html), "/d", Purpose::Frame, images);
     let sheet = &rendered.styles["<style>".len()..rendered.styles.len() - "</style>".len()];
     (sheet.to_owned(), rendered.html)
 }

@@ -10,8 +10,8 @@ use postino_jmap::get::{self, Get};
 use postino_jmap::id::{EMAIL, THREAD};
 use postino_jmap::{Arguments, MethodError, Object, capability, date, limits};
 use postino_jmap_email::{
-    CONTENT_PROPERTIES, METADATA_PROPERTIES, Message, Selection, WEBMAIL_PROPERTIES,
-    with_fallback_text,
+    CONTENT_PROPERTIES, METADATA_PROPERTIES, Message, SAFE_HTML_WITH_IMAGES, Selection,
+    WEBMAIL_PROPERTIES, with_fallback_text,
 };
 use postino_message::{ByteRange, Limits, Scanner, keep};
 use serde_json::{Value, json};
@@ -43,7 +43,7 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
         .all(|name| METADATA_PROPERTIES.contains(&name.as_str()));
     let selection = Arc::new(Selection::take(
         properties,
-        extensions(call),
+        &extensions(call),
         &mut arguments,
     )?);
     arguments.finish()?;
@@ -74,10 +74,10 @@ pub(crate) async fn get(call: &Call, mut arguments: Arguments) -> Outcome {
     Ok(get::response(&index.state(), list, not_found))
 }
 
-fn extensions(call: &Call) -> &'static [&'static str] {
+fn extensions(call: &Call) -> Vec<&'static str> {
     match call.uses(capability::WEBMAIL) {
-        true => &WEBMAIL_PROPERTIES,
-        false => &[],
+        true => [&WEBMAIL_PROPERTIES[..], &[SAFE_HTML_WITH_IMAGES]].concat(),
+        false => Vec::new(),
     }
 }
 
@@ -241,7 +241,7 @@ pub(crate) async fn parse(call: &Call, mut arguments: Arguments) -> Outcome {
     let properties = properties.unwrap_or_else(|| CONTENT_PROPERTIES.map(String::from).into());
     let selection = Arc::new(Selection::take(
         properties,
-        extensions(call),
+        &extensions(call),
         &mut arguments,
     )?);
     arguments.finish()?;
