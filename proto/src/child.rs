@@ -9,6 +9,8 @@ pub enum ChildKind {
     Released,
     /// The recipient is an archive.
     Journal,
+    /// The message was scheduled for longer than the deduplication records of its id may last.
+    Scheduled,
 }
 
 impl ChildKind {
@@ -18,6 +20,7 @@ impl ChildKind {
             Self::Edited => "changed by a rule; queued as ",
             Self::Released => "released from the quarantine; queued as ",
             Self::Journal => "journal report queued as ",
+            Self::Scheduled => "the scheduled time has come; queued as ",
         }
     }
 
@@ -25,7 +28,7 @@ impl ChildKind {
     pub fn named_by<'a>(reply: &'a str, remote: &str) -> Option<(Self, &'a str)> {
         let text = reply.strip_prefix("250 2.0.0 ");
         let text = text.filter(|_| remote.is_empty())?;
-        let mut kinds = [Self::Edited, Self::Released, Self::Journal].into_iter();
+        let mut kinds = [Self::Edited, Self::Released, Self::Journal, Self::Scheduled].into_iter();
         kinds.find_map(|kind| Some((kind, text.strip_prefix(kind.text())?)))
     }
 }

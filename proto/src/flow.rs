@@ -29,6 +29,15 @@ impl Envelope {
         self.flow.is_some() && self.recipients.iter().any(|it| it.treatment != 0)
     }
 
+    /// Whether the message is scheduled so far ahead that its mailboxes get it from a child with a new id.
+    /// The answer must never change for a queued message, or both could be delivered.
+    #[doc(hidden)]
+    pub fn has_long_delay(&self) -> bool {
+        // 0.2.0 allows 7 days, and delivers from the message itself. The hour is for clock skew.
+        const SHORT_MS: u64 = (7 * 24 + 1) * 3_600_000;
+        self.release_ms.saturating_sub(self.accepted_ms) > SHORT_MS
+    }
+
     /// The rules that have matched the message.
     #[doc(hidden)]
     pub fn rule_matches(&self) -> &[RuleMatch] {

@@ -21,7 +21,8 @@ pub(crate) enum Group {
         domain: Domain,
         recipients: Vec<u32>,
     },
-    /// Recipients with the same treatment by the rules, or released from the quarantine: see `treatment`.
+    /// Recipients with the same treatment by the rules, released from the quarantine, or mailboxes after a
+    /// long delay: see `treatment`.
     Treated { recipients: Vec<u32> },
     /// Addresses that are none: they cannot be delivered.
     Broken { recipients: Vec<u32> },
@@ -137,7 +138,9 @@ impl Treatments {
     /// `None` for plain delivery.
     fn of(letter: &Letter, state: &RecipientState, recipient: &Recipient) -> Option<Self> {
         let is_journal = letter.envelope.iter().any(|it| it.is_journal(recipient));
-        (recipient.treatment != 0 || state.released_ms != 0).then_some(Self {
+        let is_mailbox = recipient.local.is_some() && recipient.group().is_none();
+        let needs_new_id = is_mailbox && letter.envelope.iter().any(|it| it.has_long_delay());
+        (recipient.treatment != 0 || state.released_ms != 0 || needs_new_id).then_some(Self {
             number: recipient.treatment,
             is_released: state.released_ms != 0,
             is_local: recipient.local.is_some(),
@@ -356,6 +359,22 @@ mod tests {
         let expected =
             [vec![3], vec![0, 1], vec![2]].map(|recipients| Group::Treated { recipients });
         assert_eq!(groups(&letter, 0, 100), expected);
+    }
+
+    #[test]
+    fn mailboxes_get_a_message_with_a_long_delay_from_a_child() {
+        let to = [("a@far.test", 0), ("b@here.test", 3), ("c@here.test", 4)];
+        let mut letter = letter(&to, &[(RecipientStatus::Pending, 0); 3]);
+        for (days, expected) in [(7, vec![]), (8, vec![1, 2]), (30, vec![1, 2])] {
+            let envelope = letter.envelope.as_mut().unwrap();
+            envelope.release_ms = envelope.accepted_ms + days * 86_400_000;
+            let groups = groups(&letter, 0, 100);
+            let treated = groups
+                .iter()
+                .filter(|it| matches!(it, Group::Treated { .. }));
+            let treated: Vec<u32> = treated.flat_map(Group::recipients).copied().collect();
+            assert_eq!(treated, expected, "{days} days");
+        }
     }
 
     /// They came back with the one that a server without SMTPUTF8 cannot have.

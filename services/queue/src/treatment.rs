@@ -74,6 +74,13 @@ impl Desk {
                 );
                 self.edited(parent, indexes, child, kind).await
             }
+            // The deduplication records of the parent's id may be gone. The child's count from the release.
+            None if envelope.has_long_delay() => {
+                let mut child = child_envelope(parent.id, envelope, indexes);
+                self.locate(&mut child.recipients).await?;
+                self.edited(parent, indexes, child, ChildKind::Scheduled)
+                    .await
+            }
             // Only a release ends a quarantine, and an unknown treatment is for a newer build.
             _ => Err(CallError::Unavailable("the recipient must wait".into())),
         }

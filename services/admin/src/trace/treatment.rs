@@ -26,6 +26,7 @@ pub(super) fn ended(envelope: &Envelope, recipient: u32, end: &AttemptEnd) -> Op
         return Some(match kind {
             ChildKind::Edited => "queued with changes".to_owned(),
             ChildKind::Released => "queued after its release".to_owned(),
+            ChildKind::Scheduled => "queued at its scheduled time".to_owned(),
             ChildKind::Journal => format!("journalled by the rule {rule}"),
         });
     }

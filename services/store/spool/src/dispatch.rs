@@ -87,10 +87,10 @@ impl Dispatch for SpoolService {
     }
 }
 
-/// An older queue would ignore the rules, or lose a journal report that fails.
+/// An older queue would ignore the rules, lose a journal report that fails, or bounce mail with a long delay.
 fn needs_treatments(letter: &Letter) -> bool {
     let mut envelope = letter.envelope.iter();
-    envelope.any(|it| it.has_treatments() || it.is_journal_copy())
+    envelope.any(|it| it.has_treatments() || it.is_journal_copy() || it.has_long_delay())
         || letter.recipients.iter().any(|it| it.released_ms != 0)
 }
 

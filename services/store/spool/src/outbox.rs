@@ -4,6 +4,7 @@ mod progress;
 mod release;
 
 use postino_clock::now_ms;
+use postino_proto::mail::v1::Envelope;
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::outbox_server::Outbox;
 use postino_proto::store::v1::{
@@ -14,6 +15,7 @@ use postino_proto::store::v1::{
 use postino_store_cluster::shards::broken;
 use postino_store_raft::Group;
 use postino_store_request::{convert, senders};
+use postino_store_state::levels;
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
 
@@ -108,7 +110,15 @@ impl Outbox for SpoolService {
 
 impl SpoolService {
     /// Refuses a release time after which the message could not be delivered locally.
-    pub(crate) fn check_release(&self, release_ms: u64) -> Result<(), Status> {
+    pub(crate) fn check_release(&self, shard: ShardId, envelope: &Envelope) -> Result<(), Status> {
+        if envelope.has_long_delay() {
+            let why = "a delay of more than 7 days waits for the shard's feature level to rise";
+            return match self.shards.level(shard) >= levels::LONG_DELAYS {
+                true => Ok(()),
+                false => Err(Status::out_of_range(why)),
+            };
+        }
+        let release_ms = envelope.release_ms;
         let wait_ms = release_ms.saturating_sub(now_ms());
         if release_ms > 0 && wait_ms.saturating_add(DELIVERY_MS) > self.config.filed_ttl.as_millis()
         {

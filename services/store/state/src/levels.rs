@@ -139,6 +139,9 @@ const RULE_LISTS: u32 = 10;
 /// The level that brings restorable groups, groups without an address, and a directory's sender policies.
 #[doc(hidden)]
 pub const SOURCE_GROUPS: u32 = 10;
+/// The level at which a message can be scheduled for more than 7 days.
+#[doc(hidden)]
+pub const LONG_DELAYS: u32 = 10;
 /// The level that brings the rows of a restore, and lost bodies.
 #[doc(hidden)]
 pub const RESTORES: u32 = 10;

@@ -234,7 +234,7 @@ async fn the_checks_of_smtp_submission_apply() -> Result<()> {
         (&plain, to(&many), "tooManyRecipients"),
         (&plain, to(&many[..2]), "forbiddenToSend"),
         (&plain, to(&[injected]), "invalidRecipients"),
-        (&plain, delayed(604_801), "invalidProperties"),
+        (&plain, delayed(30 * 86_400 + 1), "invalidProperties"),
         (
             &plain,
             envelope(ALICE, &json!({"RET": "X"}), &[BOB]),
@@ -310,14 +310,15 @@ async fn a_delayed_message_is_either_canceled_or_delivered() -> Result<()> {
     let mut postino = start().await?;
     let mut alice = Sender::login(&postino).await?;
     let email = alice.draft_to_bob("later").await?;
-    let created = alice.send(&email, &delayed(3600)).await?;
+    let month = delayed(30 * 86_400);
+    let created = alice.send(&email, &month).await?;
     assert_eq!(created["undoStatus"], "pending", "{created}");
     postino.kill()?;
     postino.start_again().await?;
     let mut alice = Sender::login(&postino).await?;
     postino.done(&["queue", "retry"]).await?;
     let id = &created["id"];
-    assert_eq!(alice.send(&email, &delayed(3600)).await?, created);
+    assert_eq!(alice.send(&email, &month).await?, created);
     for _ in 0..2 {
         assert_eq!(alice.cancel(id).await?, Value::Null);
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 /// `maxDelayedSend`, in seconds.
-pub(super) const MAX_DELAY: u64 = 7 * 86_400;
+pub(super) const MAX_DELAY: u64 = 30 * 86_400;
 /// Parameters of one address, and bytes of one value.
 const MAX_PARAMETERS: usize = 8;
 const MAX_VALUE: usize = 500;
@@ -242,7 +242,8 @@ mod tests {
                 Some(Some(60_000)),
             ),
             (json!({"HOLDUNTIL": "1960-01-01T00:00:00Z"}), Some(None)),
-            (json!({"HOLDFOR": "604801"}), None),
+            (json!({"HOLDFOR": "2592000"}), Some(Some(2_592_005_000))),
+            (json!({"HOLDFOR": "2592001"}), None),
             (json!({"HOLDFOR": "-1"}), None),
             (json!({"HOLDFOR": null}), None),
             (
