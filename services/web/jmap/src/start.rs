@@ -95,7 +95,7 @@ fn conversations(mailbox: &str) -> Vec<(&'static str, Value)> {
         "#ids": result("2", "Thread/get", "/list/*/emailIds"),
         "properties": [
             "id", "mailboxIds", "keywords", "threadId", "receivedAt", "from", "to", "subject",
-            "preview", "hasAttachment",
+            "preview", "hasAttachment", "messageId",
         ],
     });
     vec![

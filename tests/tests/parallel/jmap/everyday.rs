@@ -41,6 +41,8 @@ async fn languages_split_no_thread_and_hide_no_match() -> Result<()> {
             (json!({"body": "\"jose muller\" lodz"}), true),
             (json!({"attachmentName": "resume.txt"}), true),
             (json!({"attachmentName": "zurich"}), false),
+            (json!({"emailIds": [&id, "unknown"]}), true),
+            (json!({"emailIds": []}), false),
         ] {
             let found = alice.query(json!({"filter": filter})).await?;
             assert_eq!(

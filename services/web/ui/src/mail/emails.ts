@@ -9,7 +9,17 @@ import { isDiscarded } from "./view";
 
 /** The properties of an email that can change. */
 export const FILED = ["id", "mailboxIds", "keywords"] as const;
-const SUMMARY = [...FILED, "threadId", "receivedAt", "from", "to", "subject", "preview", "hasAttachment"] as const;
+const SUMMARY = [
+  ...FILED,
+  "threadId",
+  "receivedAt",
+  "from",
+  "to",
+  "subject",
+  "preview",
+  "hasAttachment",
+  "messageId",
+] as const;
 export type Filed = Pick<Email, (typeof FILED)[number]>;
 export type Summary = Pick<Email, (typeof SUMMARY)[number]>;
 

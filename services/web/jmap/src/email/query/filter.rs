@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::OnceLock;
 
 use postino_jmap::query::{Filter, unsupported_filter};
-use postino_jmap::{Arguments, CreatedIds, MethodError, date};
+use postino_jmap::{Arguments, CreatedIds, MethodError, date, id};
 use postino_message::text::Place;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -36,6 +36,8 @@ enum Condition {
     InMailbox(u64),
     /// Sorted.
     InOtherThan(Vec<u64>),
+    /// The email is one of these.
+    Among(HashSet<u64>),
     /// Unix seconds.
     Before(i64),
     MinSize(u64),
@@ -91,6 +93,10 @@ impl Parser<'_> {
                 numbers.dedup();
                 Condition::InOtherThan(numbers)
             }
+            "emailIds" => {
+                let ids: Vec<String> = typed(name, value)?;
+                Condition::Among(ids.iter().filter_map(|it| id::EMAIL.parse(it)).collect())
+            }
             "before" | "after" => {
                 let ms = date::parse(text()?).ok_or_else(invalid)?;
                 // receivedAt has whole seconds.
@@ -144,6 +150,7 @@ impl Test {
                 let mut locations = email.locations().iter();
                 locations.any(|at| others.binary_search(&at.mailbox).is_err())
             }
+            Condition::Among(ids) => ids.contains(&email.id),
             Condition::Before(seconds) => email.received_ms.div_euclid(1000) < *seconds,
             Condition::MinSize(size) => email.size >= *size,
             Condition::Keyword(keyword) => email.keywords.has(keyword),
