@@ -73,7 +73,7 @@ impl<'a> Run<'a> {
         };
         while !self.departure.only_bookings {
             let page = self.store.read_meetings(request.clone()).await?;
-            for object in page.objects {
+            for object in crate::access_class::corrected(page.objects).await? {
                 if self.objects.contains(&object.id) {
                     continue;
                 }

@@ -15,7 +15,7 @@ use postino_proto::store::v1::{
 use tokio::time::{Instant, timeout_at};
 
 use crate::destination::{Pages, selection};
-use crate::{Destination, Error, compute, owner, refresh};
+use crate::{Destination, Error, access_class, compute, owner, refresh};
 
 /// How long a listing waits for other owners.
 const SHARES_TIMEOUT: Duration = Duration::from_secs(2);
@@ -319,11 +319,16 @@ impl Destination for Access {
         request: ReadObjectsRequest,
     ) -> BoxFuture<'_, Result<ReadObjectsResponse, CallError>> {
         let (account, principals) = (Some(self.account), self.principals.clone());
-        Box::pin(self.store.read_objects(ReadObjectsRequest {
+        let call = Box::pin(self.store.read_objects(ReadObjectsRequest {
             account,
             principals,
             ..request
-        }))
+        }));
+        Box::pin(async move {
+            let mut page = call.await?;
+            page.objects = access_class::corrected(page.objects).await?;
+            Ok(page)
+        })
     }
 
     fn change(

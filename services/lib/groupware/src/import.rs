@@ -279,7 +279,7 @@ impl Import<'_> {
                 Some(old) if self.is_delegate && is_private(old) => {
                     outcome = Outcome::refused(Error::Forbidden("the event is private".into()));
                 }
-                // An earlier release may have stored a private event as public.
+                // The admin service shows the summary as an earlier release has stored it.
                 Some(old)
                     if old.data == content.data && is_private(old) == content.summary.private => {}
                 Some(_) if is_outdated => {

@@ -4,6 +4,7 @@
 //! [`Home`]: their own account, or one that is shared with them. [`process`] applies the scheduling
 //! messages that arrive by mail. Times are Unix seconds.
 
+mod access_class;
 pub mod colleagues;
 mod collections;
 mod conditions;

@@ -182,6 +182,7 @@ impl Home {
         }
         let attempt = || async {
             let source = self.existing(from.id, name, conditions).await?;
+            self.check_privacy(Some(&source))?;
             check_component(to, source.summary.as_ref().map_or("", |it| &it.component))?;
             let target = self.stored(to.id, to_name).await?;
             self.check_privacy(target.as_ref().filter(|_| conditions.overwrite))?;

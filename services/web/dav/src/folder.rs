@@ -4,7 +4,7 @@ use postino_calendar::Zone;
 use postino_dav::SyncToken;
 use postino_dav::href::encode;
 use postino_dav::xml::{CALDAV, CARDDAV};
-use postino_groupware::{Home, Preferences, User, is_read_only};
+use postino_groupware::{Home, Preferences, User};
 use postino_proto::collections::{DEFAULT_ADDRESS_BOOK, DEFAULT_CALENDAR, INBOX, MAX_NAME};
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::read_objects_request::Select;
@@ -208,8 +208,8 @@ impl Folder {
             return directory::read(self.home.user(), request).await;
         }
         request.collection = self.collection.id;
-        // A reader's ETag and size depend on whether the object has alarms.
-        request.with_data |= is_read_only(&self.collection);
+        // A delegate's ETag and size depend on the object's alarms and access class.
+        request.with_data |= !self.home.is_own() && !self.has_cards();
         Ok(self.home.read(request).await?)
     }
 

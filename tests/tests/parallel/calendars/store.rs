@@ -12,7 +12,7 @@ use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::collection_refusal::Reason;
 use postino_proto::store::v1::read_objects_request::Select;
 use postino_proto::store::v1::{ChangeCollectionsRequest, ObjectKeys, ObjectPeriod};
-use postino_tests::dav::Site;
+use postino_tests::dav::{Site, event};
 use postino_tests::imap::Imap;
 use postino_tests::replicas::agree;
 use postino_tests::wait::{seconds, until};
@@ -31,7 +31,42 @@ async fn collections_are_shared_moved_recovered_and_restored() -> Result<()> {
     recovery(&alice, work).await?;
     assert!(delegate.list().await?.collections.is_empty());
     agree(&site.cluster, "store-1").await?;
+    old_access_class(&site, &bob).await?;
     restore(&site, &alice, &bob).await
+}
+
+/// Release 0.2.0 stored such an event with a public summary.
+async fn old_access_class(site: &Site, owner: &User) -> Result<()> {
+    let old = owner.make([create("old")]).await?.id;
+    let mut change = put(old, "apple", 1);
+    if let Change::Put(put) = &mut change {
+        let lines = "DTSTART:20300304T120000Z\nSUMMARY:Secret\nX-CALENDARSERVER-ACCESS:PRIVATE";
+        put.data = event("apple", lines).into();
+    }
+    owner.make([change]).await?;
+    owner.share(old, ALICE, "write").await?;
+    let (delegate, folder) = (site.dav(ALICE), site.dav(BOB).calendar("old/"));
+    let (path, other) = (format!("{folder}apple"), format!("{folder}other"));
+    let seen = until("the share", seconds(60), async || {
+        delegate.get(&path).await.ok()
+    })
+    .await?;
+    for text in [&seen, &delegate.get(&folder).await?] {
+        assert!(
+            text.contains("UID:apple") && !text.contains("Secret"),
+            "{text}"
+        );
+    }
+    assert_eq!(delegate.send("PUT", &path, &[], &seen).await?.status, 403);
+    for method in ["MOVE", "DELETE"] {
+        let headers = [("Destination", other.as_str())];
+        assert_eq!(
+            delegate.send(method, &path, &headers, "").await?.status,
+            403
+        );
+    }
+    assert!(site.dav(BOB).get(&path).await?.contains("Secret"));
+    Ok(())
 }
 
 async fn quota(site: &Site, alice: &User) -> Result<()> {
