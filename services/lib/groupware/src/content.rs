@@ -49,6 +49,7 @@ impl Content {
             }
             CollectionKind::Calendar => {
                 let (mut calendar, is_repaired) = Component::parse_repaired(&data)?;
+                let is_repaired = postino_itip::continuation::unlink(&mut calendar) || is_repaired;
                 // RFC 4791 section 4.1 forbids it, but clients store invitations as they got them.
                 let content = if is_repaired || calendar.property("METHOD").is_some() {
                     calendar.remove("METHOD");

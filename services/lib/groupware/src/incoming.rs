@@ -104,9 +104,10 @@ impl Pending {
                 "a room takes no bookings from outside".into(),
             ));
         }
-        if self.incoming.internal {
-            self.home.inherit(message, &mut reception).await?;
-        }
+        let earlier = match self.incoming.internal {
+            true => self.home.inherit(message, &mut reception).await?,
+            false => None,
+        };
         let (request, processed) = match reception.effect {
             Effect::Changed(_) if books => self.book(message, reception).await?,
             Effect::Changed(_) | Effect::Answered(_) => {
@@ -114,7 +115,8 @@ impl Pending {
                     Some(stored) => stored.collection,
                     None => self.home.calendar_for(&self.incoming.calendar).await?,
                 };
-                let request = reception.into_request(&self.home, calendar).await?;
+                let mut request = reception.into_request(&self.home, calendar).await?;
+                request.changes.extend(changes(earlier).changes);
                 (request, Processed::Applied)
             }
             // The inbox item stops the invitation, should that arrive later.

@@ -30,6 +30,8 @@ const FORMER: &str = "former ";
 const GONE: &str = "gone ";
 /// Instead of parties: the stamp is when the addresses were right, in Unix milliseconds.
 const WRITTEN: &str = "written";
+/// Precedes the dates and answers of an attendee's series before it was ended, as iCalendar.
+const ENDED: &str = "ended ";
 /// The last message that the copy's owner sent.
 const SENT: &str = "sent";
 
@@ -176,6 +178,17 @@ impl Ledger {
         self.0.retain(|(it, _), _| !it.starts_with(INVITED));
         if let Some(address) = address {
             self.set(&format!("{INVITED}{address}"), None, Version::default());
+        }
+    }
+
+    pub(crate) fn ended(&self) -> Option<&str> {
+        self.entries().find_map(|it| it.0.strip_prefix(ENDED))
+    }
+
+    pub(crate) fn set_ended(&mut self, record: Option<&str>) {
+        self.0.retain(|(it, _), _| !it.starts_with(ENDED));
+        if let Some(record) = record {
+            self.set(&format!("{ENDED}{record}"), None, Version::default());
         }
     }
 

@@ -46,6 +46,9 @@ pub(super) fn apply(
             Some(_) => Effect::Outdated,
         });
     }
+    if !stored.items.is_empty() {
+        crate::continuation::record(own, method, (stored, &message), ledger);
+    }
     let mut update = Update {
         own,
         stored,

@@ -2,6 +2,7 @@
 
 mod attendee;
 mod authors;
+mod continuation;
 mod identity;
 mod mail;
 mod order;
