@@ -190,8 +190,8 @@ impl Incoming {
         }
         let is_named = receipt.author.contains(&organizer) || agent::is_named(receipt);
         let is_clicked = receipt.trust == Trust::User;
-        if let Some(known) = receipt.stored.filter(|_| is_clicked || !is_named) {
-            agent::remove_new(&mut message, known);
+        if is_clicked || !is_named {
+            agent::remove_new(&mut message, receipt.stored);
         }
         if is_clicked && self.method == Method::Request {
             reopen_unnumbered(&message, &stored, ledger);

@@ -1,5 +1,5 @@
 //! Authors who write for someone else (RFC 5546 section 2.1.3). iCloud, Google's shared calendars and booking
-//! sites send from other addresses than the organiser's. Only the user's click admits a new author.
+//! sites send from other addresses than the organiser's. Each of their messages needs the user's click.
 
 use std::collections::BTreeSet;
 
@@ -60,18 +60,19 @@ pub(super) fn is_named(receipt: Receipt<'_>) -> bool {
     named.any(|it| receipt.author.contains(&it))
 }
 
-/// Whether an author whom the meeting does not name may change it.
+/// Whether the user's click may apply the message of an author whom the meeting does not name.
 pub(super) fn is_admitted(receipt: Receipt<'_>, organizer: &str, ledger: &Ledger) -> bool {
     let author = receipt.author.main();
+    // A forwarder cannot be told from a service, so an earlier click gives no lasting right.
+    if receipt.trust != Trust::User {
+        return false;
+    }
     if receipt.stored.is_none() {
-        return receipt.trust == Trust::User;
+        return true;
     }
     let is_known = ledger.get(&ledger::via(author), None).is_some();
     // A hosted organiser's own messages are always confirmed, and need no agent.
     let is_hosted = ledger.parties().contains_key(organizer);
-    if receipt.trust != Trust::User {
-        return is_known && !is_hosted && !author.is_empty();
-    }
     let is_colleague = author.rsplit('@').next() == organizer.rsplit('@').next();
     let organizer_writes = ledger.has(ledger::RECEIVED) && !ledger.has_senders();
     is_known || (!is_hosted && (is_colleague || !organizer_writes))
@@ -90,8 +91,8 @@ fn agents(calendar: &Component) -> BTreeSet<String> {
 }
 
 /// A new agent's later messages would be applied without a click.
-pub(super) fn remove_new(message: &mut Meeting, stored: &Component) {
-    let known = agents(stored);
+pub(super) fn remove_new(message: &mut Meeting, stored: Option<&Component>) {
+    let known = stored.map(agents).unwrap_or_default();
     for organizer in message
         .items
         .values_mut()

@@ -12,7 +12,18 @@ fn moved(sequence: u32, hour: u32) -> Incoming {
 }
 
 #[test]
-fn a_click_admits_the_agent_of_an_imported_meeting_and_nobody_else() {
+fn a_forwarder_gains_nothing_by_naming_itself_as_agent() {
+    let lines = WEEKLY.replace("ORGANIZER", "ORGANIZER;SENT-BY=\"mailto:pat@mail.test\"");
+    let mut bob = Person::new(BOB);
+    bob.apply(&incoming("REQUEST", &lines), PAT, Trust::User)
+        .expect("applied");
+    assert!(bob.apply(&moved(1, 11), PAT, Trust::Author).is_err());
+    bob.apply(&moved(1, 11), ALICE, Trust::Author)
+        .expect("applied");
+}
+
+#[test]
+fn a_click_applies_one_message_of_an_imported_meetings_agent() {
     let mut bob = Person::new(BOB);
     bob.copy = Some(calendar("", WEEKLY));
     assert!(bob.apply(&moved(1, 11), PAT, Trust::Author).is_err());
@@ -21,8 +32,8 @@ fn a_click_admits_the_agent_of_an_imported_meeting_and_nobody_else() {
     assert!(hosted.apply(&moved(1, 11), PAT, Trust::User).is_err());
 
     bob.apply(&moved(1, 11), PAT, Trust::User).expect("applied");
-    bob.apply(&moved(2, 12), PAT, Trust::Author)
-        .expect("applied");
+    assert!(bob.apply(&moved(2, 12), PAT, Trust::Author).is_err());
+    bob.apply(&moved(2, 12), PAT, Trust::User).expect("applied");
     // A forwarded copy changes nothing, and so admits nobody.
     let mut ledger = bob.ledger.clone();
     let receipt = Receipt {

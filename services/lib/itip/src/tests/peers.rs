@@ -78,7 +78,7 @@ fn a_bare_reply_for_the_series_covers_its_unanswered_occurrences() {
 }
 
 #[test]
-fn a_service_that_sends_for_the_organiser_needs_one_click() {
+fn a_service_that_sends_for_the_organiser_needs_a_click_each_time() {
     let mut bob = Person::new(BOB);
     let presumed = WEEKLY.replace("ATTENDEE", "ATTENDEE;PARTSTAT=ACCEPTED");
     let (request, service) = (incoming("REQUEST", &presumed), "noreply@far.test");
@@ -87,7 +87,8 @@ fn a_service_that_sends_for_the_organiser_needs_one_click() {
     assert_eq!(bob.agenda(BOB), "07T09N 14T09N 21T09N 28T09N");
     let cancellation = incoming("CANCEL", WEEKLY);
     assert!(bob.apply(&cancellation, CAROL, Trust::Author).is_err());
-    bob.apply(&cancellation, service, Trust::Author)
+    assert!(bob.apply(&cancellation, service, Trust::Author).is_err());
+    bob.apply(&cancellation, service, Trust::User)
         .expect("applied");
     assert_eq!(bob.agenda(BOB), "");
 }

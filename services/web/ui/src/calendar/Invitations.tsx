@@ -62,11 +62,7 @@ function Actions({ email, blobId, invitation }: Props): JSX.Element {
     <>
       {state === "outdated" && <Notice>{t.outdated}</Notice>}
       {isUnconfirmed && <Notice tone="warning">{t.unconfirmed}</Notice>}
-      {agent && (
-        <Notice>
-          {t.sentFor(agent.address, agent.principal)} {method !== "reply" && t.admits}
-        </Notice>
-      )}
+      {agent && <Notice>{t.sentFor(agent.address, agent.principal)}</Notice>}
       {replaces && (
         <Notice>
           {t.replaces} <bdi>{titleOf(replaces)}</bdi> (

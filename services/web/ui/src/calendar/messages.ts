@@ -78,7 +78,6 @@ export const t = messages(
     unconfirmed:
       "This message would change an event in your calendar, but was not applied automatically. Its sender may be forged: check with them first.",
     sentFor: (sender: string, principal: string) => `${sender} sent this for ${principal}.`,
-    admits: "If you apply or answer it, this sender’s later changes to the event may be applied automatically.",
     replaces: "Replaces",
     refused: "This message cannot be applied to your calendar:",
     unreadable: "The calendar file in this message cannot be shown:",
@@ -164,8 +163,6 @@ export const t = messages(
     unconfirmed:
       "Questo messaggio modificherebbe un evento del tuo calendario, ma non è stato applicato automaticamente. Il mittente potrebbe essere falso: verifica prima di procedere.",
     sentFor: (sender, principal) => `${sender} lo ha inviato per conto di ${principal}.`,
-    admits:
-      "Se lo applichi o rispondi, le successive modifiche di questo mittente all’evento potranno essere applicate automaticamente.",
     replaces: "Sostituisce",
     refused: "Impossibile applicare questo messaggio al tuo calendario:",
     unreadable: "Impossibile mostrare il file di calendario di questo messaggio:",

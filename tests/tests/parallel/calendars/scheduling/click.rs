@@ -160,6 +160,7 @@ pub(super) async fn tickets_and_agents_are_offered(site: &Site) -> Result<()> {
         .await?;
     let update = arrive(site, &jmap, CARLA, "REQUEST", &shared("0620T09", 1)).await?;
     assert_eq!(click(&jmap, &update).await?["agent"]["address"], CARLA);
-    outside::deliver(site, CARLA, BOB, "REQUEST", &shared("0620T10", 2)).await?;
+    let later = arrive(site, &jmap, CARLA, "REQUEST", &shared("0620T10", 2)).await?;
+    click(&jmap, &later).await?;
     shows(&bob, "shared", "0620T10").await.map(drop)
 }
