@@ -1,20 +1,17 @@
 //! A DAV client's PUT of an object whose UID the account has elsewhere.
 
 use bytes::Bytes;
-use postino_calendar::{Component, Property};
-use postino_contacts::Card;
-use postino_proto::collections::MAX_UID;
+use postino_calendar::Component;
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::read_objects_request::Select;
-use postino_proto::store::v1::{Collection, CollectionKind, ObjectKeys, ReadObjectsRequest};
+use postino_proto::store::v1::{Collection, CollectionKind, ObjectKeys};
 
-use crate::content::uid_of;
-use crate::destination::{Pages, retry, selection};
+use crate::destination::{retry, selection};
 use crate::{Conditions, Error, Home, Written, compute, is_private};
 
 impl Home {
-    /// As [`Self::put`]. A meeting that is stored elsewhere moves here, and a copy of a contact gets a UID of
-    /// its own.
+    /// As [`Self::put`]. A meeting that is stored elsewhere moves here. A copy of a contact keeps its UID,
+    /// by which groups name it: clients move a card by PUT and then DELETE.
     #[doc(hidden)]
     #[postino_boxed::boxed]
     pub async fn place(
@@ -25,13 +22,7 @@ impl Home {
         conditions: &Conditions,
     ) -> Result<Written, Error> {
         if collection.kind() == CollectionKind::AddressBook {
-            let copy = self.distinct_card(collection.id, data.clone()).await?;
-            let is_copy = copy.is_some();
-            let mut written = self
-                .put(collection, name, copy.unwrap_or(data), conditions)
-                .await?;
-            written.altered |= is_copy;
-            return Ok(written);
+            return self.put(collection, name, data, conditions).await;
         }
         let refusal = match self.put(collection, name, data.clone(), conditions).await {
             Err(Error::UidConflict(other)) if other != name => Error::UidConflict(other),
@@ -103,46 +94,4 @@ impl Home {
             ..moved
         }))
     }
-
-    /// The card with another UID, if another address book has its own (RFC 9610 section 3). A refusal would
-    /// lose the contact when the client then deletes the original. A repeated PUT gets the same UID.
-    async fn distinct_card(&self, book: u64, data: Bytes) -> Result<Option<Bytes>, Error> {
-        let Some(card) = compute(move || Ok(Card::parse(&data).ok())).await? else {
-            return Ok(None);
-        };
-        if card.uid().len() > MAX_UID {
-            return Ok(None);
-        }
-        let derived = derive_uid(card.uid(), book);
-        let request = ReadObjectsRequest {
-            kind: CollectionKind::AddressBook.into(),
-            select: Some(Select::Uids(ObjectKeys {
-                keys: vec![card.uid().to_owned(), derived.clone()],
-            })),
-            ..ReadObjectsRequest::default()
-        };
-        let found = Pages::new(&self.whole(), request).all().await?;
-        let is_here = |uid: &str| {
-            found
-                .iter()
-                .any(|it| it.collection == book && uid_of(it) == uid)
-        };
-        let is_taken = found.iter().any(|it| uid_of(it) == card.uid());
-        if is_here(card.uid()) || !(is_taken || is_here(&derived)) {
-            return Ok(None);
-        }
-        compute(move || {
-            let mut copy = card.component().clone();
-            copy.set(Property::from_text("UID", &derived));
-            Ok(Some(Bytes::from(copy.to_string())))
-        })
-        .await
-    }
-}
-
-/// A UUID of version 8 (RFC 9562).
-fn derive_uid(uid: &str, book: u64) -> String {
-    let hex = blake3::hash(format!("{book}:{uid}").as_bytes()).to_hex();
-    let [a, b, c, d, e] = [0..8, 8..12, 12..15, 15..18, 18..30].map(|range| &hex[range]);
-    format!("{a}-{b}-8{c}-8{d}-{e}")
 }

@@ -157,7 +157,8 @@ pub(super) async fn copied_card(site: &Site, alice: &Dav) -> Result<()> {
     for path in [&first, &second, &second] {
         alice.put(path, &card("twin", "FN:Kim")).await?;
     }
-    assert!(alice.get(&second).await?.contains("FN:Kim"));
+    assert!(alice.get(&second).await?.contains("UID:twin"));
+    alice.delete(&first).await?;
     let jmap = site.jmap(ALICE).await?;
     let found = jmap
         .call("ContactCard/query", json!({"filter": {"uid": "twin"}}))
