@@ -28,11 +28,11 @@ mod tests;
 
 pub use alarm::MAX_REMINDERS;
 pub use busy::{Busy, BusyKind, busy_periods, free_busy, merge_busy};
-#[doc(hidden)]
-pub use content::parse_with_repairs;
 pub use content::{
     Component, Parameter, Property, decode_text, escape, parse, parse_each, split_raw, unescape,
 };
+#[doc(hidden)]
+pub use content::{parse_with_repairs, skipped_line};
 pub use error::{Error, MAX_OCCURRENCES};
 pub use expand::{expand, limit_recurrence_set};
 pub use expander::Expander;

@@ -68,6 +68,25 @@ impl Content {
         }
     }
 
+    /// The same for a client's write, which cannot return a warning: a line that would be lost is an error.
+    pub(crate) fn parse_whole(collection: &Collection, data: &[u8]) -> Result<Self, Error> {
+        let content = Self::parse(collection, data)?;
+        match content.skipped_line(data) {
+            Some(line) => Err(Error::InvalidData(format!(
+                "line {line}: expected NAME:value"
+            ))),
+            None => Ok(content),
+        }
+    }
+
+    /// The first line of `source`, from which this was parsed, that has been left out.
+    pub(crate) fn skipped_line(&self, source: &[u8]) -> Option<usize> {
+        if self.data == source {
+            return None;
+        }
+        postino_calendar::skipped_line(&postino_calendar::decode_text(source).ok()?)
+    }
+
     pub(crate) fn of(calendar: Component) -> Result<Self, Error> {
         let data = calendar.to_string().into();
         Self::with_data(calendar, data)
@@ -178,5 +197,35 @@ pub(crate) fn check_component(collection: &Collection, component: &str) -> Resul
         false => Err(Error::UnsupportedComponent(format!(
             "this calendar takes no {component}"
         ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_loses_no_line() {
+        let book = Collection {
+            kind: CollectionKind::AddressBook.into(),
+            ..Collection::default()
+        };
+        for (lines, is_taken) in [
+            ("NOTE:one\ntwo", true),
+            ("PHOTO;ENCODING=b:/9j/4AAQ\nSkZJRg==", true),
+            ("PHOTO;ENCODING=b:/9j/4AAQ\nNewtown", false),
+            ("PHOTO;ENCODING=b:/9j/4AAQ\n1 Mill Lane.", false),
+            ("PHOTO;ENCODING=b:SkZJRg==\nRome", false),
+            ("FN:Kim\nTEL 555", false),
+        ] {
+            let card = format!("BEGIN:VCARD\nVERSION:3.0\nUID:a\n{lines}\nEND:VCARD\n");
+            let error = Content::parse_whole(&book, card.as_bytes()).err();
+            let expected = (!is_taken).then_some("line 5: expected NAME:value");
+            assert_eq!(
+                error.map(|it| it.to_string()).as_deref(),
+                expected,
+                "{lines}"
+            );
+        }
     }
 }

@@ -151,6 +151,7 @@ struct Given {
     content: Content,
     /// Unset for a vCard.
     revision: Option<Revision>,
+    skipped_line: Option<usize>,
     accepted: Vec<String>,
 }
 
@@ -268,6 +269,8 @@ impl Import<'_> {
                 uid: uid.clone(),
                 accepted: given.accepted.clone(),
             };
+            let skipped = |line| format!("line {line} is not NAME:value, and was left out");
+            outcome.warnings.extend(given.skipped_line.map(skipped));
             let is_outdated = revisions
                 .get(uid)
                 .zip(given.revision.as_ref())
@@ -347,6 +350,7 @@ fn parse_distinct(collection: &Collection, objects: &[Bytes]) -> Vec<Parsed> {
         let calendar = content.calendar.as_ref();
         Ok(Given {
             revision: calendar.map(Revision::of),
+            skipped_line: content.skipped_line(data),
             accepted: calendar.map(rooms::accepted_in).unwrap_or_default(),
             content,
         })

@@ -240,7 +240,7 @@ impl Home {
             return Err(Error::Forbidden(FORBIDDEN.into()));
         }
         let collection = collection.clone();
-        compute(move || Content::parse(&collection, &data).map(Arc::new)).await
+        compute(move || Content::parse_whole(&collection, &data).map(Arc::new)).await
     }
 
     /// `split_from` is the series whose time in a room the new object takes over.

@@ -13,4 +13,4 @@ pub use component::Component;
 pub use encoding::decode_text;
 pub use property::{Parameter, Property, escape, split_raw, unescape};
 pub(crate) use read::{Located, parse_children};
-pub use read::{parse, parse_each, parse_with_repairs};
+pub use read::{parse, parse_each, parse_with_repairs, skipped_line};

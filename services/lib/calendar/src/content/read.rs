@@ -1,6 +1,6 @@
 //! Builds components from content lines.
 
-use super::repair::{Line, Repairs, lines};
+use super::repair::{Line, Repairs, SKIPPED, lines};
 use super::{Component, Property};
 use crate::Error;
 
@@ -43,6 +43,12 @@ pub fn parse_with_repairs(text: &str) -> (Vec<Result<Component, Error>>, Vec<Rep
         all.extend(result.map_err(error).transpose());
     }
     (all, tree.repairs.0)
+}
+
+/// The number of the first line that parsing leaves out.
+pub fn skipped_line(text: &str) -> Option<usize> {
+    let mut repairs = parse_with_repairs(text).1.into_iter();
+    repairs.find(|it| it.1 == SKIPPED).map(|it| it.0)
 }
 
 /// A component or the reason why it is unreadable, with the line of its `BEGIN`.

@@ -9,6 +9,8 @@ use super::{Property, escape, unescape};
 
 /// The most lines that continue one property's parameters without indentation.
 const MAX_JOINED: usize = 8;
+/// The shortest line of a base64 value, other than its last.
+const MIN_BASE64_LINE: usize = 32;
 /// The most repairs of one text that are described.
 const MAX_REPAIRS: usize = 1000;
 
@@ -19,7 +21,7 @@ const ESSENTIAL: &str =
 const TEXTS: &str = "DESCRIPTION SUMMARY LOCATION COMMENT X-ALT-DESC NOTE LABEL ADR";
 
 const JOINED: &str = "a line break without indentation was read as part of the value";
-const SKIPPED: &str = "the line is not NAME:value, and was left out";
+pub(super) const SKIPPED: &str = "the line is not NAME:value, and was left out";
 const NO_COUNT: &str = "the rule's COUNT is not positive, and was left out";
 
 /// What was repaired in a text, by line.
@@ -34,6 +36,8 @@ impl Repairs {
     }
 
     pub(super) fn skip(&mut self, line: &Line<'_>) {
+        // Other repairs must not hide a loss.
+        self.0.truncate(MAX_REPAIRS - 1);
         self.add(line.number, SKIPPED);
     }
 
@@ -48,7 +52,11 @@ impl Repairs {
         }
         match previous {
             // vCard 2.1 does not always indent the lines of a base64 value.
-            Some(previous) if is_base64(previous) => previous.value.push_str(line.text.trim()),
+            Some(previous)
+                if is_base64(previous) && continues_base64(&previous.value, line.text.trim()) =>
+            {
+                previous.value.push_str(line.text.trim())
+            }
             Some(previous) if has(TEXTS, &previous.name) && !is_head(&line.text) => {
                 previous.value.push_str("\\n");
                 previous.value.push_str(&escape(&unescape(&line.text)));
@@ -174,4 +182,13 @@ fn is_base64(property: &Property) -> bool {
         encoding.eq_ignore_ascii_case("BASE64")
             || (parameter.name == "ENCODING" && encoding.eq_ignore_ascii_case("B"))
     })
+}
+
+/// A short line must complete the value, since a stray word has only base64 characters too.
+fn continues_base64(value: &str, line: &str) -> bool {
+    let digits = line.trim_end_matches('=');
+    let is_digit = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'+' | b'/');
+    digits.bytes().all(is_digit)
+        && (digits.is_empty() || !value.ends_with('='))
+        && (line.len() >= MIN_BASE64_LINE || (value.len() + line.len()).is_multiple_of(4))
 }
