@@ -12,8 +12,11 @@ use postino_proto::store::v1::{ChangeCollectionsRequest, IncomingItip, ObjectSum
 
 use crate::content::check_size;
 use crate::destination::{changes, commit, retry};
+use crate::privacy::reveals;
 use crate::reception::Reception;
 use crate::{Error, Home, User, compute, conflicts, now};
+
+const OUTSIDE: &str = "a room takes no bookings from outside";
 
 /// What a delivered message has done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,11 +51,6 @@ impl Processed {
 pub async fn process(store: &StoreClient, incoming: IncomingItip) -> Result<Processed, Error> {
     // No person acts, so the user has no address.
     let home = User::new(store.clone(), incoming.account.ok_or(Error::NotFound)?, "").home();
-    match home.discard_private_mail(&incoming).await {
-        Err(error) if error.is_temporary() => return Err(error),
-        Err(error) => tracing::debug!(%error, "the email's privacy cannot be checked"),
-        Ok(()) => {}
-    }
     let pending = Pending { home, incoming };
     match pending.apply().await {
         Err(error) if !matches!(error, Error::Store(_) | Error::Contended) => {
@@ -86,7 +84,12 @@ impl Pending {
             name: format!("{}-{}.ics", self.incoming.queue_id, self.incoming.key),
             ..item
         };
-        retry(|| Box::pin(self.attempt(&message, &item))).await
+        let processed = retry(|| Box::pin(self.attempt(&message, &item))).await?;
+        // Only now, so that a message which the room neither applies nor answers stays.
+        if let Err(error) = self.home.discard_private_mail(&self.incoming).await {
+            tracing::debug!(%error, "the email's privacy cannot be checked");
+        }
+        Ok(processed)
     }
 
     async fn attempt(&self, message: &Arc<Incoming>, item: &PutObject) -> Result<Processed, Error> {
@@ -99,10 +102,10 @@ impl Pending {
             )
             .await?;
         let books = reception.owner.room && message.method() != Method::Reply;
-        if books && !self.incoming.internal {
-            return Err(Error::Forbidden(
-                "a room takes no bookings from outside".into(),
-            ));
+        // A private invitation is deleted, so its sender must get an answer.
+        let declines = reception.stored.is_none() && reveals(message.calendar());
+        if books && !self.incoming.internal && !declines {
+            return Err(Error::Forbidden(OUTSIDE.into()));
         }
         let earlier = match self.incoming.internal {
             true => self.home.inherit(message, &mut reception).await?,
@@ -127,7 +130,8 @@ impl Pending {
             }
             Effect::Repeated => return self.finish(changes([]), Processed::Repeated).await,
             Effect::Cancelled | Effect::Outdated => {
-                return Err(Error::Invalid("the message is out of date".into()));
+                let ignored = Processed::Ignored("the message is out of date".into());
+                return self.finish(changes([]), ignored).await;
             }
         };
         let mut with_item = request.clone();
@@ -199,6 +203,9 @@ impl Pending {
             stored,
             ..
         } = reception;
+        if !self.incoming.internal {
+            return Err(Error::Forbidden(OUTSIDE.into()));
+        }
         let author = author.as_ref().map_or("", |it| it.address());
         if !owner
             .is_colleague_of(&self.home.access.store, author)

@@ -61,7 +61,7 @@ pub fn is_read_only(collection: &Collection) -> bool {
 
 impl Home {
     /// Deletes a room's email that has the details of a private meeting. It came through a group, or from a
-    /// mail client or another server. The pending message keeps its calendar part.
+    /// mail client or another server.
     pub(crate) async fn discard_private_mail(&self, incoming: &IncomingItip) -> Result<(), Error> {
         if incoming.email == 0 || !self.owner().await?.room {
             return Ok(());
@@ -128,7 +128,8 @@ impl Home {
     }
 }
 
-fn reveals(calendar: &Component) -> bool {
+/// Whether a scheduling message has the details of a private meeting.
+pub(crate) fn reveals(calendar: &Component) -> bool {
     let mut properties = calendar.items().flat_map(|it| &it.properties);
     // An attached file or a ticket is ordinary mail, of which no other copy would remain.
     calendar.property("METHOD").is_some()

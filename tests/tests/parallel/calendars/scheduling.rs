@@ -121,6 +121,7 @@ async fn meetings_are_scheduled_with_colleagues_outsiders_and_rooms() -> Result<
     room::a_delegate_deletes_a_private_booking(&site).await?;
     local::a_meeting_is_deleted_and_stored_again(&site).await?;
     site.cluster.until_queue_is_empty(seconds(60)).await?;
-    assert_eq!(far.accepted(), 4);
+    // The fifth is the room's refusal of Carla's private invitation.
+    assert_eq!(far.accepted(), 5);
     people::meetings_follow_the_person(&site, &far).await
 }
