@@ -87,6 +87,11 @@ impl Card {
         card
     }
 
+    pub(crate) fn set_uid(&mut self, uid: &str) {
+        uid.clone_into(&mut self.uid);
+        self.component.set(Property::from_text("UID", uid));
+    }
+
     /// The UID, which is not empty.
     pub fn uid(&self) -> &str {
         &self.uid

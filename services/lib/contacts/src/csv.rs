@@ -2,16 +2,17 @@
 
 mod date;
 mod heading;
+mod identity;
 mod row;
 mod table;
 mod words;
 mod write;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::{Builder, Entries, Error};
 use date::Order;
-use row::Contact;
+use row::{Contact, UNSET};
 use table::Table;
 pub use write::write_csv;
 
@@ -21,14 +22,28 @@ const SEPARATOR: &str = " ::: ";
 /// A card for each row, and then a group for each label or category.
 pub(crate) fn read(text: &str) -> Result<Entries, Error> {
     let table = Table::read(text).map_err(Error::Invalid)?;
-    let order = Order::of(table.dates());
+    let order = Order::of(table.dates(&table.columns));
+    let naming = identity::columns(&table.columns);
+    let naming_order = Order::of(table.dates(&naming));
+    let mut named = HashMap::new();
     let (mut cards, mut groups) = (
         Vec::new(),
         BTreeMap::<String, (usize, BTreeSet<String>)>::new(),
     );
     for row in &table.rows {
-        let card = table.cells(row).map(Contact::of).and_then(|contact| {
-            let card = contact.card(order)?;
+        let card = row.cells(&table.columns).and_then(|cells| {
+            let contact = Contact::of(cells, &UNSET);
+            let mut card = contact.card(order)?;
+            let first = Contact::of(row.cells(&naming)?, &identity::UNSET).card(naming_order);
+            // Rows that differ only in what that reading drops are still two contacts.
+            if let Ok(first) = first
+                && *named
+                    .entry(first.uid().to_owned())
+                    .or_insert_with(|| card.uid().to_owned())
+                    == card.uid()
+            {
+                card.set_uid(first.uid());
+            }
             for name in contact.categories() {
                 let group = groups
                     .entry(name.to_owned())

@@ -134,7 +134,7 @@ impl Column {
     }
 
     /// Makes two values of two columns with the same meaning, such as "Phone" and "Other Phone".
-    fn separate_repeated(columns: &mut [Self]) {
+    pub(super) fn separate_repeated(columns: &mut [Self]) {
         let mut seen = HashSet::new();
         for (position, it) in columns.iter_mut().enumerate() {
             if it.part == Part::Value(0)

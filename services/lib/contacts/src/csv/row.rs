@@ -1,4 +1,4 @@
-//! Makes a card of a row. The order of the columns does not change the card, and so not its UID.
+//! Makes a card of a row. The order of the columns does not change the card.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(super) const TYPES: [(&str, &str); 7] = [
     ("Car", "CAR"),
 ];
 /// What Outlook writes for a gender that is not set.
-const UNSET: [&str; 6] = [
+pub(super) const UNSET: [&str; 6] = [
     "Unspecified",
     "Keine Angabe",
     "Non specificato",
@@ -47,7 +47,7 @@ pub(super) struct Contact<'a> {
 }
 
 impl<'a> Contact<'a> {
-    pub(super) fn of(mut cells: Vec<(&'a Column, &'a str)>) -> Self {
+    pub(super) fn of(mut cells: Vec<(&'a Column, &'a str)>, unset: &[&str]) -> Self {
         cells.sort_by_key(|(column, _)| column.line);
         let mut contact = Self::default();
         for (column, text) in cells.into_iter().filter(|(_, text)| !date::is_none(text)) {
@@ -63,7 +63,7 @@ impl<'a> Contact<'a> {
                 // Outlook's "E-mail Type" is no label.
                 Part::Label if !matches!(text, "SMTP" | "EX") => contact.value(column).label = text,
                 Part::Formatted => contact.value(column).formatted = text,
-                Part::Unknown if !UNSET.contains(&text) => {
+                Part::Unknown if !unset.contains(&text) => {
                     contact.others.push(labelled(&column.heading, text))
                 }
                 _ => {}

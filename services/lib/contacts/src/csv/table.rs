@@ -18,7 +18,7 @@ pub(super) struct Row {
 }
 
 pub(super) struct Table {
-    columns: Vec<Column>,
+    pub(super) columns: Vec<Column>,
     pub(super) rows: Vec<Row>,
 }
 
@@ -52,25 +52,34 @@ impl Table {
         Ok(Self { columns, rows })
     }
 
-    /// The cells of a row with their columns, unless the row does not fit the header.
-    pub(super) fn cells<'a>(&'a self, row: &'a Row) -> Result<Vec<(&'a Column, &'a str)>, String> {
-        if row.has_open_quote {
-            return Err("a quotation mark is not closed".to_owned());
-        }
-        let cells = row
-            .cells
+    pub(super) fn dates<'a>(&'a self, columns: &'a [Column]) -> impl Iterator<Item = &'a str> {
+        let cells = self
+            .rows
             .iter()
-            .map(|(at, text)| Some((self.columns.get(*at)?, text.as_str())));
-        let why =
-            "the row has more cells than the header; quote a cell that contains the delimiter";
-        cells.collect::<Option<_>>().ok_or_else(|| why.to_owned())
-    }
-
-    pub(super) fn dates(&self) -> impl Iterator<Item = &str> {
-        let cells = self.rows.iter().flat_map(|row| self.cells(row)).flatten();
+            .flat_map(move |row| row.cells(columns))
+            .flatten();
         cells
             .filter(|(column, _)| matches!(column.property, "BDAY" | "X-ABDATE"))
             .map(|(_, text)| text)
+    }
+}
+
+impl Row {
+    /// The cells with their columns, unless the row does not fit the header.
+    pub(super) fn cells<'a>(
+        &'a self,
+        columns: &'a [Column],
+    ) -> Result<Vec<(&'a Column, &'a str)>, String> {
+        if self.has_open_quote {
+            return Err("a quotation mark is not closed".to_owned());
+        }
+        let cells = self
+            .cells
+            .iter()
+            .map(|(at, text)| Some((columns.get(*at)?, text.as_str())));
+        let why =
+            "the row has more cells than the header; quote a cell that contains the delimiter";
+        cells.collect::<Option<_>>().ok_or_else(|| why.to_owned())
     }
 }
 

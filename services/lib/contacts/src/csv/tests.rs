@@ -216,6 +216,36 @@ fn translated_headings_give_the_same_card() {
             "Title,First Name,Job Title,Business Phone 2,Home State\nDr,Kim,Chef,1,a",
         ),
     ] {
-        assert_eq!(texts(file), texts(english));
+        let [found, expected] = [file, english].map(|text| {
+            let mut card = cards(text).remove(0);
+            card.set_uid("a");
+            card
+        });
+        assert_eq!(found, expected);
     }
+}
+
+#[test]
+fn a_row_keeps_the_uid_of_the_first_release() {
+    // The lines are those that 0.2.0 made of the row.
+    for (file, lines) in [
+        (
+            "Name;Vorname;Telefon\nLee;Kim;1",
+            "FN:Lee\nN:;Kim;;;\nNOTE:Telefon: 1",
+        ),
+        (
+            "First Name,Spitzname\nKim,K",
+            "N:;Kim;;;\nNOTE:Spitzname: K",
+        ),
+    ] {
+        let old = format!("BEGIN:VCARD\n{lines}\nEND:VCARD\n");
+        let old = crate::read_file(old.as_bytes())
+            .unwrap()
+            .remove(0)
+            .1
+            .unwrap();
+        assert_eq!(cards(file)[0].uid(), old.uid(), "{file}");
+    }
+    let rows = cards("First Name,Home Address,Home Address 2\nKim,a,c\nKim,b,c\nKim,a,c");
+    assert!(rows[0].uid() != rows[1].uid() && rows[0].uid() == rows[2].uid());
 }
