@@ -95,6 +95,19 @@ impl Preferences {
         }
     }
 
+    /// Adds the settings from a backup that are not set. The views of shared calendars stay behind, since they
+    /// name their owners by the ids of the cluster that was backed up.
+    pub fn restore(&mut self, saved: &CollectionProperties) {
+        for property in &saved.dead {
+            let is_same =
+                |it: &DeadProperty| it.namespace == property.namespace && it.name == property.name;
+            let is_view = Self::is_internal(property) && property.name != DEFAULT;
+            if !is_view && !self.0.dead.iter().any(is_same) {
+                self.0.dead.push(property.clone());
+            }
+        }
+    }
+
     fn get(&self, name: &str) -> Option<&str> {
         let mut all = self.0.dead.iter();
         let found = all.find(|it| Self::is_internal(it) && it.name == name)?;

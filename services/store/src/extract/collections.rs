@@ -11,7 +11,7 @@ use postino_store_state::model::{RowType, last_u64};
 
 use super::scan::parsed;
 
-/// A calendar or an address book in a backup.
+/// A calendar or an address book in a backup; or the scheduling inbox, with the preferences and no objects.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct SavedCollection {
@@ -32,7 +32,7 @@ pub(super) struct Collector {
 impl Collector {
     pub(super) fn row(&mut self, kind: RowType, key: &[u8], value: &[u8]) -> Result<(), DbError> {
         match kind {
-            RowType::Collection if last_u64(key)? != INBOX => {
+            RowType::Collection => {
                 let collection =
                     parsed::<CollectionRow>(value)?.shown(Default::default(), Rights::ALL);
                 self.collections.insert(
@@ -51,7 +51,7 @@ impl Collector {
             RowType::Object => {
                 let object: CollectionObject = parsed(value)?;
                 // The objects of a removed collection stay until they expire.
-                if self.collections.contains_key(&object.collection) {
+                if object.collection != INBOX && self.collections.contains_key(&object.collection) {
                     self.waiting.insert(object.id, object);
                 }
             }

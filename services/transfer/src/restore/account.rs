@@ -332,7 +332,7 @@ impl Run<'_> {
                 .restore(kind, &mut self.summary.collections)
                 .await?;
         }
-        Ok(())
+        collections.restore_preferences().await
     }
 
     /// Creates the missing mailboxes, and opens all.

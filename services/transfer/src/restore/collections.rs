@@ -2,6 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
+use postino_groupware::{Destination, Preferences};
+use postino_proto::collections::INBOX;
 use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::{Collection, UpdateCollection};
 use postino_store::backup::SavedAccount;
@@ -60,6 +62,31 @@ impl Collections<'_> {
             outcome?;
         }
         Ok(())
+    }
+
+    /// Restores the preferences, such as the default reminder, that the account has not set.
+    pub(super) async fn restore_preferences(&self) -> Result<(), AdminError> {
+        let inbox = self
+            .saved
+            .collections
+            .iter()
+            .find(|it| it.collection.id == INBOX);
+        let saved = inbox.and_then(|it| it.collection.properties.as_ref());
+        let (Some(saved), Some(owner), false) = (saved, &self.owner, self.dry_run) else {
+            return Ok(());
+        };
+        let live = Preferences::of(&owner.list().await?);
+        let mut restored = live.clone();
+        restored.restore(saved);
+        if restored.0 == live.0 {
+            return Ok(());
+        }
+        let update = UpdateCollection {
+            collection: INBOX,
+            properties: Some(restored.0),
+            if_version: None,
+        };
+        owner.make(Change::Update(update)).await
     }
 
     /// Of the saved pairs of UID and collection, those whose object is neither there nor has moved.

@@ -1,6 +1,7 @@
 //! Rooms, shares, the restore of one account, and the list of colleagues.
 
 use anyhow::Result;
+use postino_tests::dav::document;
 use postino_tests::{ALICE, BOB};
 
 use super::{NINE, Operator, TEN, calendar, counts, rows};
@@ -87,8 +88,21 @@ pub(super) async fn sharing(operator: &Operator) -> Result<()> {
 }
 
 pub(super) async fn restore(operator: &Operator) -> Result<()> {
-    operator.run("backup create ~/backup").await?;
     let alice = operator.site.dav(ALICE);
+    let (home, name) = (alice.calendar(""), "default-alarm-vevent-date");
+    let patch = async |action: &str| {
+        let body = format!(
+            "<propertyupdate><{action}><prop><C:{name}>mine</C:{name}></prop></{action}></propertyupdate>"
+        );
+        alice.send("PROPPATCH", &home, &[], &document(&body)).await
+    };
+    let is_set = async || {
+        let found = alice.propfind(&home, "0", &format!("<C:{name}/>")).await?;
+        anyhow::Ok(found.to_document().contains("mine"))
+    };
+    patch("set").await?;
+    operator.run("backup create ~/backup").await?;
+    patch("remove").await?;
     let cards = alice.list(&alice.book("friends/")).await?;
     operator
         .run(&format!("contacts remove {ALICE} friends"))
@@ -101,6 +115,7 @@ pub(super) async fn restore(operator: &Operator) -> Result<()> {
             counts(&restored),
             ["default|0|0|4|0", "team-days|0|0|510|0", "friends|2|0|0|0"]
         );
+        assert_eq!(is_set().await?, flag.is_empty());
     }
     assert_eq!(alice.list(&alice.book("friends/")).await?, cards);
     operator.run(&format!("account remove {ROOM}")).await?;
