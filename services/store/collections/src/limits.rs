@@ -24,10 +24,18 @@ fn refuse(reason: Reason, detail: String) -> Checked {
     })
 }
 
+/// An older leader would refuse every later change of a larger object.
+fn divisor(level: u32) -> usize {
+    if level < LARGE_OBJECTS { 2 } else { 1 }
+}
+
+/// The bytes of the largest object at a shard's feature level.
+pub(crate) fn object_size(level: u32) -> usize {
+    MAX_OBJECT_SIZE / divisor(level)
+}
+
 /// `level` is the shard's feature level.
 pub(crate) fn check(request: &ChangeCollectionsRequest, level: u32) -> Checked {
-    // An older leader would refuse every later change of a larger object.
-    let divisor = if level < LARGE_OBJECTS { 2 } else { 1 };
     text("the request id", &request.request_id, MAX_REQUEST_ID)?;
     if request.changes.len() > MAX_CHANGES {
         return refuse(
@@ -36,17 +44,15 @@ pub(crate) fn check(request: &ChangeCollectionsRequest, level: u32) -> Checked {
         );
     }
     for (index, each) in (0..).zip(&request.changes) {
-        change(each.change.as_ref(), MAX_OBJECT_SIZE / divisor).map_err(|it| {
-            CollectionRefusal {
-                change: index,
-                ..it
-            }
+        change(each.change.as_ref(), object_size(level)).map_err(|it| CollectionRefusal {
+            change: index,
+            ..it
         })?;
     }
     size(
         "the change with its invitations",
         request.encoded_len(),
-        MAX_REQUEST_SIZE / divisor,
+        MAX_REQUEST_SIZE / divisor(level),
     )
 }
 
@@ -141,6 +147,7 @@ mod tests {
             check(&request, level).is_ok()
         };
         for (level, limit) in [(9, 1 << 20), (10, 2 << 20)] {
+            assert_eq!(object_size(level), limit);
             assert!(is_taken(limit, level) && !is_taken(limit + 1, level));
         }
     }

@@ -162,6 +162,7 @@ impl<'a> Reader<'a> {
             account_rights: self.home.account_rights(self.rows, self.principals)?.bits(),
             used,
             quota,
+            ..ListCollectionsResponse::default()
         })
     }
 

@@ -37,7 +37,9 @@ impl Collections for CollectionService {
                 .collections()
                 .map_err(broken)
         });
-        read.await.map(Response::new)
+        let mut listing = read.await?;
+        listing.max_object_size = limits::object_size(self.shards.level(group.shard())) as u64;
+        Ok(Response::new(listing))
     }
 
     async fn read_objects(

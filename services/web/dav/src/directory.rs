@@ -35,6 +35,7 @@ pub(crate) async fn folder(path: &HomePath, home: &Home) -> Result<Folder> {
         view: View::Directory,
         default_calendar: None,
         quota: None,
+        max_object_size: crate::folder::MIN_SIZE_LIMIT,
     })
 }
 

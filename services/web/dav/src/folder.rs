@@ -20,6 +20,8 @@ use crate::resource::HomePath;
 /// Starts `shared~OWNER~NAME`. It sorts after "default", since Contacts on macOS uses only the first
 /// address book.
 const MOUNT: &str = "shared~";
+/// The size of an object that every store takes, also one that names no limit.
+pub(crate) const MIN_SIZE_LIMIT: u64 = 1 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum View {
@@ -54,6 +56,8 @@ pub(crate) struct Folder {
     pub(crate) href: String,
     pub(crate) view: View,
     pub(crate) quota: Option<Quota>,
+    /// Bytes.
+    pub(crate) max_object_size: u64,
     /// In the inbox, the name of the calendar that the user has chosen for invitations.
     pub(crate) default_calendar: Option<String>,
 }
@@ -77,6 +81,7 @@ impl Folder {
                 href: path.href_of(&collection.name),
                 view: View::Direct,
                 quota: Quota::of(home, listing),
+                max_object_size: listing.max_object_size.max(MIN_SIZE_LIMIT),
                 default_calendar: match collection.id {
                     INBOX => Preferences::of(listing)
                         .default_calendar(listing)

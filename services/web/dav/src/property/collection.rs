@@ -4,7 +4,7 @@ use postino_dav::COLLATIONS;
 use postino_dav::multistatus::href;
 use postino_dav::xml::{APPLE, CALDAV, CALENDARSERVER, CARDDAV, DAV, Element};
 use postino_groupware::Preferences;
-use postino_proto::collections::{DEFAULT_NAME, INBOX, MAX_OBJECT_SIZE};
+use postino_proto::collections::{DEFAULT_NAME, INBOX};
 
 use super::elements;
 use crate::folder::{Folder, View};
@@ -46,7 +46,7 @@ fn live(folder: &Folder, property: Element) -> Option<Element> {
         (CALDAV, "calendar-description") | (CARDDAV, "addressbook-description") => {
             set(&stored.description)?
         }
-        (_, "max-resource-size") => MAX_OBJECT_SIZE.to_string(),
+        (_, "max-resource-size") => folder.max_object_size.to_string(),
         (CALDAV, "calendar-timezone") => set(&stored.time_zone)?,
         (CALDAV, "max-attendees-per-instance") => postino_groupware::MAX_ATTENDEES.to_string(),
         _ => {

@@ -77,6 +77,9 @@ pub(super) async fn preconditions(alice: &Dav) -> Result<()> {
             "{body}"
         );
     }
+    let limit = alice.propfind(&path, "0", "<C:max-resource-size/>").await?;
+    let name = (postino_tests::dav::CALDAV, "max-resource-size");
+    assert_eq!(value(&limit, name)?, "2097152");
     let large = [("Content-Length", "2097153")];
     assert_eq!(
         outcome(alice, "PUT", &other, &large, "").await?,
