@@ -7,9 +7,9 @@ use postino_client::CallError;
 use postino_proto::store::v1::collection_change::Change;
 use postino_proto::store::v1::read_objects_request::Select;
 use postino_proto::store::v1::{
-    ChangeCollectionsRequest, ChangeCollectionsResponse, CollectionChange, CollectionKind,
-    CollectionObject, DeleteObject, ListCollectionsResponse, ObjectKeys, ObjectPeriod,
-    ReadObjectsRequest, ReadObjectsResponse,
+    ChangeCollectionsRequest, ChangeCollectionsResponse, Collection, CollectionChange,
+    CollectionKind, CollectionObject, DeleteObject, ListCollectionsResponse, ObjectKeys,
+    ObjectPeriod, ReadObjectsRequest, ReadObjectsResponse,
 };
 
 use crate::Error;
@@ -30,6 +30,13 @@ pub trait Destination: Send + Sync {
         &self,
         request: ChangeCollectionsRequest,
     ) -> BoxFuture<'_, Result<ChangeCollectionsResponse, CallError>>;
+    /// Whether a calendar may have shares of its own. An import moves no meeting into such a calendar.
+    fn is_shared<'a>(
+        &'a self,
+        _calendar: &'a Collection,
+    ) -> BoxFuture<'a, Result<bool, CallError>> {
+        Box::pin(async { Ok(true) })
+    }
 }
 
 /// The result of a change.

@@ -8,9 +8,9 @@ use postino_calendar::Component;
 use postino_client::{CallError, StoreClient};
 use postino_proto::store::v1::read_objects_request::Select;
 use postino_proto::store::v1::{
-    Account, ChangeCollectionsRequest, ChangeCollectionsResponse, CollectionObject,
-    ListCollectionsRequest, ListCollectionsResponse, ObjectKeys, ReadObjectsRequest,
-    ReadObjectsResponse, ShareOwner,
+    Account, ChangeCollectionsRequest, ChangeCollectionsResponse, Collection, CollectionObject,
+    GetCollectionAclRequest, ListCollectionsRequest, ListCollectionsResponse, ObjectKeys,
+    ReadObjectsRequest, ReadObjectsResponse, ShareOwner,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -306,6 +306,18 @@ impl Access {
 }
 
 impl Destination for Access {
+    fn is_shared<'a>(&'a self, calendar: &'a Collection) -> BoxFuture<'a, Result<bool, CallError>> {
+        let request = GetCollectionAclRequest {
+            account: Some(self.account),
+            principals: self.principals.clone(),
+            collection: calendar.id,
+        };
+        Box::pin(async move {
+            let acl = self.store.get_collection_acl(request).await?;
+            Ok(!acl.entries.is_empty() || !acl.suspended.is_empty())
+        })
+    }
+
     fn list(&self) -> BoxFuture<'_, Result<ListCollectionsResponse, CallError>> {
         let (account, principals) = (Some(self.account), self.principals.clone());
         Box::pin(self.store.list_collections(ListCollectionsRequest {

@@ -24,6 +24,7 @@ pub use rooms::{accepted_attendees, warn_unless_booked};
 const BATCH_SIZE: usize = 1 << 20;
 
 const MOVED: &str = "another calendar had this meeting, so it was moved here";
+const SHARED: &str = "another calendar has this meeting, and this one is shared; move the meeting yourself to show it here";
 const KEPT: &str = "the account has a newer version of this event, which was kept";
 
 /// What has become of one object.
@@ -222,7 +223,7 @@ impl Import<'_> {
     }
 
     /// Moves meetings here, since an account has one copy of each (RFC 6638 section 3.2.4.1). Returns
-    /// their UIDs.
+    /// their UIDs. None moves into a shared calendar, which would show it to others.
     async fn gather(
         &self,
         stored: &HashMap<String, CollectionObject>,
@@ -240,9 +241,10 @@ impl Import<'_> {
                 }));
             }
         }
-        if !moves.is_empty() {
-            commit(self.to, changes(moves)).await?;
+        if moves.is_empty() || self.to.is_shared(self.collection).await? {
+            return Ok(HashSet::new());
         }
+        commit(self.to, changes(moves)).await?;
         Ok(moved)
     }
 
@@ -277,7 +279,10 @@ impl Import<'_> {
                 .is_some_and(|(stored, given)| stored.is_newer_than(given));
             match stored.get(uid) {
                 Some(old) if old.collection != self.collection.id => {
-                    outcome = Outcome::refused(Error::DuplicateMeeting);
+                    outcome = Outcome::refused(match self.is_delegate {
+                        true => Error::DuplicateMeeting,
+                        false => Error::Forbidden(SHARED.to_owned()),
+                    });
                 }
                 Some(old) if self.is_delegate && is_private(old) => {
                     outcome = Outcome::refused(Error::Forbidden("the event is private".into()));

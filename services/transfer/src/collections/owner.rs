@@ -6,7 +6,7 @@ use postino_groupware::Destination;
 use postino_proto::admin::v1::mailboxes_client::MailboxesClient;
 use postino_proto::admin::v1::{
     ChangeAccountCollectionsRequest, ListAccountCollectionsRequest, ListRecoverableObjectsRequest,
-    ReadAccountObjectsRequest,
+    ListSharesRequest, ReadAccountObjectsRequest,
 };
 use postino_proto::collections::{MAX_CHANGES, MAX_KEYS, MAX_OBJECT_SIZE};
 use postino_proto::store::v1::collection_change::Change;
@@ -231,6 +231,19 @@ impl Owner {
 }
 
 impl Destination for Owner {
+    fn is_shared<'a>(&'a self, calendar: &'a Collection) -> BoxFuture<'a, Result<bool, CallError>> {
+        let request = ListSharesRequest {
+            owner: self.address.clone(),
+            collections: true,
+            ..ListSharesRequest::default()
+        };
+        Box::pin(async move {
+            // One owner's shares are on one page.
+            let shares = self.admin.list_shares(request).await?.shares;
+            Ok(shares.iter().any(|it| it.calendar == calendar.name))
+        })
+    }
+
     fn list(&self) -> BoxFuture<'_, Result<ListCollectionsResponse, CallError>> {
         let address = self.address.clone();
         Box::pin(

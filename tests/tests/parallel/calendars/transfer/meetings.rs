@@ -30,6 +30,13 @@ pub(super) async fn keep_their_state(operator: &Operator) -> Result<()> {
         let warnings = result["collections"][0]["warnings"].to_string();
         assert!(warnings.contains(warning), "{import}: {warnings}");
     }
+    operator.run(&format!("calendar add {BOB} Open")).await?;
+    operator
+        .run(&format!("share add {BOB} {ALICE} --calendar open"))
+        .await?;
+    let import = format!("calendar import {BOB} ~/new.ics --into Open");
+    let refused = operator.fails(&import, "this one is shared").await?;
+    assert_eq!(counts(&refused), ["open|0|0|0|1"]);
     let bob = operator.site.dav(BOB);
     assert!(bob.list(&bob.calendar("default/")).await?.is_empty());
     let copies = bob.list(&bob.calendar("work/")).await?;
