@@ -62,9 +62,13 @@ fn is_outdated(definition: &Component, name: &str, first_use: i64, budget: &Budg
     let zone = Zone::named(name).filter(|zone| is_ours && zone.name() == Some(name));
     zone.is_some_and(|zone| {
         Transitions::read(definition, budget).is_ok_and(|defined| {
-            (first_use.max(TABULATED.start)..TABULATED.end)
-                .step_by(PROBE as usize)
-                .any(|instant| defined.offset(instant) != zone.offset(instant))
+            let period = Period::new(first_use.max(TABULATED.start), TABULATED.end - YEAR);
+            let changes = zone
+                .changes(period)
+                .into_iter()
+                .chain(defined.changes(period));
+            let mut instants = changes.chain([period.start]);
+            instants.any(|instant| defined.offset(instant) != zone.offset(instant))
         })
     })
 }

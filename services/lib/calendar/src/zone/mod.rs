@@ -116,6 +116,19 @@ impl Zone {
         Period::new(instant + before.min(after), instant + before.max(after) + 1)
     }
 
+    /// The instants in a period at which the database has a transition.
+    fn changes(&self, period: Period) -> Vec<i64> {
+        let (Source::Iana(_, rules), Ok(start)) = (&self.0, Timestamp::from_second(period.start))
+        else {
+            return Vec::new();
+        };
+        let all = rules.following(start).map(|it| it.timestamp().as_second());
+        // Some files end without a rule, and their last transition must not repeat.
+        let mut last = i64::MIN;
+        all.take_while(|it| *it < period.end && std::mem::replace(&mut last, *it) < *it)
+            .collect()
+    }
+
     /// Seconds east of UTC.
     fn offset(&self, instant: i64) -> i64 {
         let utc = || wall(tabulated(civil(instant)));

@@ -4,7 +4,7 @@ use super::TABULATED;
 use crate::error::Budget;
 use crate::rule::Rule;
 use crate::time::{DAY, digits};
-use crate::{Component, Error, Property, Time, Zone};
+use crate::{Component, Error, Period, Property, Time, Zone};
 
 /// A change of the offset from UTC, which is in seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,6 +41,12 @@ impl Transitions {
         }
         all.sort_unstable();
         Ok(Self(all))
+    }
+
+    /// The instants in a period at which an observance begins.
+    pub(super) fn changes(&self, period: Period) -> impl Iterator<Item = i64> {
+        let all = self.0.iter().map(|transition| transition.instant);
+        all.filter(move |instant| (period.start..period.end).contains(instant))
     }
 
     pub(super) fn offset(&self, instant: i64) -> i64 {
