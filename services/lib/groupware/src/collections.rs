@@ -9,7 +9,7 @@ use postino_proto::store::v1::{
     ListDeletedObjectsResponse, NamedAclEntry, SetCollectionAclRequest, UpdateCollection,
 };
 
-use crate::content::check_name;
+use crate::content::{check_component, check_name};
 use crate::destination::{changes, commit};
 use crate::{Destination, Error, Home, Written};
 
@@ -128,6 +128,11 @@ impl Home {
 /// The zone of a calendar's floating times and all-day events, if it has one.
 pub(crate) fn floating_zone(collection: &Collection) -> Option<Zone> {
     Zone::from_calendar(&collection.properties.as_ref()?.time_zone)
+}
+
+/// Whether the collection is a calendar for events.
+pub fn takes_events(collection: &Collection) -> bool {
+    collection.kind() == CollectionKind::Calendar && check_component(collection, "VEVENT").is_ok()
 }
 
 /// Whether a collection's events make the owner busy.

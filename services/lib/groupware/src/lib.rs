@@ -38,6 +38,8 @@ mod rooms;
 mod tombstone;
 pub mod worker;
 
+#[doc(hidden)]
+pub use collections::takes_events;
 pub use conditions::{Conditions, Tags};
 pub use content::{decode_part, object_name};
 pub use destination::{Destination, Written};

@@ -2,9 +2,11 @@
 
 use postino_dav::Refusal;
 use postino_dav::xml::{APPLE, CALDAV, CALENDARSERVER, DAV, Element, Name};
-use postino_groupware::{Error, Home, Preferences, SubscriptionChange, default_alarm};
+use postino_groupware::{
+    Error, Home, Preferences, SubscriptionChange, default_alarm, takes_events,
+};
 use postino_proto::collections::INBOX;
-use postino_proto::store::v1::{Collection, CollectionKind, ListCollectionsResponse};
+use postino_proto::store::v1::ListCollectionsResponse;
 
 use super::patch::{Patch, Stage, change, color};
 use crate::failure::{Failure, Result};
@@ -91,14 +93,6 @@ fn calendar_at(
         (CALDAV, "valid-schedule-default-calendar-URL"),
         "The URL must name one of your own calendars for events.",
     ))
-}
-
-fn takes_events(collection: &Collection) -> bool {
-    let properties = collection.properties.as_ref();
-    collection.kind() == CollectionKind::Calendar
-        && properties.is_none_or(|it| {
-            it.components.is_empty() || it.components.iter().any(|it| it == "VEVENT")
-        })
 }
 
 /// Sets the user's own colour and order of a shared calendar. Returns the propstats.

@@ -1,14 +1,14 @@
 //! The calendars themselves, and who shares them.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use postino_groupware::{Home, Preferences, SubscriptionChange, default_alarm};
+use postino_groupware::{Home, Preferences, SubscriptionChange, default_alarm, takes_events};
 use postino_jmap::{Arguments, MethodError, Object};
 use postino_proto::collections::DEFAULT_CALENDAR;
 use postino_proto::sharing::Rights;
 use postino_proto::store::v1::{Collection, CollectionKind, CollectionProperties};
 use serde_json::{Value, json};
 
-use super::source::{calendar, takes_events};
+use super::source::calendar;
 use super::values::{self, of_method};
 use crate::call::{Call, Outcome};
 use crate::collections::{failed, share as acl};

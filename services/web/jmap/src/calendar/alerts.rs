@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use postino_calendar::{Component, Period, Series, Zone};
-use postino_groupware::Home;
+use postino_groupware::{Home, takes_events};
 use postino_jmap::MethodError;
 use postino_proto::store::v1::read_objects_request::Select;
 use postino_proto::store::v1::{Collection, ObjectPeriod, ReadObjectsRequest};
 
-use super::source::{Owner, is_event, takes_events};
+use super::source::{Owner, is_event};
 use super::values;
 use crate::collections::{blocking, failed};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use postino_calendar::{Component, Period, Series, Zone};
-use postino_groupware::{Error, Home, User};
+use postino_groupware::{Error, Home, User, takes_events};
 use postino_jmap::{Arguments, MethodError, date};
 use postino_proto::store::v1::read_objects_request::Select;
 use postino_proto::store::v1::{Collection, CollectionObject, ObjectPeriod, ReadObjectsRequest};
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::details::caption;
 use super::search::Query;
-use super::source::{Owner, is_event, takes_events};
+use super::source::{Owner, is_event};
 use super::values::{self, merged};
 use crate::call::{Call, Outcome};
 use crate::collections::{blocking, failed};

@@ -1,10 +1,10 @@
 //! Finds calendars, and says what an event in one means to the user.
 
 use postino_calendar::{Component, Property};
-use postino_groupware::{Home, is_private};
+use postino_groupware::{Home, is_private, takes_events};
 use postino_jmap::MethodError;
 use postino_proto::sharing::Rights;
-use postino_proto::store::v1::{Collection, CollectionKind, CollectionObject};
+use postino_proto::store::v1::{Collection, CollectionObject};
 use serde_json::{Value, json};
 
 use super::details::participation;
@@ -24,15 +24,6 @@ pub(super) async fn calendar(call: &Call, id: &str) -> Result<(Home, Collection)
     takes_events(&collection)
         .then_some((home, collection))
         .ok_or_else(|| missing("calendar"))
-}
-
-pub(super) fn takes_events(collection: &Collection) -> bool {
-    let types = collection
-        .properties
-        .as_ref()
-        .map_or(&[][..], |it| &it.components);
-    collection.kind() == CollectionKind::Calendar
-        && (types.is_empty() || types.iter().any(|it| it == "VEVENT"))
 }
 
 pub(super) fn is_event(object: &CollectionObject) -> bool {
