@@ -126,7 +126,7 @@ impl Home {
 }
 
 /// The zone of a calendar's floating times and all-day events, if it has one.
-pub(crate) fn floating_zone(collection: &Collection) -> Option<Zone> {
+pub fn floating_zone(collection: &Collection) -> Option<Zone> {
     Zone::from_calendar(&collection.properties.as_ref()?.time_zone)
 }
 

@@ -39,7 +39,7 @@ mod tombstone;
 pub mod worker;
 
 #[doc(hidden)]
-pub use collections::takes_events;
+pub use collections::{floating_zone, takes_events};
 pub use conditions::{Conditions, Tags};
 pub use content::{decode_part, object_name};
 pub use destination::{Destination, Written};

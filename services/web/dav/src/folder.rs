@@ -174,7 +174,7 @@ impl Folder {
 
     /// The zone of floating times.
     pub(crate) fn zone(&self) -> Zone {
-        Zone::from_calendar(&self.properties().time_zone).unwrap_or(Zone::UTC)
+        postino_groupware::floating_zone(&self.collection).unwrap_or(Zone::UTC)
     }
 
     /// Clients recolour, reorder and remove the collections of their home as if all were the user's own.

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use postino_calendar::{Component, Period, Series, Zone};
-use postino_groupware::{Home, takes_events};
+use postino_groupware::{Home, floating_zone, takes_events};
 use postino_jmap::MethodError;
 use postino_proto::store::v1::read_objects_request::Select;
-use postino_proto::store::v1::{Collection, ObjectPeriod, ReadObjectsRequest};
+use postino_proto::store::v1::{ObjectPeriod, ReadObjectsRequest};
 
 use super::source::{Owner, is_event};
 use super::values;
@@ -69,7 +69,8 @@ impl Alerts {
         }
         let owner = Owner::of(home).await?;
         for calendar in &calendars {
-            let zone = zone.clone().unwrap_or_else(|| zone_of(calendar));
+            let zone = zone.clone().or_else(|| floating_zone(calendar));
+            let zone = zone.unwrap_or(Zone::UTC);
             let mut last = 0;
             if let Some(since) = since {
                 let changed = Select::ChangedSince(since);
@@ -166,12 +167,6 @@ impl Alerts {
         }
         Ok(())
     }
-}
-
-fn zone_of(calendar: &Collection) -> Zone {
-    let properties = calendar.properties.as_ref();
-    let zone = properties.and_then(|it| Zone::from_calendar(&it.time_zone));
-    zone.unwrap_or(Zone::UTC)
 }
 
 #[cfg(test)]
