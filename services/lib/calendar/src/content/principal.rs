@@ -1,5 +1,7 @@
 //! A principal's URL as a calendar user address (RFC 6638 section 2.4.1).
 
+use percent_encoding::percent_decode_str;
+
 /// The path under which the DAV server lists principals by their address.
 const PRINCIPALS: &str = "/dav/principals/";
 
@@ -10,19 +12,11 @@ pub(super) fn address(url: &str) -> Option<String> {
         None => url,
     };
     let segment = path.strip_prefix(PRINCIPALS)?.trim_end_matches('/');
-    let address = decode(segment).filter(|_| !segment.contains('/'))?;
-    (address.contains('@') && !address.contains(char::is_control)).then(|| address.to_lowercase())
-}
-
-fn decode(segment: &str) -> Option<String> {
-    let mut parts = segment.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (digits, rest) = part.split_at_checked(2)?;
-        bytes.push(u8::from_str_radix(digits, 16).ok()?);
-        bytes.extend_from_slice(rest.as_bytes());
-    }
-    String::from_utf8(bytes).ok()
+    let address = percent_decode_str(segment).decode_utf8().ok()?;
+    let (_, domain) = address.rsplit_once('@')?;
+    let is_valid =
+        !segment.contains('/') && !domain.contains('%') && !address.contains(char::is_control);
+    is_valid.then(|| address.to_lowercase())
 }
 
 #[cfg(test)]
